@@ -76,7 +76,7 @@ async def people(users: httpx.AsyncClient) -> dict[str, str]:
         ({"field": "attributes.orders", "less": 3.1}, "bob eve"),
         ({"field": "attributes.orders", "more": 2.5}, "ada bob"),
         ({"field": "attributes.address.city", "in": ["Wien", "Graz"]}, "bob eve"),
-        ({"field": "attributes.ends_on", "after_days": 0}, "ada tim"),
+        ({"field": "attributes.ends_on", "after_days": 0}, "ada"),
         ({"field": "attributes.ends_on", "before_days": -7}, "ada"),
         ({"field": "attributes.seen", "before_days": 365}, "bob"),
         ({"field": "attributes.seen", "less": "2020-03-01"}, "bob"),
@@ -105,6 +105,21 @@ async def test_filters(
     found = answer.json()
     assert sorted(people[user["id"]] for user in found["sample"]) == matching.split()
     assert (found["count"], found["exact"]) == (len(matching.split()), True)
+
+
+async def test_impossible_dates_match_no_date_filter(users: httpx.AsyncClient) -> None:
+    """An attribute is only a date if the calendar has that day."""
+    real = ["2024-02-29", "2000-02-29", "2023-02-28T10:00:00Z", "2023-04-30", "2023-12-31"]
+    impossible = ["2023-02-29", "1900-02-29", "2023-04-31", "2023-13-01", "2023-01-00", "0000-00-00"]
+    ids = {}
+    for day in real + impossible:
+        stored = await users.post("/users", json={"attributes": {"renewed": day}})
+        ids[stored.json()["id"]] = day
+    condition = {"field": "attributes.renewed", "less": "2025-01-01"}
+    found = (await users.post("/audiences/preview", json={"filter": condition})).json()
+    for user_id in ids:
+        await users.delete(f"/users/{user_id}")
+    assert sorted(ids[user["id"]] for user in found["sample"]) == sorted(real)
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,10 @@ _DATE_LETTERS = 10
 _DEVICE = "exists (select from push_tokens where user_id = users.id offset 0)"
 _MEMBER = "exists (select from audience_members where audience = {} and user_id = users.id offset 0)"
 _NUMBER = r"'^-?\d{1,100}(\.\d{1,100})?$'"
-_DATE = r"'^\d{4}-\d\d-\d\d(\D|$)'"
+_DAY = r"(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])|(0[13-9]|1[0-2])-(29|30)|(0[13578]|1[02])-31"
+_LEAP_YEAR = r"\d\d(0[48]|[2468][048]|[13579][26])|([02468][048]|[13579][26])00"
+# Only days that exist match. PostgreSQL 15 cannot try a cast without failing the whole statement.
+_DATE = rf"'^(\d{{4}}-({_DAY})|({_LEAP_YEAR})-02-29)(\D|$)'"
 
 
 @dataclass(frozen=True, slots=True)
