@@ -28,6 +28,7 @@ from tidings.contracts.notifications import (
     UserId,
     Variables,
 )
+from tidings.contracts.warnings import RequestWarning
 
 MAX_ITEMS = 1_000
 MAX_TOGETHER = 100
@@ -125,8 +126,8 @@ class BatchProblem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
 class BatchItem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The result for the notification at `index`, counted from 0: an `id` or a `problem`.
 
-    `replayed`: an earlier request or item had the same key and was accepted. `others` and `deduplicated` are
-    as in the response to a single request.
+    `replayed`: an earlier request or item had the same key and was accepted. `others`, `deduplicated` and
+    `warnings` are as in the response to a single request.
     """
 
     index: int
@@ -137,6 +138,7 @@ class BatchItem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     replayed: bool = False
     others: list[AcceptedBeside] = []
     deduplicated: bool = False
+    warnings: list[RequestWarning] = []
     problem: BatchProblem | None = None
 
 

@@ -1,7 +1,7 @@
 """The content for each channel: in templates, in requests, on the broker, and as it is sent."""
 
 from collections.abc import Mapping
-from typing import Any, Final, Literal, get_args, get_type_hints
+from typing import Annotated, Any, Final, Literal, get_args, get_type_hints
 
 import msgspec
 
@@ -66,6 +66,12 @@ class InlineContent(Incoming, ByChannel, frozen=True, kw_only=True, omit_default
     push: InlinePush | None = None
     inbox: InlineInbox | None = None
     sms: InlineSms | None = None
+    fill_unsubscribe_url: Annotated[
+        bool | None,
+        msgspec.Meta(
+            description="Replace exactly `{{ unsubscribe_url }}` with the recipient's link, on every channel"
+        ),
+    ] = None
 
 
 class MessageContent(msgspec.Struct, ByChannel, frozen=True, kw_only=True, omit_defaults=True):
@@ -76,6 +82,7 @@ class MessageContent(msgspec.Struct, ByChannel, frozen=True, kw_only=True, omit_
     push: RenderedPush | None = None
     inbox: RenderedInbox | None = None
     sms: RenderedSms | None = None
+    fill_unsubscribe_url: bool = False
 
 
 class RenderWarning(Outgoing, frozen=True, kw_only=True):

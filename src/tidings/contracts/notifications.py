@@ -11,6 +11,7 @@ from tidings.contracts.codes import Channel, Priority, Reached, Reason, Status
 from tidings.contracts.contents import InlineContent
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.recipients import To
+from tidings.contracts.warnings import RequestWarning
 
 SendAt = Annotated[
     datetime,
@@ -173,7 +174,8 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The response to an accepted request. The notification is committed and will not be lost.
 
     `others` lists the notifications on further channels; a fallback waits as `scheduled`. `deduplicated`: an
-    earlier request had the same `dedupe_key`, and `id` is its notification.
+    earlier request had the same `dedupe_key`, and `id` is its notification. `warnings` names probable
+    mistakes in the request.
     """
 
     id: UUID
@@ -182,6 +184,7 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     accepted_at: datetime
     others: list[AcceptedBeside] = []
     deduplicated: bool = False
+    warnings: list[RequestWarning] = []
 
 
 class TimelineEvent(Outgoing, frozen=True, kw_only=True):

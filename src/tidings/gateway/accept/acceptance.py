@@ -12,6 +12,7 @@ from structlog.contextvars import bind_contextvars, get_contextvars
 
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
+from tidings.contracts.unsubscribe_tag import tag_warnings
 from tidings.gateway.accept.fingerprints import fingerprint_of
 from tidings.gateway.accept.resolver import RequestResolver, sibling_id
 from tidings.gateway.limits.usage import CountedNotifications, RateLimitUsage, count_together
@@ -249,4 +250,5 @@ def _response(request: NewNotification, receipt: AcceptReceipt) -> Accepted:
         # A request with a used business key has become the notification of another request.
         others=[] if receipt.deduplicated else others,
         deduplicated=receipt.deduplicated,
+        warnings=list(tag_warnings(request.content)) if request.content else [],
     )

@@ -2,31 +2,42 @@
 
 from collections.abc import Iterator, Mapping
 
+import msgspec
+
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent, MessageContent
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.contracts.unsubscribe_tag import part_with_link
 from tidings.kit.errors import FieldFault, invalid_fields
 
 UNUSED_VARIABLES = FieldFault(
     field="$.variables",
     message="Variables only work with a template. Write the values into `content`, or use a template",
 )
+_SHORT_LINK = "https://example.com/unsubscribe/token"
+"""Stands for the recipient's link in checks. Only the worker knows the real one, and checks again."""
 
 
 def content_for(content: InlineContent, category: str | None, channel: Channel) -> MessageContent:
     """The content that the message on one channel carries."""
     on_channel = content.on(channel)
     rendered = {} if on_channel is None else {channel: on_channel.rendered()}
-    return MessageContent(category=category or DEFAULT_CATEGORY, **rendered)
+    return MessageContent(
+        category=category or DEFAULT_CATEGORY,
+        fill_unsubscribe_url=bool(content.fill_unsubscribe_url),
+        **rendered,
+    )
 
 
 def edited_content(content: InlineContent, old: MessageContent, channel: Channel) -> MessageContent:
-    """New content for a message that already has some.
+    """New content for a message that already has some. `fill_unsubscribe_url` stays, unless it is given.
 
     Raises:
         Unprocessable: the new content could not be sent.
     """
+    if content.fill_unsubscribe_url is None:
+        content = msgspec.structs.replace(content, fill_unsubscribe_url=old.fill_unsubscribe_url)
     faults = list(content_faults(content, {channel: "$.channel"}))
     if faults:
         raise invalid_fields(faults)
@@ -41,6 +52,8 @@ def content_faults(content: InlineContent, channels: Mapping[Channel, str]) -> I
             yield FieldFault(field=f"$.content.{channel}", message=message)
     for channel in Channel:
         if on_channel := content.on(channel):
+            if content.fill_unsubscribe_url:
+                on_channel = part_with_link(on_channel, _SHORT_LINK)
             for place, message in on_channel.faults():
                 yield FieldFault(field=f"$.content.{channel}{place}", message=message)
 

@@ -117,6 +117,7 @@ def accepted_item(index: int, accepted: Accepted, replayed: bool) -> BatchItem: 
         replayed=replayed,
         others=accepted.others,
         deduplicated=accepted.deduplicated,
+        warnings=accepted.warnings,
     )
 
 

@@ -104,7 +104,7 @@ def _with_moments(kept: StoredSchedule) -> Schedule:
 
 def _hidden(content: InlineContent) -> InlineContent:
     said = {channel: kind.saying(HIDDEN) for channel, kind in INLINE.items() if content.on(channel)}
-    return InlineContent(**said)
+    return msgspec.structs.replace(content, **said)
 
 
 def _first(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:

@@ -1,0 +1,61 @@
+"""The link to unsubscribe in content without a template."""
+
+import msgspec
+import pytest
+
+from tidings.contracts.base import UnfitText
+from tidings.contracts.codes import Channel
+from tidings.contracts.contents import INLINE, InlineContent, MessageContent
+from tidings.contracts.unsubscribe_tag import TAG, has_tag, with_link
+from tidings.gateway.accept.inline_content import content_faults, content_for, edited_content
+
+URL = "https://example.com/a&b/unsubscribe/" + "x" * 150
+
+
+def asking(channel: Channel, **fields: object) -> InlineContent:
+    return msgspec.convert({channel.value: fields, "fill_unsubscribe_url": True}, InlineContent)
+
+
+def sent(channel: Channel, **fields: object) -> MessageContent:
+    content = asking(channel, **fields)
+    assert not list(content_faults(content, {channel: "$.channel"}))
+    return with_link(content_for(content, None, channel), channel, URL)
+
+
+@pytest.mark.parametrize("channel", Channel)
+def test_tag_is_filled_in_on_every_channel(channel: Channel) -> None:
+    """The link replaces each exact tag, and nothing else."""
+    text = f"{TAG} {{{{unsubscribe_url}}}}"
+    content = InlineContent(**{channel: INLINE[channel].saying(text)}, fill_unsubscribe_url=True)
+    filled = with_link(content_for(content, None, channel), channel, URL)
+    assert has_tag(content, channel)
+    assert filled.on(channel) == INLINE[channel].saying(text.replace(TAG, URL)).rendered()
+
+
+def test_link_is_escaped_only_in_html() -> None:
+    """An ampersand in the address of the installation is an entity in HTML."""
+    email = sent(Channel.EMAIL, subject="News", html=f'<a href="{TAG}">', text=TAG).email
+    assert (email.html, email.text) == (f'<a href="{URL.replace("&", "&amp;")}">', URL)
+
+
+@pytest.mark.parametrize("channel", [Channel.PUSH, Channel.INBOX])
+def test_tag_can_be_the_link_of_a_button(channel: Channel) -> None:
+    """The tag counts as a valid link if it is filled in."""
+    content = sent(channel, title="News", actions=[{"id": "stop", "title": "Stop", "link": TAG}])
+    assert content.on(channel).actions[0].link == URL
+
+
+def test_parts_of_a_text_message_include_the_link() -> None:
+    """The link counts towards the parts, and towards their limit."""
+    assert sent(Channel.SMS, text=TAG).sms.parts == 2
+    with pytest.raises(UnfitText, match="The limit is 1"):
+        sent(Channel.SMS, text=TAG, manner={"max_parts": 1})
+
+
+@pytest.mark.parametrize(("given", "fills"), [(None, True), (False, False)])
+def test_edited_content_keeps_filling_in_the_tag(*, given: bool | None, fills: bool) -> None:
+    """New content for a dead letter changes `fill_unsubscribe_url` only if it has the field."""
+    old = asking(Channel.SMS, text=TAG)
+    new = msgspec.structs.replace(old, fill_unsubscribe_url=given)
+    edited = edited_content(new, content_for(old, None, Channel.SMS), Channel.SMS)
+    assert edited.fill_unsubscribe_url is fills
