@@ -38,7 +38,7 @@ def hidden(message: DeliveryMessage, *, deleted: str | None = None) -> DeliveryM
     content = message.content
     if content is not None and is_confidential(message):
         gone = content.on(message.channel) is None
-        content = _hidden_content(content.category, message.channel, HIDDEN if not gone else deleted)
+        content = _hidden_content(content, message.channel, HIDDEN if not gone else deleted)
     return msgspec.structs.replace(
         message, variables=hidden_variables(message.variables, paths, deleted=deleted), content=content
     )
@@ -86,7 +86,7 @@ def deleted(message: DeliveryMessage) -> DeliveryMessage:
         variables = with_value_at(variables, path, None)
     content = message.content
     if content is not None and is_confidential(message):
-        content = MessageContent(category=content.category)
+        content = _hidden_content(content, message.channel, None)
     return msgspec.structs.replace(message, variables=variables, content=content)
 
 
@@ -215,7 +215,6 @@ def with_old_words(content: MessageContent, old: MessageContent) -> MessageConte
     return msgspec.structs.replace(content, **new)
 
 
-def _hidden_content(category: str, channel: Channel, dots: str | None) -> MessageContent:
-    if dots is None:
-        return MessageContent(category=category)
-    return MessageContent(category=category, **{channel: RENDERED[channel].saying(dots)})
+def _hidden_content(content: MessageContent, channel: Channel, dots: str | None) -> MessageContent:
+    shown = {channel: None if dots is None else RENDERED[channel].saying(dots)}
+    return msgspec.structs.replace(content, **dict.fromkeys(Channel) | shown)
