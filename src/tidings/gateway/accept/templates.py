@@ -91,6 +91,17 @@ class TemplateChecks:
             raise _not_responding(error) from error
         return template is not None and any(name in names for names in template.variables.values())
 
+    async def compiled(self, template_id: str, version: int | None) -> CompiledTemplate | None:
+        """A `version` of a template, archived or not, by default the newest; None if it does not exist.
+
+        Raises:
+            Unavailable: the template service is not responding, and the version is not cached.
+        """
+        try:
+            return await self._template(template_id, version, surely=False)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            raise _not_responding(error) from error
+
     async def secrets_now(self, template_id: str, variables: Mapping[str, Any]) -> list[list[str]]:
         """The paths of the values that a template marks as secret; all paths if the template is not known."""
         try:
