@@ -63,6 +63,37 @@ class GatewaySettings(StorageSettings, frozen=True, kw_only=True):
         ]
         | None
     ) = None
+    intake_url: (
+        Annotated[
+            str,
+            Meta(
+                description="the HTTP port of the SMTP intake, for `tidings doctor` and alerts",
+                examples=["http://intake:8006"],
+            ),
+        ]
+        | None
+    ) = None
+    console_service_url: (
+        Annotated[
+            str,
+            Meta(
+                description="the console as the gateway reaches it, for `tidings doctor` and alerts",
+                examples=["http://console:8005"],
+            ),
+        ]
+        | None
+    ) = None
+    public_url: (
+        Annotated[
+            str,
+            Meta(
+                description="the gateway as recipients reach it; `tidings doctor` checks there whether a "
+                "proxy buffers the inbox's stream",
+                examples=["https://notify.example.com"],
+            ),
+        ]
+        | None
+    ) = None
     rabbitmq_api_url: (
         Annotated[
             str,
@@ -310,6 +341,11 @@ class GatewaySettings(StorageSettings, frozen=True, kw_only=True):
         """The addresses of the channels' services, by the names of the channels."""
         urls = {str(channel): getattr(self, f"{channel}_url", None) for channel in Channel}
         return {channel: url for channel, url in urls.items() if url}
+
+    @property
+    def front_end_urls(self) -> dict[str, str | None]:
+        """The addresses of the services that only use the public API, and do not have the service secret."""
+        return {"console": self.console_service_url, "intake": self.intake_url}
 
     @property
     def absent_channels(self) -> frozenset[Channel]:

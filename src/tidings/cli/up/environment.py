@@ -63,6 +63,8 @@ def service_environment(
         "TIDINGS_SMS_COUNTRIES": "GB,US",
         "TIDINGS_SMS_PROVIDERS_FILE": str(Path(__file__).with_name("sms-providers.toml")),
         "TIDINGS_CONSOLE_URL": ports.url("console"),
+        "TIDINGS_GATEWAY_CONSOLE_SERVICE_URL": ports.url("console"),
+        "TIDINGS_INTAKE_URL": ports.url("intake"),
         "TIDINGS_SIMULATOR_SERVICE_ACCOUNT_FILE": str(home.service_account),
         "TIDINGS_SIMULATOR_DEMO_API_KEY": state.api_key,
     }

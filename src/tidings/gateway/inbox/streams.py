@@ -9,6 +9,7 @@ from uuid import UUID
 from litestar import Request
 from litestar.datastructures import State
 from litestar.response import Stream
+from prometheus_client import Gauge
 
 from tidings.contracts.inboxes import InboxOwner
 from tidings.gateway.inbox.feed import CountFeed, Permission
@@ -19,8 +20,10 @@ EVENT_STREAM: Final = "text/event-stream"
 HEARTBEAT_SECONDS: Final = 20.0
 RETRY_MS: Final = (1_000, 8_000)
 """The delay before a reader connects again. It is random, so that readers do not all return together."""
-_HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
+HEADERS: Final = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
 _HEARTBEAT = b": still here\n\n"
+
+STREAMS = Gauge("tidings_inbox_streams", "Open streams of inbox counts")
 
 
 def stream_of(request: Request[Principal, None, State], feed: CountFeed, permission: Permission) -> Stream:
@@ -33,13 +36,13 @@ def stream_of(request: Request[Principal, None, State], feed: CountFeed, permiss
     owner = InboxOwner(user_id=UUID(caller.owner), sandbox=caller.sandbox)
     feed.admit(owner)
     left = (caller.ends_at - now()).total_seconds() if caller.ends_at else 0.0
-    return Stream(_events(feed, owner, permission, left), media_type=EVENT_STREAM, headers=_HEADERS)
+    return Stream(_events(feed, owner, permission, left), media_type=EVENT_STREAM, headers=HEADERS)
 
 
 async def _events(
     feed: CountFeed, owner: InboxOwner, permission: Permission, left: float
 ) -> AsyncGenerator[bytes, None]:
-    with feed.subscribed(owner, permission) as stream:
+    with feed.subscribed(owner, permission) as stream, STREAMS.track_inprogress():
         yield f"retry: {randint(*RETRY_MS)}\n\n".encode()  # noqa: S311 - no secret
         deadline = monotonic() + left
         while not stream.ended and (left := deadline - monotonic()) > 0:
