@@ -1,12 +1,15 @@
 """Large messages, and those that grow because PostgreSQL writes 1e300 with 300 zeros."""
 
+from datetime import timedelta
+
 import asyncpg
 import httpx
 
 from gateway.conftest import NewBody
 from support.polling import eventually
+from tidings.kit.ids import now
 
-LATER = "2027-06-30T12:00:00Z"
+LATER = (now() + timedelta(days=30)).isoformat()
 
 
 async def test_too_many_long_numbers(gateway: httpx.AsyncClient, new_body: NewBody) -> None:

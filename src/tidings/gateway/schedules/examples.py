@@ -1,6 +1,6 @@
 """Examples in the API description: a reminder on Monday morning, in the recipient's time zone."""
 
-from datetime import UTC, datetime, timedelta
+from datetime import timedelta
 from uuid import UUID
 
 import msgspec
@@ -16,9 +16,11 @@ from tidings.contracts.schedules import (
     ScheduleStatus,
 )
 from tidings.gateway.search.examples import USER_ID
+from tidings.kit.ids import now
 
-AT = datetime(2027, 1, 29, 12, tzinfo=UTC)
-NEXT = datetime(2027, 2, 1, 9, tzinfo=UTC)
+AT = now().replace(hour=12, minute=0, second=0, microsecond=0)
+"""Today, because a schedule with a start more than a year ago is rejected."""
+NEXT = AT.replace(hour=9) + timedelta(days=7 - AT.weekday())
 
 NEW = NewSchedule(
     name="Weekly reminder",
