@@ -1,10 +1,12 @@
 """Servers and credentials that every suite uses. The servers run for one session."""
 
+import asyncio
 import gc
 import os
 import re
 import subprocess
 import tempfile
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from pathlib import Path
 
@@ -19,6 +21,7 @@ from xdist.workermanage import WorkerController
 from support.leftovers import watch_this_run
 from support.needs import needs_process
 from support.postgres import PostgresNode
+from support.seeds import Seeds
 from support.servers import SERVICE_SECRET, ValkeyNode, create_database, provision
 from support.serving import SERVICE_PROCESSES
 from support.systems import EndingSystems, system_in
@@ -26,9 +29,14 @@ from tidings.kit.auth import ServiceTokens
 from tidings.kit.http.process import COLLECT_EVERY
 
 # Timing belongs in benchmarks/, so a slow machine never causes a failure.
-# Few examples do: outside CI each run has others, and in CI more of them would be the same every time.
+# Few examples are enough, because each seed has others. Only the seed chooses them, also in CI.
 settings.register_profile(
-    "unhurried", settings(), max_examples=10, deadline=None, suppress_health_check=[HealthCheck.too_slow]
+    "unhurried",
+    max_examples=10,
+    deadline=None,
+    derandomize=False,
+    database=None,
+    suppress_health_check=[HealthCheck.too_slow],
 )
 settings.load_profile("unhurried")
 
@@ -37,9 +45,17 @@ SELDOM = 50
 """How many partial garbage collections precede a full one, which visits all running services."""
 LONGEST_SYSTEMS = ("@real", "@console")
 """These two have the most to do. If they started last, the other processes would wait for them at the end."""
+BEFORE_MIDNIGHT_SECONDS = 45
+"""No test starts this shortly before midnight in UTC, when the servers reset all daily limits."""
 
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _WATCH = pytest.StashKey[subprocess.Popen[bytes]]()
+
+
+def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
+    """Seed all random values. The default is fixed, so that the same code gets the same values."""
+    parser.addoption("--seed", type=int, default=1, help="Seed of all random values in tests. [default: 1]")
+    pluginmanager.register(Seeds())
 
 
 def pytest_make_parametrize_id(val: object, argname: str) -> str | None:
@@ -146,6 +162,25 @@ def _order(item: pytest.Item) -> tuple[bool, bool, bool, str]:
         item.get_closest_marker("journey") is None,
         system or "",
     )
+
+
+def _until_midnight() -> float:
+    """The seconds until midnight if it is near, and otherwise 0."""
+    left = -time.time() % 86_400
+    return left if left < BEFORE_MIDNIGHT_SECONDS else 0
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Function) -> None:
+    """Only tests near midnight get the fixture that waits, because it would slow down all others."""
+    if _until_midnight():
+        item.fixturenames.append("_next_day")
+
+
+@pytest.fixture
+async def _next_day() -> None:
+    """Waits for midnight, while the services in this process keep running."""
+    await asyncio.sleep(_until_midnight())
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import secrets
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -18,7 +19,7 @@ pytestmark = pytest.mark.journey
 
 RUN_SECONDS = 500.0
 """The limit for a hanging run. A run takes a minute, or five on a very busy machine."""
-FEW = ("--notifications", "120", "--rate", "40", "--seed", "7")
+FEW = ("--notifications", "120", "--rate", "40")
 ON_DATABASE = ("--broker", "database")
 
 
@@ -30,8 +31,8 @@ def folder() -> Iterator[Path]:
 
 
 async def prove(folder: Path, *message: str) -> tuple[int, str]:
-    """Run the command; returns its exit code and output."""
-    process = await start_command(folder, "prove", *message)
+    """Run the command with a seed from that of the run; returns its exit code and output."""
+    process = await start_command(folder, "prove", "--seed", str(secrets.randbelow(1_000_000)), *message)
     try:
         async with asyncio.timeout(RUN_SECONDS):
             return await process.wait(), output_of(folder)
@@ -67,7 +68,7 @@ async def test_proof_without_losses(folder: Path) -> None:
 async def test_proof_of_a_broadcast(folder: Path) -> None:
     """With every process killed, each user of a broadcast gets the email, and no other."""
     files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
-    message = ("--broadcast", "500", "--rate", "50", "--seed", "7", "--kills", "1")
+    message = ("--broadcast", "500", "--rate", "50", "--kills", "1")
     code, shown = await prove(folder, *message, *ON_DATABASE, *files)
     assert code == 0, shown
     report = report_of(folder)

@@ -2,7 +2,6 @@
 
 import os
 import re
-import secrets
 import shutil
 import signal
 import socket
@@ -48,7 +47,8 @@ class RabbitNode:
         beside: "RabbitNode | None" = None,
     ) -> None:
         self._folder = Path(tempfile.mkdtemp(prefix="tidings-rabbit-"))
-        self.name = f"tidings-{secrets.token_hex(4)}@localhost"
+        # The name is not seeded, because all nodes on this machine need different ones.
+        self.name = f"tidings-{os.urandom(4).hex()}@localhost"
         self._port = port or free_port()
         self._dist_port, self._epmd_port = free_port(), beside._epmd_port if beside else free_port()
         self._beside = beside

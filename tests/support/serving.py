@@ -30,8 +30,7 @@ services."""
 FEW_OR_MANY_CASES = pytest.mark.parametrize(
     "cases", [pytest.param(2, id="few"), pytest.param(40, id="many", marks=pytest.mark.long)]
 )
-"""Generated requests for each operation of a description. They are always the same, so a longer run finds
-more."""
+"""Generated requests for each operation of a description. A longer run or another seed finds more."""
 SERVICE_PROCESSES = Forks()
 """Starts services as processes without importing everything each time. It is closed at the end of the run."""
 

@@ -81,8 +81,6 @@ def try_operation(operation: Operation, headers: dict[str, str], cases: int) -> 
     @settings(
         max_examples=cases,
         deadline=None,
-        derandomize=True,
-        database=None,
         phases=[Phase.explicit, Phase.generate],
         suppress_health_check=list(HealthCheck),
     )

@@ -104,8 +104,6 @@ def try_operation(operation: Operation, person: str, headers: dict[str, str], ca
     @settings(
         max_examples=cases,
         deadline=None,
-        database=None,
-        derandomize=True,
         phases=[Phase.generate],
         suppress_health_check=list(HealthCheck),
     )

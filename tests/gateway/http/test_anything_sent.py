@@ -148,8 +148,6 @@ def try_operation(
 
     @settings(
         max_examples=cases,
-        database=None,
-        derandomize=True,
         phases=[Phase.explicit, Phase.generate],
         suppress_health_check=list(HealthCheck),
     )
@@ -170,7 +168,7 @@ def try_operation(
 
     checks = CHECKS[1:] if operation.label in BY_CHANNELS else CHECKS
     statuses: set[int] = set()
-    # Generated values depend on the loaded modules, so an acceptable request is always sent too.
+    # Generated requests may all be invalid, so an acceptable request is always sent too.
     known = operation.Case(path_parameters={one.name: "x" for one in operation.path_parameters})
     for shown in [generate_one(one) for one in operation.get_strategies_from_examples()] or [known]:
         send = example(case=shown, deliverable=True, there=True)(send)
