@@ -35,6 +35,8 @@ async def database(postgres_admin_url):
         await owner.close()
     admin = await asyncpg.connect(database)
     await admin.execute(ROWS.read_text())
+    # The history of callbacks is deleted by its age, even without a retention period.
+    await admin.execute("update gateway.callback_deliveries set created_at = now()")
     await admin.close()
     return database
 

@@ -42,7 +42,7 @@ LATER = datetime.now(UTC) + timedelta(hours=1)
         ),
         ({"notification": {"email": {"sender": "nobody"}}}, "unknown_sender", "$.notification.email.sender"),
         ({"send_at": "2027-01-01T00:00:00"}, "naive_time", "$.send_at"),
-        ({"send_at": "2037-01-01T00:00:00Z"}, "too_far_ahead", "$.send_at"),
+        ({"send_at": (LATER + timedelta(days=400)).isoformat()}, "too_far_ahead", "$.send_at"),
         ({"send_at_local": LATER.replace(tzinfo=None).isoformat()}, "invalid_request", "$.late"),
         ({"late": "now"}, "invalid_request", "$.late"),
         ({"per_second": 0}, "invalid_request", "$.per_second"),

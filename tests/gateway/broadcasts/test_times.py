@@ -14,6 +14,8 @@ from tidings.contracts.codes import Channel
 from tidings.gateway.broadcasts.rules import recipient_lister
 
 HONOLULU, BERLIN, TOKYO = "Pacific/Honolulu", "Europe/Berlin", "Asia/Tokyo"
+LAGOS = "Africa/Lagos"
+"""Tests that use the real time need a zone whose clock never changes."""
 
 
 def wall(zone: str, **ahead: float) -> str:
@@ -29,16 +31,15 @@ async def due(admin: asyncpg.Connection, broadcast_id: str, user_id: str) -> dat
 
 async def test_local_time(caster: Caster, audience: Audience, admin: asyncpg.Connection):
     """Each recipient gets it at the same local time, or on the next day if that time has already passed."""
-    tokyo, berlin, honolulu = await audience.join(
-        *(person for zone in (TOKYO, BERLIN, HONOLULU) for person in people(1, time_zone=zone))
+    tokyo, lagos, honolulu = await audience.join(
+        *(person for zone in (TOKYO, LAGOS, HONOLULU) for person in people(1, time_zone=zone))
     )
-    broadcast_id = await caster.send(audience, send_at_local=wall(BERLIN, hours=1), late="next_day")
+    broadcast_id = await caster.send(audience, send_at_local=wall(LAGOS, hours=1), late="next_day")
     await caster.wait_for(broadcast_id, "running", people=3, waiting=3, complete=True)
     in_an_hour = datetime.now(UTC) + timedelta(hours=1)
-    dues = [await due(admin, broadcast_id, one) for one in (berlin, honolulu, tokyo)]
+    dues = [await due(admin, broadcast_id, one) for one in (lagos, honolulu, tokyo)]
     hours = [round((at - in_an_hour).total_seconds() / 3600) for at in dues]
-    summer = datetime.now(ZoneInfo(BERLIN)).utcoffset() != timedelta(hours=1)
-    assert hours == ([0, 12, 17] if summer else [0, 11, 16])
+    assert hours == [0, 11, 16]
     # A day later, and after a pause of 25 hours, nobody is too late.
     await caster.change(broadcast_id, "pause")
     await admin.execute("update broadcast_recipients set due_at = due_at - interval '2 days'")
@@ -50,10 +51,10 @@ async def test_local_time(caster: Caster, audience: Audience, admin: asyncpg.Con
 async def test_recipients_who_are_late(caster: Caster, audience: Audience):
     """Recipients whose time has passed at the start are skipped, or get the notification now."""
     await audience.join(*people(1, time_zone=TOKYO), *people(1, time_zone=HONOLULU))
-    skipping = await caster.send(audience, send_at_local=wall(BERLIN), late="skip")
+    skipping = await caster.send(audience, send_at_local=wall(LAGOS), late="skip")
     found = await caster.wait_for(skipping, people=2, waiting=1, skipped=1, complete=True)
     assert found["progress"]["reasons"] == [{"outcome": "skipped", "reason": "too_late", "count": 1}]
-    now = await caster.send(audience, send_at_local=wall(BERLIN), late="now")
+    now = await caster.send(audience, send_at_local=wall(LAGOS), late="now")
     (early,) = await caster.created(now, 1)
     await caster.report([early])
     found = await caster.wait_for(now, "running", people=2, waiting=1, sent=1)
