@@ -11,6 +11,7 @@ import pytest
 from gateway.conftest import API_KEY
 from gateway.email_service import *  # noqa: F403 - its fixtures
 from gateway.email_service import EmailService, Engines
+from support.ports import free_port
 from support.servers import client_of
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
@@ -42,6 +43,8 @@ async def brands(
         broker_url=engines.broker_url,
         cache_url=engines.cache_url,
         email_url=email_service.url,
+        # The gateway accepts notifications for these channels, although their services are down.
+        **{f"{channel}_url": f"http://127.0.0.1:{free_port()}" for channel in settings.absent_channels},
     )
     async with open_app(known) as app, client_of(app, API_KEY) as admin:
         for brand in ("shop", "club"):

@@ -1,10 +1,11 @@
-"""An API key that is limited to one brand's sender cannot send emails as another brand."""
+"""An API key that is limited to one brand's sender cannot send as another brand."""
 
 from collections.abc import AsyncIterator
 from typing import Any
 
 import asyncpg
 import httpx
+import msgspec
 import pytest
 
 from gateway.conftest import NewBody
@@ -13,15 +14,21 @@ from gateway.schedules.conftest import made_by, read_schedule, turn_back, wall
 from gateway.senders.conftest import Brands, put
 from support.polling import eventually
 from support.world import World
+from tidings.contracts.codes import Channel
+from tidings.contracts.contents import INLINE
 
 SEND = "/v1/notifications"
 NOT_ALLOWED = (403, "sender_not_allowed")
 TEXT = {"email": {"subject": "News", "text": "There is news."}}
+ON_CHANNEL = {
+    channel: {"channel": channel, "content": {channel: msgspec.to_builtins(INLINE[channel].saying("News"))}}
+    for channel in Channel
+}
 
 FOREIGN: dict[str, dict[str, Any]] = {
     "sender of the request": {"email": {"sender": "club"}},
     "default sender": {"email": {"sender": "default"}},
-    "sender of the category": {"category": "club"},
+    **{f"category on {channel}": body | {"category": "club"} for channel, body in ON_CHANNEL.items()},
     "email as fallback": {
         "channel": "push",
         "content": TEXT | {"push": {"title": "News"}},
@@ -96,13 +103,16 @@ async def test_sender_is_part_of_the_request(brands: Brands, news: NewBody) -> N
     assert [result(answer) for answer in sent] == [(202, None), (422, "idempotency_key_reused")]
 
 
-async def test_foreign_notification_cannot_be_sent_again(brands: Brands, news: NewBody) -> None:
+@pytest.mark.parametrize("channel", Channel)
+async def test_foreign_notification_cannot_be_sent_again(
+    brands: Brands, news: NewBody, channel: Channel
+) -> None:
     """A limited key can send notifications of others again only if they come from one of its senders."""
     answers = []
-    for changed in ({"email": {"sender": "club"}}, {"category": "club"}, {}, {"category": "shop"}):
-        sent = (await brands.admin.post(SEND, json=news(**changed))).json()["id"]
+    for changed in ({"category": "club"}, {}, {"category": "shop"}):
+        sent = (await brands.admin.post(SEND, json=news(**ON_CHANNEL[channel], **changed))).json()["id"]
         answers.append(await brands.shop.post(f"{SEND}/{sent}/repeat", json={}))
-    assert [result(answer) for answer in answers] == [NOT_ALLOWED] * 3 + [(202, None)]
+    assert [result(answer) for answer in answers] == [NOT_ALLOWED] * 2 + [(202, None)]
 
 
 async def test_schedule_keeps_the_limit_of_its_key(
@@ -161,6 +171,30 @@ async def test_limited_key_cannot_change_senders(brands: Brands) -> None:
     ]
     assert [result(answer) for answer in changes] == [NOT_ALLOWED] * 3
     assert [[one["id"] for one in page.json()["senders"]] for page in found] == [["shop"], []]
+
+
+async def test_limited_key_changes_only_its_own_categories(brands: Brands) -> None:
+    """It cannot take, change or delete the category of another brand, or one that all brands share."""
+    for category in ("club", "marketing"):
+        path = f"/v1/categories/{category}"
+        before = (await brands.admin.get(path)).json()
+        answers = [
+            await brands.shop.put(path, json={"name": "Mine", "sender": "shop"}),
+            await brands.shop.put(path, json={"name": "Mine"}),
+            await brands.shop.delete(path),
+        ]
+        assert [result(answer) for answer in answers] == [NOT_ALLOWED] * 3
+        assert (await brands.admin.get(path)).json() == before
+    built_in = {"name": "Mine", "required": True, "sender": "shop"}
+    assert result(await brands.shop.put("/v1/categories/transactional", json=built_in)) == NOT_ALLOWED
+    allowed = [
+        await brands.shop.put("/v1/categories/offers", json={"name": "Offers", "sender": "shop"}),
+        await brands.shop.put("/v1/categories/offers", json={"name": "Sales", "sender": "shop"}),
+        await brands.shop.delete("/v1/categories/offers"),
+        await brands.shop.put("/v1/categories/tips", json={"name": "Tips"}),
+        await brands.shop.put("/v1/categories/tips", json={"name": "Tips"}),
+    ]
+    assert [answer.status_code for answer in allowed] == [201, 200, 204, 201, 200]
 
 
 async def test_sender_with_unknown_domain(brands: Brands) -> None:

@@ -10,7 +10,6 @@ import msgspec
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
-from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
@@ -60,7 +59,7 @@ class RequestResolver:
     ) -> None:
         self.recipients = recipients
         self.templates = templates
-        self._senders = senders
+        self.senders = senders
         self._absent = absent
         """The channels whose services this installation does not run."""
 
@@ -129,8 +128,8 @@ class RequestResolver:
                 request.template_id, request.variables, channels, surely=surely
             )
         requested = email.parts.sender if email.parts else None
-        if Channel.EMAIL in channels and (requested or caller.senders):
-            await self._senders.check(requested, template.category, caller.senders)
+        if requested or caller.senders:
+            await self.senders.check(requested, template.category, caller.senders)
         return _CheckedContent(channels, email, template)
 
     async def resolve_again(
@@ -157,25 +156,16 @@ class RequestResolver:
         if message.content is not None:
             if message.variables:
                 raise invalid_fields([UNUSED_VARIABLES])
-            email = await self._email_again(message, message.content.category, key_senders)
-            return msgspec.structs.replace(message, template_version=INLINE_VERSION, email=email)
+            message = await self.senders.check_again(message, message.content.category, key_senders)
+            return msgspec.structs.replace(message, template_version=INLINE_VERSION)
         template = await self.templates.check(
             message.template_id, message.variables, channels, version=version, surely=surely
         )
         secrets = message.secrets
         if template.secrets is not None:
             secrets = [[VARIABLES, *path] for path in template.secrets]
-        email = await self._email_again(message, template.category, key_senders)
-        return msgspec.structs.replace(
-            message, template_version=template.version, secrets=secrets, email=email
-        )
-
-    async def _email_again(
-        self, message: DeliveryMessage, category: str | None, key_senders: Sequence[str]
-    ) -> EmailParts | None:
-        if message.channel is not Channel.EMAIL:
-            return message.email
-        return await self._senders.check_again(message.email, category, key_senders)
+        message = await self.senders.check_again(message, template.category, key_senders)
+        return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
 
 
 def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:

@@ -1,4 +1,4 @@
-"""Checks the senders of emails: they exist, and the API key can use them."""
+"""Checks the senders of notifications on every channel: they exist, and the API key can use them."""
 
 from collections.abc import Sequence
 
@@ -8,6 +8,7 @@ import structlog
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.email import EmailParts
+from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.kit.errors import Forbidden, invalid_field
 
@@ -18,13 +19,13 @@ log = structlog.get_logger(__name__)
 
 
 class SenderChecks:
-    """Checks the senders of emails. If the user service is not responding, the worker checks them."""
+    """Checks senders. If the user service is not responding, the worker checks them."""
 
     def __init__(self, users: UsersClient) -> None:
         self._users = users
 
     async def check(self, requested: str | None, category_id: str | None, key_senders: Sequence[str]) -> str:
-        """The id of the sender of an email. `category_id` is None if the template is not known.
+        """The id of the sender of a notification. `category_id` is None if the template is not known.
 
         Raises:
             Forbidden: `sender_not_allowed`.
@@ -39,9 +40,9 @@ class SenderChecks:
         return choice.id
 
     async def check_again(
-        self, parts: EmailParts | None, category_id: str | None, key_senders: Sequence[str]
-    ) -> EmailParts | None:
-        """The options of a stored email, which a caller with these `key_senders` sends again.
+        self, message: DeliveryMessage, category_id: str | None, key_senders: Sequence[str]
+    ) -> DeliveryMessage:
+        """A stored message that a caller with these `key_senders` sends, limited to the senders of both keys.
 
         The API key that sent it first must be able to use the sender, and the caller as well.
 
@@ -49,16 +50,17 @@ class SenderChecks:
             Forbidden: `sender_not_allowed`.
             Unprocessable: `unknown_sender`.
         """
-        first = EmailParts() if parts is None else parts
+        first = message.email or EmailParts()
         if not (first.sender or first.key_senders or key_senders):
-            return parts
+            return message
         chosen = await self.check(first.sender, category_id, first.key_senders)
         if not key_senders:
-            return parts
+            return message
         _refuse(choose_sender(chosen, None, key_senders).refusal)
         both = [one for one in key_senders if not first.key_senders or one in first.key_senders]
         # The chosen one is the first, so it stays the sender if nothing else names one.
-        return msgspec.structs.replace(first, key_senders=list(dict.fromkeys([chosen, *both])))
+        limited = msgspec.structs.replace(first, key_senders=list(dict.fromkeys([chosen, *both])))
+        return msgspec.structs.replace(message, email=limited)
 
     async def _sender_of(self, category_id: str) -> str | None:
         try:

@@ -9,10 +9,9 @@ from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
-from tidings.contracts.senders import choose_sender
 from tidings.contracts.users import Categories, Category, CategoryWords, NewCategory
 from tidings.kit.auth import AuthenticatedRequest, requires
-from tidings.kit.errors import FieldFault, Forbidden
+from tidings.kit.errors import FieldFault
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.problems import refusals
@@ -25,6 +24,7 @@ WRITE = [requires("users:write")]
 TAGS = ["categories"]
 CATEGORY = Resource("category", code="unknown_category")
 UNKNOWN = "`unknown_category`"
+NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
 
 NEWS = NewCategory(
     name="News and offers",
@@ -63,7 +63,7 @@ async def list_categories(category_store: Store, cursor: Cursor = None, limit: P
         201: ResponseSpec(Category, description="The category was created"),
         **refusals(
             {
-                403: "`missing_scope` or `sender_not_allowed`",
+                403: NOT_ALLOWED,
                 409: "`built_in_category` or `too_many_categories`",
                 422: "`unknown_sender`, or `invalid_request`: `errors` lists each invalid field",
             }
@@ -78,10 +78,7 @@ async def put_category(
 ) -> Response[Category]:
     """Stores a category of notifications. A `required` category cannot be off by default."""
     refuse([*_id_faults(category_id), *unstorable(data), *_required_but_off(data)])
-    refusal = choose_sender(data.sender, None, request.user.senders).refusal if data.sender else None
-    if refusal is not None:
-        raise Forbidden(refusal, code="sender_not_allowed")
-    category, is_new = await category_store.put(category_id, data, actor=request.user.owner)
+    category, is_new = await category_store.put(category_id, data, request.user)
     return Response(category, status_code=201 if is_new else 200)
 
 
@@ -104,7 +101,9 @@ async def read_category(category_id: FromPath[str], category_store: Store) -> Ca
     guards=WRITE,
     tags=TAGS,
     summary="Delete a category",
-    responses=refusals({404: "`unknown_category`: This is not a valid id", 409: "`built_in_category`"}),
+    responses=refusals(
+        {403: NOT_ALLOWED, 404: "`unknown_category`: This is not a valid id", 409: "`built_in_category`"}
+    ),
 )
 async def remove_category(
     category_id: FromPath[str], category_store: Store, request: AuthenticatedRequest
@@ -115,7 +114,7 @@ async def remove_category(
     """
     if not is_slug(category_id):
         raise CATEGORY.missing(category_id)
-    await category_store.remove(category_id, actor=request.user.owner)
+    await category_store.remove(category_id, request.user)
 
 
 ROUTES: list[ControllerRouterHandler] = [list_categories, put_category, read_category, remove_category]

@@ -4,11 +4,12 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.codes import Channel
-from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.users import Category, NewCategory
 from tidings.kit.audit.store import record
+from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
-from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.errors import Conflict, Forbidden, invalid_field
 
 BUILT_IN = frozenset({"transactional", "security"})
 """Always required, because services must be able to send such notifications."""
@@ -65,11 +66,12 @@ class CategoryStore:
             row = await connection.fetchrow(_READ, category_id)
         return None if row is None else _category(row)
 
-    async def put(self, category_id: str, new: NewCategory, *, actor: str) -> tuple[Category, bool]:
+    async def put(self, category_id: str, new: NewCategory, caller: Principal) -> tuple[Category, bool]:
         """Add or replace a category; returns whether it is new.
 
         Raises:
             Conflict: a built-in category would no longer be required, or there are 200 already.
+            Forbidden: `sender_not_allowed`.
             Unprocessable: `unknown_sender`.
         """
         if category_id in BUILT_IN and not new.required:
@@ -88,6 +90,7 @@ class CategoryStore:
         )
         async with self._database.transaction() as connection:
             await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
+            await _check_caller(connection, caller, category_id, new)
             await _check_sender(connection, new.sender)
             (counts,) = await connection.fetch(_COUNT, category_id)
             if not counts["known"] and counts["count"] >= MAX_CATEGORIES:
@@ -97,26 +100,45 @@ class CategoryStore:
                 )
             (row,) = await connection.fetch(_PUT, category_id, *fields)
             action = "category.replaced" if counts["known"] else "category.created"
-            await record(connection, actor, action, category_id, msgspec.to_builtins(new))
+            await record(connection, caller.owner, action, category_id, msgspec.to_builtins(new))
         return _category(row), not counts["known"]
 
-    async def remove(self, category_id: str, *, actor: str) -> None:
+    async def remove(self, category_id: str, caller: Principal) -> None:
         """Delete a category, if it exists. The choices that users made for it are kept.
 
         Raises:
             Conflict: the category is built in.
+            Forbidden: `sender_not_allowed`.
         """
         if category_id in BUILT_IN:
             raise _built_in(category_id)
         async with self._database.transaction() as connection:
+            await connection.execute(_ONE_WRITER)
+            await _check_caller(connection, caller, category_id, None)
             if await connection.fetchval(_REMOVE, category_id):
-                await record(connection, actor, "category.deleted", category_id)
+                await record(connection, caller.owner, "category.deleted", category_id)
 
 
 async def categories_by_id(connection: Connection) -> dict[str, Category]:
     """All categories without translations, as the transaction of `connection` sees them."""
     rows = await connection.fetch(_READ_ALL)
     return {row["id"]: _category(row) for row in rows}
+
+
+async def _check_caller(
+    connection: Connection, caller: Principal, category_id: str, new: NewCategory | None
+) -> None:
+    """An API key that is limited to senders changes only their categories. Without `new`, it deletes one."""
+    if not caller.senders:
+        return
+    row = await connection.fetchrow(_READ, category_id)
+    stored = row and msgspec.convert(_category(row), NewCategory, from_attributes=True)
+    if stored and stored.sender is None and stored != new:
+        message = f"All senders share the category {category_id}, so a limited API key cannot change it"
+        raise Forbidden(message, code="sender_not_allowed")
+    for sender in (one.sender for one in (stored, new) if one and one.sender):
+        if refusal := choose_sender(sender, None, caller.senders).refusal:
+            raise Forbidden(refusal, code="sender_not_allowed")
 
 
 async def _check_sender(connection: Connection, sender: str | None) -> None:
