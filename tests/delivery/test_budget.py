@@ -32,12 +32,14 @@ def shared(workers: list[Budgets], config: ProviderConfig) -> list[Budget]:
 async def test_daily_budget_is_shared_by_workers(workers: list[Budgets]) -> None:
     """Of many simultaneous reservations in all workers, exactly as many succeed as the day allows."""
     budgets = shared(workers, ProviderConfig(per_day=10))
-    waits = await asyncio.gather(*(budget.reserve(30) for budget in budgets for _ in range(10)))
+    waits = await asyncio.gather(
+        *(budget.reserve(30, Priority.CRITICAL) for budget in budgets for _ in range(10))
+    )
     assert waits.count(0.0) == 10
     assert waits.count(None) == 20
     assert [await budget.reserve(30) for budget in budgets] == [None] * 3
-    assert all(0 < budget.wait() <= 86_400 for budget in budgets)
-    assert budgets[0].words == "its budget of 10 a day is spent"
+    assert all(0 < budget.wait(Priority.CRITICAL) <= 86_400 for budget in budgets)
+    assert budgets[0].words[Priority.CRITICAL] == "its budget of 10 a day is spent"
 
 
 async def test_budget_per_second_spaces_reservations(workers: list[Budgets]) -> None:
@@ -78,7 +80,7 @@ async def test_budget_reserves_nothing_beyond_patience(workers: list[Budgets]) -
     budget, other, _ = shared(workers, ProviderConfig(per_second=0.04))
     assert await budget.reserve(1) == 0
     assert [await budget.reserve(1) for _ in range(5)] == [None] * 5
-    assert budget.wait() == 0  # a longer patience would be enough
+    assert budget.wait(Priority.BULK) == 0  # a longer patience would be enough
     wait = await other.reserve(LONGEST_PATIENCE)
     assert wait is not None
     assert 0 < wait <= 25
@@ -89,8 +91,9 @@ async def test_budget_knows_when_asking_again_is_pointless(workers: list[Budgets
     budget = shared(workers, ProviderConfig(per_second=0.01))[0]
     assert await budget.reserve(LONGEST_PATIENCE) == 0
     assert await budget.reserve(LONGEST_PATIENCE) is None
-    assert 0 < budget.wait() <= 100 - LONGEST_PATIENCE
-    assert budget.words == "its budget of 0.01 a second is spent"
+    assert 0 < budget.wait(Priority.BULK) <= 100 - LONGEST_PATIENCE
+    assert budget.wait(Priority.CRITICAL) == 0
+    assert budget.words[Priority.BULK] == "its budget of 0.01 a second is spent"
 
 
 async def test_budget_allows_short_bursts(workers: list[Budgets]) -> None:
@@ -113,4 +116,4 @@ async def test_budget_is_unlimited_without_redis() -> None:
         budget = Budgets(redis, Channel.EMAIL).of("smtp", ProviderConfig(per_day=1))
         node.stop()
         assert [await budget.reserve(0) for _ in range(3)] == [0.0] * 3
-        assert budget.wait() == 0
+        assert budget.wait(Priority.BULK) == 0

@@ -110,7 +110,7 @@ async def test_wait_for_provider_has_a_limit(down: EmailSettings, new_message: N
     """After the time limit, a waiting handler is told that no provider is available."""
     async with open_desk(down) as desk:
         await fail(desk, new_message)
-        async with desk.runtime.backpressure.entered(0.01) as entry:
+        async with desk.runtime.backpressure.entered(Priority.NORMAL, 0.01) as entry:
             assert entry is Entry.HELD
 
 
@@ -202,7 +202,7 @@ async def test_used_up_budget_parks_messages(
     *, ways: Ways, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
     """All workers share a daily budget. Messages beyond it wait, and none fails."""
-    settings = ways(smtp(f"relay-{free_port()}", simulator, per_day=3))
+    settings = ways(smtp(f"relay-{free_port()}", simulator, per_day=4))
     beyond = new_message()
     async with open_desk(settings) as one, open_desk(settings) as other:
         for desk in (one, other, one):
@@ -213,7 +213,7 @@ async def test_used_up_budget_parks_messages(
     assert not settlement.counted
     assert (event.status, event.reason) == (Status.PARKED, Reason.BUDGET_SPENT)
     assert event.detail is not None
-    assert "its budget of 3 a day is spent" in event.detail
+    assert "its budget of 4 a day is spent, except for 1 reserved for higher priorities" in event.detail
     assert len(await emails_to(simulator, address)) == 3
 
 

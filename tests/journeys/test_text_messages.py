@@ -89,7 +89,7 @@ async def test_rejected_text_does_not_count_towards_the_cap(stack):
     """If a number got too many texts, a rejected one takes no place in the frequency cap."""
     first, second = british(), british()
     user_id = await person_with(stack, phone=first)
-    caps = {"frequency_caps": [{"most": 6, "per": "day"}]}
+    caps = {"frequency_caps": [{"most": 5, "per": "day"}]}
     preferences = f"{stack.gateway}/v1/users/{user_id}/preferences"
     (await stack.http.put(preferences, json=caps)).raise_for_status()
 
@@ -97,10 +97,19 @@ async def test_rejected_text_does_not_count_towards_the_cap(stack):
         sent = await send(stack, user_id=user_id, priority="normal")
         return (await stack.wait_settled(sent["id"]))["reason"]
 
-    assert [await end_of_next() for _ in range(6)] == [None] * 5 + ["number_limit"]
+    assert [await end_of_next() for _ in range(5)] == [None] * 4 + ["number_limit"]
     moved = await stack.http.patch(f"{stack.gateway}/v1/users/{user_id}", json={"phone": second})
     moved.raise_for_status()
     assert [await end_of_next() for _ in range(2)] == [None, "frequency_capped"]
+
+
+async def test_code_arrives_after_many_updates(stack):
+    """Ordinary text messages cannot use up a number's hour, and codes cannot exceed it."""
+    phone, ends = british(), []
+    for priority in ["normal"] * 5 + ["critical"] * 2:
+        sent = await send(stack, to=phone, priority=priority)
+        ends.append((await stack.wait_settled(sent["id"]))["reason"])
+    assert ends == [None] * 4 + ["number_limit", None, "number_limit"]
 
 
 async def test_unsent_texts_do_not_use_up_the_limit(stack):

@@ -10,13 +10,14 @@ from prometheus_client import REGISTRY
 
 from support.outbound_messages import new_message, parcel_of
 from support.servers import ValkeyNode
+from tidings.contracts.allowances import NewForecast
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.sms import RenderedSms
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
 from tidings.sms.composed_sms import ComposedSms
-from tidings.sms.limits import WITHOUT_REDIS, SmsGuard, SmsLimits
+from tidings.sms.limits import HOUR, WITHOUT_REDIS, SmsGuard, SmsLimits
 
 _numbers = count()
 LIMITS = SmsLimits({"GB"}, other_countries_per_day=100, number_per_hour=2)
@@ -35,9 +36,11 @@ def british():
     return f"+4479{next(_numbers):05}123"
 
 
-def sms(phone, **fields):
-    """A text message to a number."""
-    return parcel_of(new_message(Channel.SMS, **fields), ComposedSms(RenderedSms(text="417 302")), phone)
+def sms(phone, priority=Priority.CRITICAL):
+    """A text message to a number, by default a one-time code."""
+    return parcel_of(
+        new_message(Channel.SMS, priority=priority), ComposedSms(RenderedSms(text="417 302")), phone
+    )
 
 
 async def reason_of(guard, outbound, **options):
@@ -75,6 +78,51 @@ async def test_simultaneous_messages_to_other_countries(redis):
     reasons = await asyncio.gather(*(reason_of(guard, sms(number)) for number in numbers))
     assert Counter(reasons) == {None: 7, Reason.COUNTRY_LIMIT: 13}
     assert await reason_of(guard, sms(british())) is None
+
+
+@pytest.mark.parametrize("reason", [Reason.NUMBER_LIMIT, Reason.COUNTRY_LIMIT])
+async def test_limits_keep_a_reserve_for_higher_priorities(redis, reason):
+    """Bulk waits at its share, normal is suppressed at its share, and codes never exceed the limit."""
+    by_number = reason is Reason.NUMBER_LIMIT
+    limits = SmsLimits({"GB"}, 0, 5) if by_number else SmsLimits(set(), 5, 100)
+    guard, phone, at = SmsGuard(redis, limits), british(), now()
+    refusals = {}
+    for priority, places in ((Priority.BULK, 3), (Priority.NORMAL, 1), (Priority.CRITICAL, 1)):
+        *sent, refusals[priority] = [
+            await guard.refusal(sms(phone, priority), at=at, counts=True) for _ in range(places + 1)
+        ]
+        assert sent == [None] * places
+    assert [type(one) for one in refusals.values()] == [Retry, Suppressed, Suppressed]
+    assert {one.reason for one in refusals.values()} == {reason}
+    assert "except for 1 reserved for higher priorities" in refusals[Priority.NORMAL].detail
+    assert (refusals[Priority.BULK].counted, refusals[Priority.BULK].after) == (False, HOUR)
+    later = at + timedelta(hours=1 if by_number else 24, seconds=1)
+    assert await reason_of(guard, sms(phone, Priority.BULK), at=later) is None
+
+
+@pytest.mark.parametrize(
+    ("per_day", "canadians", "hours", "expected"),
+    [
+        (100, 69, 0, None),
+        (100, 70, 0, ("waits_for_country_limit", "(CA: 70). The limit for other countries has room for 69")),
+        (100, 70, 25, None),
+        (100, 140, 0, ("waits_for_country_limit", "at most 70 a day, so this one needs 2 more days")),
+        (0, 1, 0, ("country_not_allowed", "add CA to TIDINGS_SMS_COUNTRIES")),
+    ],
+)
+async def test_forecast_for_other_countries(redis, per_day, canadians, hours, expected):
+    """The forecast counts recipients in unlisted countries, and the messages of the day before the start."""
+    guard = SmsGuard(redis, SmsLimits({"GB"}, per_day, 5))
+    await redis.zadd("sms-limits:other-countries", {"sent by an earlier release": now().timestamp()})
+    wanted = NewForecast(
+        priority=Priority.BULK,
+        recipients=500 + canadians,
+        countries={"GB": 500, "CA": canadians},
+        at=now() + timedelta(hours=hours),
+    )
+    warnings = await guard.forecast(wanted)
+    assert [one.code for one in warnings] == ([expected[0]] if expected else [])
+    assert all(expected[1] in one.message for one in warnings)
 
 
 async def test_dry_run_is_not_counted(redis):
@@ -130,7 +178,9 @@ async def test_without_redis():
             assert await reason_of(guard, outbound) is None
         assert await reason_of(guard, sms(phone)) is Reason.NUMBER_LIMIT
         assert await reason_of(guard, sms("+4915112345678")) is Reason.SERVICE_UNAVAILABLE
-        for _ in range(WITHOUT_REDIS - 2):
+        bulk = [await reason_of(guard, sms(british(), Priority.BULK)) for _ in range(WITHOUT_REDIS)]
+        assert Counter(bulk) == {None: 68, Reason.SERVICE_UNAVAILABLE: 32}
+        for _ in range(WITHOUT_REDIS - 70):
             assert await reason_of(guard, sms(british())) is None
         waiting = await guard.refusal(sms(british()), at=now(), counts=True)
         assert isinstance(waiting, Retry)

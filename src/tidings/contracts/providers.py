@@ -33,12 +33,16 @@ class LanePlace(Outgoing, frozen=True, kw_only=True):
 
 
 class BudgetLeft(Outgoing, frozen=True, kw_only=True):
-    """The remaining budget of a provider for all workers together: for the next second and today (UTC)."""
+    """The remaining budget of a provider for all workers together: for the next second and today (UTC).
+
+    `left_today_for` is the part of `left_today` that each priority can use.
+    """
 
     per_second: float | None = None
     left_this_second: float | None = None
     per_day: int | None = None
     left_today: int | None = None
+    left_today_for: dict[Priority, int] = {}
 
 
 class RecentCalls(Outgoing, frozen=True, kw_only=True):
@@ -70,7 +74,8 @@ class ProviderState(Outgoing, frozen=True, kw_only=True):
     `address` is its address, such as `smtp.example.com:587`, if the settings contain it. If workers differ,
     `state` is the worst one, and `resting` lists the workers that do not use the provider now. `reason` and
     `detail` say why, and `remedy` what to do. `until` is the latest time of the next try. If the state is
-    `closed` and there is a reason, the provider only rejects a sender, and works for others.
+    `closed` and the reason is `credential_refused`, the provider only rejects a sender, and works for others.
+    With `budget_spent`, `reserved_for` lists the priorities that can still use the provider.
     """
 
     channel: Channel
@@ -85,6 +90,7 @@ class ProviderState(Outgoing, frozen=True, kw_only=True):
     until: datetime | None = None
     workers: int
     resting: list[str] = []
+    reserved_for: list[Priority] = []
     lanes: list[LanePlace] = []
     budget: BudgetLeft | None = None
     recent: RecentCalls

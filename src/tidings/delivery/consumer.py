@@ -114,24 +114,27 @@ class DeliveryConsumer:
         """Attempt the message as soon as a provider can be tried; None if the worker stops before."""
         gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
         ends_at = min(gives_up_at, message.expires_at or gives_up_at)
-        place = self._places[message.priority]
+        lane = message.priority
+        place, routes = self._places[lane], self._routes.by_lane[lane].values()
         while True:
             await place.enter()
             try:
                 if self._backpressure.is_stopping:
                     return None
-                if self._backpressure.is_open or message.sandbox:  # sandboxed messages need no provider
+                if self._backpressure.is_open(lane) or message.sandbox:  # the sandbox needs no provider
                     return await self._attempt(message, delivery, trace)
             finally:
                 place.leave()
-            async with self._backpressure.entered((ends_at - now()).total_seconds()) as entry:
+            async with self._backpressure.entered(lane, (ends_at - now()).total_seconds()) as entry:
                 match entry:
                     case Entry.STOPPING:
                         return None
                     case Entry.HELD:
-                        for route in self._routes.by_name.values():
+                        for route in routes:
                             trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
-                        return Attempt(Expired() if ends_at < gives_up_at else parked(self._routes.held()))
+                        return Attempt(
+                            Expired() if ends_at < gives_up_at else parked(self._routes.held(routes))
+                        )
                     case Entry.IN_TURN:
                         return await self._attempt(message, delivery, trace)
                     case Entry.OPEN:

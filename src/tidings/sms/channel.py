@@ -7,6 +7,7 @@ from msgspec import structs
 
 from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.users import UsersClient
+from tidings.contracts.allowances import NewForecast
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.messages import DeliveryMessage
@@ -15,6 +16,7 @@ from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.sms import RenderedSms
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason
+from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Suppressed, is_unsent
@@ -101,6 +103,10 @@ class SmsChannel:
         if outbound.message.sandbox or is_magic(outbound.target):
             return None  # nothing is sent
         return await self._guard.refusal(outbound, at=at, counts=counts)
+
+    async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
+        """A warning if the limit for other countries is too small for so many recipients."""
+        return await self._guard.forecast(wanted)
 
     async def taken(
         self, outbound_messages: Mapping[str, OutboundSms], outcomes: Mapping[str, Outcome]

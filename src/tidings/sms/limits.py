@@ -2,10 +2,13 @@
 
 Fraudsters request one-time passwords for numbers that earn them money. Most of these numbers are in countries
 without customers, and differ only in their last digits.
+
+Priorities share each limit. At its share, a `bulk` message waits. Others are suppressed, because messages of
+fraudsters would otherwise only be delayed.
 """
 
 from collections import deque
-from collections.abc import Collection
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from hashlib import sha256
@@ -17,7 +20,10 @@ from prometheus_client import Counter
 from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
+from tidings.contracts.allowances import NewForecast, reserve_note, share_of
 from tidings.contracts.codes import Priority, Reason
+from tidings.contracts.warnings import RequestWarning
+from tidings.delivery.allowances import AUDIENCE, waiting
 from tidings.delivery.outcome import Retry, Suppressed
 from tidings.kit.phone_numbers import country_of
 from tidings.kit.redis_servers import redis_reason
@@ -29,10 +35,15 @@ WITHOUT_REDIS: Final = 100
 """The number of text messages that a process sends within an hour while Redis is down."""
 WITHOUT_REDIS_SECONDS: Final = 30.0
 """The time after which all other messages are tried again."""
+SHORTEST_WAIT: Final = 300.0
+LONGEST_WAIT: Final = float(HOUR)
+"""Waiting messages look again after this time, because an operator may have raised the limit."""
 BLOCK_DIGITS: Final = 3
 """Numbers are neighbours if they differ only in this many of their last digits."""
+MOST_NAMED: Final = 5
 MANY_NEIGHBOURS: Final = 10
 NEIGHBOURS_SECONDS: Final = 600
+_OTHER_COUNTRIES: Final = "sms-limits:other-countries"
 
 NEIGHBOURS = Counter(
     "tidings_sms_neighbours_total",
@@ -42,30 +53,39 @@ NEIGHBOURS = Counter(
 
 # Three sorted sets by time: the messages to this number, those to all countries that are not listed, and the
 # numbers in this block. One script decides and writes, so two workers cannot both use the last place.
-# Messages are kept for a day, so repeating a call with the same id changes nothing.
+# Messages are kept for a day, so repeating a call with the same id changes nothing. The answer is the
+# limit that is reached, the neighbours, and the seconds until the limit has a place again.
 _ADMIT = """
 local at, id, counts = tonumber(ARGV[1]), ARGV[2], ARGV[3] == '1'
 local number_most, others_most, digits = tonumber(ARGV[4]), tonumber(ARGV[5]), ARGV[6]
 local hour, day, nearby = 3600, 86400, 600
-if redis.call('ZSCORE', KEYS[1], id) then return {'', 0} end
+if redis.call('ZSCORE', KEYS[1], id) then return {'', 0, 0} end
 local function recent(key, seconds) return redis.call('ZCOUNT', key, '(' .. (at - seconds), '+inf') end
 local function keep(key, member, seconds)
   redis.call('ZREMRANGEBYSCORE', key, '-inf', at - seconds)
   redis.call('ZADD', key, at, member)
   redis.call('EXPIRE', key, seconds)
 end
+local function until_free(key, most, seconds)
+  local score = redis.call('ZREVRANGE', key, most - 1, most - 1, 'WITHSCORES')[2]
+  return math.ceil(tonumber(score) + seconds - at)
+end
 local neighbours = 0
 if counts and digits ~= '' then
   keep(KEYS[3], digits, nearby)
   neighbours = redis.call('ZCARD', KEYS[3]) - 1
 end
-if others_most >= 0 and recent(KEYS[2], day) >= others_most then return {'country', neighbours} end
-if recent(KEYS[1], hour) >= number_most then return {'number', neighbours} end
+if others_most >= 0 and recent(KEYS[2], day) >= others_most then
+  return {'country', neighbours, until_free(KEYS[2], others_most, day)}
+end
+if recent(KEYS[1], hour) >= number_most then
+  return {'number', neighbours, until_free(KEYS[1], number_most, hour)}
+end
 if counts then
   keep(KEYS[1], id, day)
   if others_most >= 0 then keep(KEYS[2], id, day) end
 end
-return {'', neighbours}
+return {'', neighbours, 0}
 """
 
 log = structlog.get_logger(__name__)
@@ -84,12 +104,19 @@ class SmsGuard:
     """Decides whether another text message may be sent to a number.
 
     Without Redis, only the listed countries are served, and each process sends only a few messages.
+    `turned_away` is called for each message that is suppressed because of its country.
     """
 
-    def __init__(self, redis: Redis, limits: SmsLimits) -> None:
+    def __init__(
+        self,
+        redis: Redis,
+        limits: SmsLimits,
+        turned_away: Callable[[str | None, Priority], None] = lambda *_: None,
+    ) -> None:
         self._redis = redis
         self._script = redis.register_script(_ADMIT)
         self._limits = limits
+        self._turned_away = turned_away
         self._sent: deque[tuple[float, UUID, str]] = deque()
 
     async def refusal(
@@ -99,13 +126,22 @@ class SmsGuard:
 
         A permitted message is counted once, unless this is a dry run.
         """
+        country = country_of(outbound.target)
+        refusal = await self._refusal(outbound, country, at=at, counts=counts)
+        if counts and isinstance(refusal, Suppressed) and refusal.reason is not Reason.NUMBER_LIMIT:
+            self._turned_away(country, outbound.message.priority)
+        return refusal
+
+    async def _refusal(
+        self, outbound: OutboundSms, country: str | None, *, at: datetime, counts: bool
+    ) -> Suppressed | Retry | None:
         phone, limits = outbound.target, self._limits
-        country = country_of(phone)
         is_listed = country in limits.countries
         if not is_listed and not limits.other_countries_per_day:
             return _not_allowed(country)
         message = outbound.message
-        watched = message.priority is not Priority.BULK
+        priority = message.priority
+        watched = priority is not Priority.BULK
         try:
             answer = await self._script(
                 keys=[*_counts_of(phone), f"sms-limits:block:{_digest(phone[:-BLOCK_DIGITS])}"],
@@ -113,24 +149,53 @@ class SmsGuard:
                     at.timestamp(),
                     str(message.notification_id),
                     int(counts),
-                    limits.number_per_hour,
-                    -1 if is_listed else limits.other_countries_per_day,
+                    share_of(limits.number_per_hour, priority),
+                    -1 if is_listed else share_of(limits.other_countries_per_day, priority),
                     phone[-BLOCK_DIGITS:] if watched else "",
                 ],
             )
         except (RedisError, OSError, TimeoutError) as error:
             log.warning("sms_limits_unchecked", error=redis_reason(error))
             return self._without_redis(outbound, at.timestamp(), is_listed=is_listed, counts=counts)
-        reached, neighbours = cast("tuple[bytes, int]", answer)
+        reached, neighbours, seconds = cast("tuple[bytes, int, int]", answer)
         if neighbours >= MANY_NEIGHBOURS:
             NEIGHBOURS.inc()
         match reached:
             case b"country":
-                return self._country_limit(country)
+                return self._country_limit(country, priority, seconds)
             case b"number":
-                return self._number_limit()
+                return self._number_limit(priority, seconds)
             case _:
                 return None
+
+    async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
+        """A warning if the limit for other countries is too small for these recipients."""
+        others = {one: count for one, count in wanted.countries.items() if one not in self._limits.countries}
+        recipients, share = (
+            sum(others.values()),
+            share_of(self._limits.other_countries_per_day, wanted.priority),
+        )
+        try:
+            used = await self._redis.zcount(_OTHER_COUNTRIES, f"({wanted.at.timestamp() - DAY}", "+inf")
+        except (RedisError, OSError, TimeoutError):
+            used = 0
+        left = max(0, share - used)
+        if recipients <= left:
+            return []
+        ranked = sorted(others, key=lambda one: (-others[one], one))
+        named = ", ".join(f"{one or 'satellite phones'}: {others[one]:,}" for one in ranked[:MOST_NAMED])
+        message = (
+            f"TIDINGS_SMS_COUNTRIES does not list the country of {recipients:,} of the recipients ({named})."
+        )
+        if share:
+            code = "waits_for_country_limit"
+            message += (
+                f" The limit for other countries has room for {left:,}. {waiting(recipients - left, share)}"
+            )
+        else:
+            code = "country_not_allowed"
+            message += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
+        return [RequestWarning(code=code, field=AUDIENCE, message=f"{message} {_remedy(ranked[0])}")]
 
     async def release(self, outbound: OutboundSms) -> None:
         """Forget a message that was permitted, but not sent. Its next attempt is checked again."""
@@ -152,33 +217,43 @@ class SmsGuard:
             sent.popleft()
         if any(one == notification_id for _, one, _ in sent):
             return None
-        if not is_listed or len(sent) >= WITHOUT_REDIS:
+        priority = outbound.message.priority
+        if not is_listed or len(sent) >= share_of(WITHOUT_REDIS, priority):
             message = (
                 "Redis is not responding, so the limits on text messages cannot be checked. Until it is "
-                f"back, each process sends {WITHOUT_REDIS} an hour, and only to the countries in "
+                f"back, each process sends at most {WITHOUT_REDIS} an hour, and only to the countries in "
                 "TIDINGS_SMS_COUNTRIES"
             )
             return Retry(Reason.SERVICE_UNAVAILABLE, message, after=WITHOUT_REDIS_SECONDS, counted=False)
-        if sum(phone == outbound.target for _, _, phone in sent) >= self._limits.number_per_hour:
-            return self._number_limit()
+        to_number = sum(phone == outbound.target for _, _, phone in sent)
+        if to_number >= share_of(self._limits.number_per_hour, priority):
+            return self._number_limit(priority, SHORTEST_WAIT)
         if counts:
             sent.append((at, notification_id, outbound.target))
         return None
 
-    def _country_limit(self, country: str | None) -> Suppressed:
+    def _country_limit(self, country: str | None, priority: Priority, seconds: float) -> Suppressed | Retry:
         most = self._limits.other_countries_per_day
         message = (
-            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together received {most} text "
-            f"messages within a day, which is the limit. {_remedy(country)}"
+            f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {most} text "
+            f"messages within a day{reserve_note(most, share_of(most, priority))}. {_remedy(country)}"
         )
-        return Suppressed(Reason.COUNTRY_LIMIT, message)
+        return _at_limit(Reason.COUNTRY_LIMIT, message, priority, seconds)
 
-    def _number_limit(self) -> Suppressed:
+    def _number_limit(self, priority: Priority, seconds: float) -> Suppressed | Retry:
+        most = self._limits.number_per_hour
         message = (
-            f"The number has received {self._limits.number_per_hour} text messages within an hour, which is "
-            "the limit. TIDINGS_SMS_NUMBER_PER_HOUR changes it"
+            f"The number has used up its {most} text messages within an hour"
+            f"{reserve_note(most, share_of(most, priority))}. TIDINGS_SMS_NUMBER_PER_HOUR changes the limit"
         )
-        return Suppressed(Reason.NUMBER_LIMIT, message)
+        return _at_limit(Reason.NUMBER_LIMIT, message, priority, seconds)
+
+
+def _at_limit(reason: Reason, message: str, priority: Priority, seconds: float) -> Suppressed | Retry:
+    """The outcome at a limit that has a place again after these `seconds`."""
+    if priority is not Priority.BULK:
+        return Suppressed(reason, message)
+    return Retry(reason, message, after=min(max(seconds, SHORTEST_WAIT), LONGEST_WAIT), counted=False)
 
 
 def _not_allowed(country: str | None) -> Suppressed:
@@ -193,7 +268,7 @@ def _remedy(country: str | None) -> str:
 
 def _counts_of(phone: str) -> tuple[str, str]:
     """The keys of the messages to this number, and of those to all countries that are not listed."""
-    return f"sms-limits:number:{_digest(phone)}", "sms-limits:other-countries"
+    return f"sms-limits:number:{_digest(phone)}", _OTHER_COUNTRIES
 
 
 def _digest(phone: str) -> str:

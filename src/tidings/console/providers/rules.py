@@ -88,8 +88,8 @@ def _meanwhile(standing: ProviderMark, provider: ProviderState, channel: Channel
     """The effect on notifications. A push notification needs the provider of its device."""
     if standing in {PROBED, SHAKY}:
         return "Failed calls are retried automatically."
-    if standing is NO_SENDER:
-        return "Other senders can still use it."
+    if standing is NO_SENDER or provider.reserved_for:
+        return f"{'Higher priorities' if provider.reserved_for else 'Other senders'} can still use it."
     if len(provider.resting) < provider.workers:
         return "Other workers can still use it."
     if channel.channel is Channel.PUSH:

@@ -6,6 +6,7 @@ from typing import Any
 
 import msgspec
 
+from tidings.contracts.allowances import RANKED
 from tidings.contracts.codes import Priority, Reason
 from tidings.contracts.providers import BreakerState, LanePlace, ProviderRefusal
 from tidings.delivery.providers_file import Lane, Providers
@@ -28,6 +29,7 @@ class ProviderReport(msgspec.Struct, frozen=True, kw_only=True):
     detail: str | None = None
     since: datetime
     until: datetime | None = None
+    reserved_for: list[Priority] = []
     lanes: list[LanePlace] = []
     calls: CallCounts
     last_refusal: ProviderRefusal | None = None
@@ -57,6 +59,10 @@ def _report(route: Route[Any, Any], file: Providers) -> ProviderReport:
     rejected = next(iter(rejected_senders(route)), None)
     if rejected is not None and not rests:
         route, rests, wait = rejected, True, rejected.wait()
+    lanes = places_of(name, file.lanes)
+    if not rests and (held := route.held_lane()).wait():
+        route, rests, wait = held, True, held.wait()
+    higher = RANKED[: RANKED.index(route.lane)]
     return ProviderReport(
         name=name,
         kind=str(config.__struct_config__.tag),
@@ -66,7 +72,8 @@ def _report(route: Route[Any, Any], file: Providers) -> ProviderReport:
         detail=mask_address(route.words)[:DETAIL_CHARS] if rests else None,
         since=at - timedelta(seconds=route.breaker.age()),
         until=at + timedelta(seconds=wait) if wait else None,
-        lanes=places_of(name, file.lanes),
+        reserved_for=[one.lane for one in lanes if one.lane in higher],
+        lanes=lanes,
         calls=route.calls.counts(),
         last_refusal=route.calls.last_refusal,
         status_page=config.status_page,

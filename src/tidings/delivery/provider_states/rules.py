@@ -80,6 +80,7 @@ def _state(
         until=max((one.until for one in alike if one.until), default=None),
         workers=len(reports),
         resting=sorted(worker for worker, one in by_worker.items() if one.rests),
+        reserved_for=worst.reserved_for,
         lanes=worst.lanes,
         budget=budget,
         recent=recent,
@@ -88,14 +89,14 @@ def _state(
     )
 
 
-def _rank(report: ProviderReport) -> tuple[int, bool]:
+def _rank(report: ProviderReport) -> tuple[int, bool, int]:
     """Sorts the worst state first.
 
     If the reasons are equal, a paused provider comes before one that is probed.
     """
     known = report.reason in _WORST_FIRST
     reason = _WORST_FIRST.index(report.reason) if known and report.reason else len(_WORST_FIRST)
-    return reason, report.state is BreakerState.HALF_OPEN
+    return reason, report.state is BreakerState.HALF_OPEN, len(report.reserved_for)
 
 
 def _recent(counts: CallCounts, every: int) -> RecentCalls:

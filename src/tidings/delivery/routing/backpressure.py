@@ -13,7 +13,7 @@ from typing import Any
 
 from prometheus_client import Gauge
 
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Priority
 from tidings.delivery.routing.routes import Routes
 
 WAITING = Gauge("tidings_gate_waiting", "Messages that wait because no provider is available", ["channel"])
@@ -41,21 +41,20 @@ class Backpressure:
         self._in_turn = 0
         self.is_stopping = False
 
-    @property
-    def is_open(self) -> bool:
-        """Whether all messages may pass, so that `entered` is not needed."""
-        return self._routes.places() == inf
+    def is_open(self, lane: Priority) -> bool:
+        """Whether all messages of a lane may pass, so that `entered` is not needed."""
+        return self._routes.places(lane) == inf
 
     @asynccontextmanager
-    async def entered(self, limit: float) -> AsyncIterator[Entry]:
+    async def entered(self, lane: Priority, limit: float) -> AsyncIterator[Entry]:
         """Wait for at most `limit` seconds.
 
         If only a few may pass, the place is free again after the block.
         """
-        entry = self._try()
+        entry = self._try(lane)
         if entry is None:
             with self._waiting.track_inprogress():
-                entry = await self._wait(limit)
+                entry = await self._wait(lane, limit)
         try:
             yield entry
         finally:
@@ -68,23 +67,23 @@ class Backpressure:
         self.is_stopping = True
         self._routes.wake()
 
-    async def _wait(self, limit: float) -> Entry:
+    async def _wait(self, lane: Priority, limit: float) -> Entry:
         until = monotonic() + limit
         while (remaining := until - monotonic()) > 0:
             # Read this before the state. Otherwise a pause could end between the two, and the wait would miss
             # it.
             next_end = self._routes.next_end()
-            if (entry := self._try()) is not None:
+            if (entry := self._try(lane)) is not None:
                 return entry
             await self._routes.changed(min(remaining, next_end))
-        return self._try() or Entry.HELD
+        return self._try(lane) or Entry.HELD
 
-    def _try(self) -> Entry | None:
-        if self.is_open:
+    def _try(self, lane: Priority) -> Entry | None:
+        if self.is_open(lane):
             return Entry.OPEN
         if self.is_stopping:
             return Entry.STOPPING
-        if self._in_turn >= self._routes.places():
+        if self._in_turn >= self._routes.places(lane):
             return None
         self._in_turn += 1
         return Entry.IN_TURN

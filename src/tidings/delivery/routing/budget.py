@@ -1,6 +1,7 @@
 """Limits on a provider's use, per second and per day. Redis counts for all workers together."""
 
 import asyncio
+from collections.abc import Collection
 from time import monotonic
 from typing import cast
 
@@ -9,6 +10,7 @@ from prometheus_client import Counter, Histogram
 from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
+from tidings.contracts.allowances import RANKED, reserve_note, share_of
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.providers import BudgetLeft
 from tidings.delivery.providers_file import ProviderConfig
@@ -21,7 +23,6 @@ BURST_SECONDS = 0.1
 tenth."""
 _KEPT_SECONDS = 2 * 86400
 _LOG_EVERY = 1.0
-_LANES = (Priority.CRITICAL, Priority.NORMAL, Priority.BULK)
 
 # The generic cell rate algorithm: `free` is the time of the next place at an even pace, and a place can be
 # used `slack` seconds earlier. All workers share the clock of Redis. Each priority has its own next place,
@@ -31,15 +32,15 @@ _RESERVE = """
 local time = redis.call('TIME')
 local now = tonumber(time[1]) + tonumber(time[2]) / 1000000
 local interval, slack = tonumber(ARGV[1]), tonumber(ARGV[2])
-local per_day, patience, reserves = tonumber(ARGV[3]), tonumber(ARGV[4]), ARGV[6] == '1'
+local share, patience, reserves = tonumber(ARGV[3]), tonumber(ARGV[4]), ARGV[6] == '1'
 local lane = tonumber(ARGV[7])
 local frees, aheads = {'free:critical', 'free:normal', 'free'}, {'', 'ahead:normal', 'ahead:bulk'}
 local state = redis.call('HMGET', KEYS[1], frees[lane], 'day', 'count', aheads[lane])
 local today = math.floor(now / 86400)
 local count = 0
 if state[2] and tonumber(state[2]) == today then count = tonumber(state[3]) end
-if per_day > 0 and count >= per_day then
-  return {'day', string.format('%.6f', (today + 1) * 86400 - now)}
+if share > 0 and count >= share then
+  return {'day', string.format('%.6f', (today + 1) * 86400 - now), count}
 end
 local free = now
 if state[1] then free = math.max(now, tonumber(state[1])) end
@@ -79,33 +80,45 @@ class Budgets:
         self._redis = redis
         self._channel = channel
 
-    def of(self, name: str, config: ProviderConfig) -> "Budget":
-        return Budget(self._redis, self._channel, name, config)
+    def of(self, name: str, config: ProviderConfig, lanes: Collection[Priority] = RANKED) -> "Budget":
+        """The budget of a provider that is in these `lanes`."""
+        return Budget(self._redis, self._channel, name, config, lanes)
 
 
 class Budget:
     """One provider's budget. A place counts for the day even if the provider then rejects the message."""
 
-    def __init__(self, redis: Redis, channel: Channel, provider: str, config: ProviderConfig) -> None:
+    def __init__(
+        self,
+        redis: Redis,
+        channel: Channel,
+        provider: str,
+        config: ProviderConfig,
+        lanes: Collection[Priority],
+    ) -> None:
         self._redis = redis
         self._script = redis.register_script(_RESERVE)
         self._key = f"budget:{channel}:{provider}"
         self._labels = (channel, provider)
         self._per_second = config.per_second
         self._per_day = config.per_day
-        self._spent_until = 0.0
+        self._spent_until = dict.fromkeys(RANKED, 0.0)
         self._log_from = 0.0
-        self.words = ""
-        """The budget that was used up last, for people."""
+        self.lanes = [one for one in RANKED if one in lanes]
+        """The priorities that share the budget, the highest first."""
+        self.shares = {one: share_of(config.per_day, one, lanes) for one in RANKED} if config.per_day else {}
+        """How much of the day each priority may fill; empty without a daily budget."""
+        self.words = dict.fromkeys(RANKED, "")
+        """The budget that each priority used up last, for people."""
 
     @property
     def is_limited(self) -> bool:
         """Whether the provider has any limit."""
         return self._per_second is not None or self._per_day is not None
 
-    def wait(self) -> float:
+    def wait(self, priority: Priority) -> float:
         """Seconds until it is worth asking again, as far as this process knows."""
-        return max(0.0, self._spent_until - monotonic())
+        return max(0.0, self._spent_until[priority] - monotonic())
 
     async def enter(self, patience: float, priority: Priority) -> bool:
         """Wait for a place. False: it would take more than `patience` seconds.
@@ -159,19 +172,22 @@ class Budget:
             answer = await self._script(
                 keys=[self._key],
                 args=[
-                    *(interval, slack, self._per_day or 0, patience, _KEPT_SECONDS, int(not rehearsal)),
-                    _LANES.index(priority) + 1,
+                    *(interval, slack, self.shares.get(priority, 0), patience, _KEPT_SECONDS),
+                    *(int(not rehearsal), RANKED.index(priority) + 1),
                 ],
             )
         except (RedisError, OSError, TimeoutError) as error:
             self._unchecked(error)
             return 0.0, 0
-        verdict, seconds, *ahead = cast("list[bytes]", answer)
+        verdict, seconds, *count = cast("list[bytes]", answer)
         if verdict == b"reserved":
             if not rehearsal:
                 WAITED.labels(*self._labels).observe(float(seconds))
-            return float(seconds), int(ahead[0])
-        self._note_spent(verdict == b"day", float(seconds))
+            return float(seconds), int(count[0])
+        if verdict == b"day":
+            self._note_day_spent(int(count[0]), float(seconds))
+        else:
+            self._note_second_spent(priority, float(seconds))
         return None
 
     async def left(self) -> BudgetLeft | None:
@@ -193,15 +209,20 @@ class Budget:
             left_this_second=None if self._per_second is None else round(self._per_second * (1 - taken), 2),
             per_day=self._per_day,
             left_today=None if self._per_day is None else max(0, self._per_day - used),
+            left_today_for={one: max(0, share - used) for one, share in self.shares.items()},
         )
 
-    def _note_spent(self, day: bool, seconds: float) -> None:  # noqa: FBT001 - which of the two limits
-        if day:
-            self.words = f"its budget of {self._per_day} a day is spent"
-            self._spent_until = monotonic() + seconds
-        else:
-            self.words = f"its budget of {self._per_second:g} a second is spent"
-            self._spent_until = monotonic() + max(0.0, seconds - LONGEST_PATIENCE)
+    def _note_day_spent(self, used: int, seconds: float) -> None:
+        per_day = self._per_day or 0
+        words = f"its budget of {per_day} a day is spent{reserve_note(per_day, used)}"
+        for priority, share in self.shares.items():
+            if used >= share:
+                self.words[priority] = words
+                self._spent_until[priority] = monotonic() + seconds
+
+    def _note_second_spent(self, priority: Priority, seconds: float) -> None:
+        self.words[priority] = f"its budget of {self._per_second:g} a second is spent"
+        self._spent_until[priority] = monotonic() + max(0.0, seconds - LONGEST_PATIENCE)
 
     def _unchecked(self, error: Exception) -> None:
         UNCHECKED.labels(*self._labels).inc()

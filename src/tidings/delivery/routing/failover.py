@@ -132,7 +132,7 @@ class FailoverRouter(Generic[Content, Target]):
             return None
         order = self._order(outbound, WhenAmbiguous.RETRY, None, trace)
         for index, route in enumerate(order):
-            if await route.would_admit(_patience(order, index), outbound.message.priority):
+            if await route.would_admit(_patience(order, index)):
                 trace.note(Step.PROVIDER, Verdict.PASSED, f"{route.provider.name}: {TRIED_FIRST}")
                 return None
             trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
@@ -224,7 +224,7 @@ class FailoverRouter(Generic[Content, Target]):
         if not await share.enter():
             return f"{route.provider.name}: {SILENT}"
         try:
-            turn = await route.admit(patience, outbound.message.priority)
+            turn = await route.admit(patience)
             if turn is None:
                 return route.skipped()
             share.call_begins()
@@ -287,7 +287,8 @@ class FailoverRouter(Generic[Content, Target]):
 
     def _route(self, name: str, outbound: OutboundMessage[Content, Target]) -> Route[Content, Target] | str:
         """The provider, or the reason why it can never send this message."""
-        route, sender = self._routes.by_name[name], self._channel.sender(outbound.content)
+        route = self._routes.by_lane[outbound.message.priority][name]
+        sender = self._channel.sender(outbound.content)
         if sender is not None and not sender.allows(name):
             return NOT_FOR_SENDER
         if not route.provider.takes(outbound.target):

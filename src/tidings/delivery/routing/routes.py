@@ -10,6 +10,7 @@ from typing import Any, Generic
 
 from prometheus_client import Gauge
 
+from tidings.contracts.allowances import RANKED
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.providers import BreakerState
 from tidings.delivery.channel import Content, Provider, Target
@@ -36,7 +37,10 @@ CREDENTIAL_REFUSED = Gauge(
 
 
 class Route(Generic[Content, Target]):
-    """One provider with its breaker, its budget, the senders that it rejects, and recent calls."""
+    """One provider with its breaker, its budget, the senders that it rejects, and recent calls.
+
+    Its answers are for messages of one `lane`, because lower priorities use up their budget sooner.
+    """
 
     def __init__(
         self,
@@ -45,32 +49,43 @@ class Route(Generic[Content, Target]):
         budget: Budget,
         senders: RejectedSenders,
         calls: CallLog,
+        *,
+        lane: Priority = Priority.CRITICAL,
     ) -> None:
         self.provider = provider
         self.breaker = breaker
         self.budget = budget
         self.senders = senders
         self.calls = calls
+        self.lane = lane
+
+    def on(self, lane: Priority) -> "Route[Content, Target]":
+        """The same provider for the messages of another lane."""
+        return Route(self.provider, self.breaker, self.budget, self.senders, self.calls, lane=lane)
+
+    def held_lane(self) -> "Route[Content, Target]":
+        """The provider for the highest of its lanes that has to wait; for this lane if none has to."""
+        return next((route for route in map(self.on, self.budget.lanes) if route.wait()), self)
 
     def wait(self) -> float:
         """Seconds until the provider may be tried; 0 if the message only has to wait for its turn."""
-        return max(self.breaker.wait(), self.budget.wait())
+        return max(self.breaker.wait(), self.budget.wait(self.lane))
 
     def places(self) -> float:
         """How many sends the provider can take at the same time."""
-        return 0 if self.budget.wait() else self.breaker.places()
+        return 0 if self.budget.wait(self.lane) else self.breaker.places()
 
     @property
     def reason(self) -> Reason:
         """The reason why the provider cannot be tried."""
-        if self.budget.wait() > self.breaker.wait():
+        if self.budget.wait(self.lane) > self.breaker.wait():
             return Reason.BUDGET_SPENT
         return self.breaker.reason or Reason.BUDGET_SPENT
 
     @property
     def words(self) -> str:
         """The reason for people, with the provider's response."""
-        return self.budget.words if self.reason is Reason.BUDGET_SPENT else self.breaker.words
+        return self.budget.words[self.lane] if self.reason is Reason.BUDGET_SPENT else self.breaker.words
 
     def explain(self) -> str:
         """The reason and its end for people, with the provider's response."""
@@ -83,15 +98,15 @@ class Route(Generic[Content, Target]):
     def _until(self) -> str:
         return f"until {written(now() + timedelta(seconds=self.wait()))}"
 
-    async def admit(self, patience: float, priority: Priority) -> CallPermit | None:
+    async def admit(self, patience: float) -> CallPermit | None:
         """Get permission for a call, or None if the budget has no place within `patience` seconds."""
-        if self.budget.wait():
+        if self.budget.wait(self.lane):
             return None
         turn = self.breaker.enter()
         if turn is None:
             return None
         try:
-            has_place = await self.budget.enter(patience, priority)
+            has_place = await self.budget.enter(patience, self.lane)
         except BaseException:
             turn.end(None)
             raise
@@ -100,10 +115,10 @@ class Route(Generic[Content, Target]):
             return None
         return turn
 
-    async def would_admit(self, patience: float, priority: Priority) -> bool:
+    async def would_admit(self, patience: float) -> bool:
         """Whether `admit` would give permission now. Nothing is reserved."""
         return (
-            self.places() >= 1 and await self.budget.reserve(patience, priority, rehearsal=True) is not None
+            self.places() >= 1 and await self.budget.reserve(patience, self.lane, rehearsal=True) is not None
         )
 
     def ended(self, answer: Answer, seconds: float) -> None:
@@ -122,7 +137,9 @@ class SenderRoute(Route[Content, Target]):
     """A provider for the messages of one sender. If it rejects the sender, only these messages wait."""
 
     def __init__(self, route: Route[Content, Target], sender: str) -> None:
-        super().__init__(route.provider, route.breaker, route.budget, route.senders, route.calls)
+        super().__init__(
+            route.provider, route.breaker, route.budget, route.senders, route.calls, lane=route.lane
+        )
         self._sender = sender
 
     def wait(self) -> float:
@@ -139,8 +156,8 @@ class SenderRoute(Route[Content, Target]):
     def words(self) -> str:
         return self.senders.words(self._sender) if self._is_rejected else super().words
 
-    async def admit(self, patience: float, priority: Priority) -> CallPermit | None:
-        return await super().admit(patience, priority) if self.senders.enter(self._sender) else None
+    async def admit(self, patience: float) -> CallPermit | None:
+        return await super().admit(patience) if self.senders.enter(self._sender) else None
 
     def ended(self, answer: Answer, seconds: float) -> None:
         super().ended(answer, seconds)
@@ -174,22 +191,25 @@ class Routes(Generic[Content, Target]):
             provider.name: Route(
                 provider,
                 Breaker(f"{channel}/{provider.name}", self.wake),
-                budgets.of(provider.name, file.configs[provider.name]),
+                budgets.of(provider.name, file.configs[provider.name], _lanes_of(provider.name, file)),
                 RejectedSenders(f"{channel}/{provider.name}", self.wake),
                 CallLog(),
             )
             for provider in providers
         }
+        self.by_lane = {
+            lane: {name: route.on(lane) for name, route in self.by_name.items()} for lane in RANKED
+        }
         for route in self.by_name.values():
             _show(channel, route)
 
-    def places(self) -> float:
-        """How many messages may be in work at the same time, over all providers."""
-        return sum(route.places() for route in self.by_name.values())
+    def places(self, lane: Priority) -> float:
+        """How many messages of a lane may be in work at the same time, over all providers."""
+        return sum(route.places() for route in self.by_lane[lane].values())
 
-    def held(self, among: Iterable[Route[Content, Target]] | None = None) -> Held:
-        """The reason why none of these routes (by default all) can be tried, and when the first one can."""
-        routes = list(self.by_name.values() if among is None else among)
+    def held(self, among: Iterable[Route[Content, Target]]) -> Held:
+        """The reason why none of these routes can be tried, and when the first one can."""
+        routes = list(among)
         soonest = min(routes, key=Route.wait)
         message = ", ".join(route.explain() for route in routes)
         return Held(
@@ -198,7 +218,8 @@ class Routes(Generic[Content, Target]):
 
     def next_end(self) -> float:
         """Seconds until the first pause ends; infinite if no provider is paused."""
-        return min((wait for route in self.by_name.values() if (wait := route.wait())), default=inf)
+        waits = (route.wait() for routes in self.by_lane.values() for route in routes.values())
+        return min(filter(None, waits), default=inf)
 
     async def changed(self, within: float) -> None:
         """Return when a provider's state changes or its pause ends, after at most `within` seconds."""
@@ -215,6 +236,10 @@ class Routes(Generic[Content, Target]):
     def checks(self) -> dict[str, Callable[[], Awaitable[None]]]:
         """A health check for each provider. A paused provider is not called."""
         return {name: route.check for name, route in self.by_name.items()}
+
+
+def _lanes_of(name: str, file: Providers) -> set[Priority]:
+    return {lane for lane, steps in file.lanes.items() for step in steps for one, _ in step if one == name}
 
 
 def _show(channel: Channel, route: Route[Any, Any]) -> None:

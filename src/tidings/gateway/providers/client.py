@@ -2,10 +2,14 @@
 
 import asyncio
 from collections.abc import Mapping
+from datetime import datetime
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.contracts.allowances import Forecast, NewForecast
 from tidings.contracts.codes import Channel
+from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.providers import ChannelStates, ProviderStates
+from tidings.contracts.warnings import RequestWarning
 from tidings.kit.ids import now
 
 
@@ -24,6 +28,24 @@ class ProviderReader:
         """The providers of a channel; None if the gateway does not know the address of its service."""
         service = self._services.get(channel)
         return await _ask(channel, service) if service is not None else None
+
+    async def waits_of(
+        self, message: DeliveryMessage, *, recipients: int, countries: Mapping[str, int], starts_at: datetime
+    ) -> list[RequestWarning]:
+        """A warning for each allowance that is too small to send a message to so many recipients.
+
+        There are none if the channel's service cannot say. Messages of test keys use no allowance.
+        """
+        service = self._services.get(message.channel)
+        if service is None or message.sandbox:
+            return []
+        wanted = NewForecast(
+            priority=message.priority, recipients=recipients, countries=dict(countries), at=starts_at
+        )
+        try:
+            return (await service.call("POST", "/forecasts", body=wanted)).read(Forecast).warnings
+        except (RemoteUnavailable, RemoteProblem):
+            return []
 
 
 async def _ask(channel: Channel, service: ServiceHttp) -> ChannelStates:

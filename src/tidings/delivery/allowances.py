@@ -1,0 +1,78 @@
+"""Predicts whether a broadcast has to wait for a channel's allowances."""
+
+from collections.abc import Sequence
+from datetime import UTC
+from math import ceil
+from typing import Any, Protocol, runtime_checkable
+
+from litestar import post
+from litestar.di import NamedDependency
+from litestar.params import JSONBody
+
+from tidings.contracts.allowances import Forecast, NewForecast
+from tidings.contracts.warnings import RequestWarning
+from tidings.delivery.channel import DeliveryChannel
+from tidings.delivery.providers_file import Providers
+from tidings.delivery.routing.routes import Routes
+from tidings.kit.auth import requires
+from tidings.kit.ids import now
+
+AUDIENCE = "$.audience"
+
+
+@runtime_checkable
+class LimitedChannel(Protocol):
+    """A channel with allowances of its own, besides the budgets of its providers."""
+
+    async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
+        """A warning for each of them that is too small."""
+
+
+class Forecasts:
+    """Compares a number of recipients with the rest of each allowance. Nothing is reserved."""
+
+    def __init__(self, channel: DeliveryChannel[Any, Any], routes: Routes[Any, Any], file: Providers) -> None:
+        self._channel = channel
+        self._routes = routes
+        self._file = file
+
+    async def of(self, wanted: NewForecast) -> Forecast:
+        own = await self._channel.forecast(wanted) if isinstance(self._channel, LimitedChannel) else ()
+        return Forecast(warnings=[*own, *await self._of_budgets(wanted)])
+
+    async def _of_budgets(self, wanted: NewForecast) -> Sequence[RequestWarning]:
+        """The providers of a lane take over from each other, so their budgets add up."""
+        names = list(dict.fromkeys(name for step in self._file.lanes[wanted.priority] for name, _ in step))
+        is_today = wanted.at.astimezone(UTC).date() <= now().date()
+        per_day = left = 0
+        for name in names:
+            budget = self._routes.by_name[name].budget
+            share = budget.shares.get(wanted.priority)
+            if share is None:
+                return []
+            rest = await budget.left() if is_today else None
+            per_day += share
+            left += rest.left_today_for[wanted.priority] if rest else share
+        if wanted.recipients <= left:
+            return []
+        message = (
+            f"The daily budget of {' and '.join(names)} has room for {left:,} of the {wanted.recipients:,} "
+            f"recipients. {waiting(wanted.recipients - left, per_day)} To send sooner, raise `per_day` in "
+            "the providers file"
+        )
+        return [RequestWarning(code="waits_for_budget", field=AUDIENCE, message=message)]
+
+
+def waiting(recipients: int, per_day: int) -> str:
+    """The sentences of a warning that say how long recipients wait for a daily allowance."""
+    days = ceil(recipients / per_day)
+    return (
+        f"The others wait. Broadcasts can use at most {per_day:,} a day, so this one needs "
+        f"{days:,} more day{'s' if days != 1 else ''}, or longer if you also send other notifications."
+    )
+
+
+@post("/forecasts", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
+async def forecast(data: JSONBody[NewForecast], forecasts: NamedDependency[Forecasts]) -> Forecast:
+    """For the gateway's dry runs of broadcasts."""
+    return await forecasts.of(data)
