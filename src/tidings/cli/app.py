@@ -179,6 +179,23 @@ def requeue() -> None:
         asyncio.run(make_due())
 
 
+@app.command()
+def after_restore() -> None:
+    """Pause the work that a restored backup would repeat.
+
+    Run this after you have restored the database, and before you start the services. It pauses and lists all
+    broadcasts that have not ended, and all overdue schedules, because they may have been sent or stopped
+    after the backup. You can run it again. Reads TIDINGS_GATEWAY_DATABASE_URL.
+    """
+    import asyncio
+
+    from tidings.cli.processes.entry_point import telling_settings
+    from tidings.cli.restore import after_restore as pause_work
+
+    with telling_settings():
+        asyncio.run(pause_work())
+
+
 @app.group()
 def push() -> None:
     """Create keys for Web Push."""

@@ -15,7 +15,9 @@ from tidings.contracts.contents import INLINE_ID
 from tidings.contracts.schedules import NewSchedule, Schedule, ScheduleStatus
 from tidings.gateway.schedules.occurrences import Occurrence, Recurrence, beginning
 from tidings.gateway.schedules.rule import parse_rule
+from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record as record_audit
+from tidings.kit.audit.store import record_all
 from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id, now
@@ -93,11 +95,7 @@ class ScheduleStore:
     async def pause(self, schedule_id: UUID, *, actor: str) -> bool:
         """Pause a schedule; returns whether it was active."""
         async with self._database.transaction() as connection:
-            row = await connection.fetchrow(_PAUSE, schedule_id, BY_REQUEST, now())
-            if row is not None:
-                detail = {"because": BY_REQUEST}
-                await record_audit(connection, actor, "schedule.paused", str(schedule_id), detail)
-        return row is not None
+            return await _pause(connection, "id = $1", schedule_id, BY_REQUEST, actor) > 0
 
     async def resume(self, schedule_id: UUID, zone: str, first: Occurrence, *, actor: str) -> bool:
         """Continue a schedule with its `first` occurrence from now on; returns whether it was paused."""
@@ -112,6 +110,19 @@ class ScheduleStore:
         async with self._database.transaction() as connection:
             rows = await connection.fetch(_END + "and id = $2" + _ENDED, now(), schedule_id)
             await _record_ends(connection, rows, actor)
+
+
+async def pause_overdue(connection: Connection, because: str, *, actor: str) -> None:
+    """Pause all schedules whose next occurrence has passed, in the transaction of `connection`."""
+    await _pause(connection, "next_at <= $1", now(), because, actor)
+
+
+async def _pause(connection: Connection, condition: str, value: object, because: str, actor: str) -> int:
+    rows = await connection.fetch(_PAUSE.format(condition), value, because, now())
+    detail = {"because": because}
+    deeds = [AuditedAction(action="schedule.paused", subject=str(row["id"]), detail=detail) for row in rows]
+    await record_all(connection, actor, deeds)
+    return len(rows)
 
 
 async def end_for_erased(connection: Connection, names: Sequence[str], *, actor: str) -> None:
@@ -162,7 +173,7 @@ _READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or 
 _PAUSE = """
 update schedules
 set status = 'paused', paused_because = $2, next_local = null, next_at = null, due_at = null, updated_at = $3
-where id = $1 and status = 'active' returning id
+where {} and status = 'active' returning id
 """
 _RESUME = """
 update schedules

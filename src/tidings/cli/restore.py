@@ -1,0 +1,62 @@
+"""`tidings after-restore`: pauses and lists the work that a restored backup would do again."""
+
+import os
+
+from tidings.cli.broadcasts import tables as broadcasts
+from tidings.cli.errors import CannotContinue
+from tidings.cli.migrate import MigrationSettings
+from tidings.cli.output import counted, moment, out
+from tidings.cli.schedules import tables as schedules
+from tidings.gateway.restore.store import HeldWork, hold_work
+from tidings.kit.database import open_database
+from tidings.kit.errors import Unavailable
+from tidings.kit.settings import load_settings
+from tidings.kit.telemetry import configure_logging
+
+PATIENCE = 600.0
+"""Seconds for each step. A restored database has no statistics and an empty cache."""
+
+
+async def after_restore() -> None:
+    """Pause broadcasts and overdue schedules, and print them with the next steps.
+
+    Raises:
+        SettingsError: the gateway's database URL is missing or invalid.
+        CannotContinue: PostgreSQL stopped responding.
+    """
+    settings = load_settings(MigrationSettings, "gateway", os.environ)
+    configure_logging("after-restore", settings.log_level, settings.log_format)
+    url = settings.database_direct_url or settings.database_url
+    try:
+        async with open_database(
+            url, schema="gateway", package="tidings.gateway", pool_size=1, patience=PATIENCE
+        ) as database:
+            held = await hold_work(database)
+    except Unavailable as error:
+        raise CannotContinue(
+            "PostgreSQL stopped responding. Run this command again before you start the services."
+        ) from error
+    _show(held)
+
+
+def _show(held: HeldWork) -> None:
+    out(f"{counted(len(held.broadcasts), 'broadcast')} paused.")
+    if held.broadcasts:
+        broadcasts.show_list(held.broadcasts)
+        out("The users under LEFT may have got the broadcast after the backup, or it may have been stopped.")
+        out("When the services run, decide for each: `tidings broadcasts resume ID` or `stop ID`.\n")
+    out(f"{counted(len(held.schedules), 'overdue schedule')} paused.")
+    if held.schedules:
+        schedules.show_list(held.schedules)
+        out("`tidings schedules resume ID` continues a schedule from its next date. `end ID` ends it.\n")
+    if held.overdue:
+        out(
+            f"Not paused: {counted(held.overdue, 'scheduled notification')} whose time has passed. Workers "
+            "send these when they start, even if they were sent or cancelled after the backup."
+        )
+    if held.gateway_runs:
+        out("A gateway is connected to this database, so some broadcasts may have continued.", style="yellow")
+        out("If no gateway runs, run this command again before you start the services.", style="yellow")
+    if held.newest_accepted_at:
+        out(f"The newest notification in the database was accepted at {moment(held.newest_accepted_at)}.")
+    out("Next, repeat the opt-outs, erasures and key revocations since the backup (docs/backup.md).")

@@ -1,0 +1,1 @@
+"""Prepares a database that was restored from a backup."""
