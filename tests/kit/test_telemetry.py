@@ -228,3 +228,23 @@ def test_work_without_request_sends_no_ids() -> None:
     """Outside of a request, there are no ids to send."""
     clear_contextvars()
     assert trace_headers() == {}
+
+
+DURING_AN_OUTAGE = """
+import structlog
+from tidings.kit.telemetry import configure_logging
+
+configure_logging("example")
+log = structlog.get_logger("example")
+for _ in range(3):
+    log.warning("sweep_failed", error="refused")
+    log.warning("sweep_failed", error="no response")
+    log.warning("database_unavailable", error="refused", correlation_id="order-17")
+"""
+
+
+def test_repeated_background_warning_is_logged_once() -> None:
+    """Background work logs each error once for a while. Warnings of requests are all logged."""
+    done = subprocess.run([sys.executable, "-c", DURING_AN_OUTAGE], capture_output=True, check=True)
+    events = [json.loads(line)["event"] for line in done.stdout.splitlines()]
+    assert events == ["sweep_failed"] * 2 + ["database_unavailable"] * 3

@@ -9,6 +9,7 @@ import re
 from collections.abc import Mapping
 from contextvars import ContextVar
 from random import getrandbits
+from time import monotonic
 from typing import Literal
 
 import msgspec
@@ -17,6 +18,7 @@ from structlog.contextvars import bind_contextvars, clear_contextvars, get_conte
 from structlog.typing import EventDict, Processor, ProcessorReturnValue, WrappedLogger
 
 from tidings.kit.output import steady_output
+from tidings.kit.waiting import SAY_EVERY
 
 service_at_work: ContextVar[str | None] = ContextVar("service_at_work", default=None)
 """The service that is logging, if a process runs several."""
@@ -53,7 +55,7 @@ def configure_logging(service: str, level: str = "info", layout: Literal["json",
     ]
     renderer = _never_raising(_renderer(layout, colors=output.isatty()))
     structlog.configure(
-        processors=[*shared, renderer],
+        processors=[*shared, _RepeatFilter(), renderer],
         wrapper_class=structlog.make_filtering_bound_logger(level),
         logger_factory=structlog.WriteLoggerFactory(file=output),
         cache_logger_on_first_use=True,
@@ -69,6 +71,29 @@ def configure_logging(service: str, level: str = "info", layout: Literal["json",
     logging.basicConfig(handlers=[handler], level=least, force=True)
     for twice in ("aio_pika", "aiormq"):  # they log errors that they also raise
         logging.getLogger(twice).setLevel(logging.CRITICAL)
+
+
+class _RepeatFilter:
+    """Logs the same warning about an `error` once in each half minute.
+
+    During an outage, each background loop would otherwise log it several times a second. Warnings of requests
+    and messages are all logged, because they have their own ids.
+    """
+
+    def __init__(self) -> None:
+        self._seen: set[str] = set()
+        self._forget_at = 0.0
+
+    def __call__(self, _logger: WrappedLogger, method: str, event: EventDict) -> EventDict:
+        if method != "warning" or "error" not in event or "correlation_id" in event:
+            return event
+        if monotonic() >= self._forget_at:
+            self._seen, self._forget_at = set(), monotonic() + SAY_EVERY
+        warning = " ".join(_as_text(value) for name, value in event.items() if name != "timestamp")
+        if warning in self._seen:
+            raise structlog.DropEvent
+        self._seen.add(warning)
+        return event
 
 
 def _renderer(layout: Literal["json", "console"], *, colors: bool) -> Processor:
