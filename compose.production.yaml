@@ -194,8 +194,8 @@ services:
     entrypoint: [tidings, init]
     environment:
       TIDINGS_ADMIN_DATABASE_URL: # from the shell, for `init database`
-      TIDINGS_URL: http://gateway:8000 # for `init templates`, as is the key
-      TIDINGS_API_KEY_FILE: /installation/secrets/gateway_bootstrap_api_key
+      TIDINGS_TEMPLATES_URL: http://templates:8002 # for `init templates`, as is the secret
+      TIDINGS_SERVICE_SECRET_FILE: /installation/secrets/service_secret
     working_dir: /installation
     volumes: ["./secrets:/installation/secrets"]
 

@@ -70,14 +70,15 @@ services:
     <<: *container
     command: [init, templates]
     environment:
-      TIDINGS_URL: http://tidings:8000
-      TIDINGS_API_KEY_FILE: /run/secrets/gateway_bootstrap_api_key
+      TIDINGS_TEMPLATES_URL: http://tidings:8002
+      TIDINGS_SERVICE_SECRET_FILE: /run/secrets/service_secret
     depends_on:
       tidings: { condition: service_healthy }
 
   postgres:
     image: docker.io/library/postgres:17
     restart: unless-stopped
+    command: [postgres, -c, max_connections=200] # enough for two processes of each service after a split
     environment:
       POSTGRES_DB: tidings
       POSTGRES_PASSWORD: ${STORAGE_PASSWORD}

@@ -207,8 +207,8 @@ services:
     <<: *container
     command: [init, templates]
     environment:
-      TIDINGS_URL: http://gateway:8000
-      TIDINGS_API_KEY_FILE: /run/secrets/gateway_bootstrap_api_key
+      TIDINGS_TEMPLATES_URL: http://templates:8002
+      TIDINGS_SERVICE_SECRET_FILE: /run/secrets/service_secret
     depends_on:
       gateway: { condition: service_healthy }
       users: { condition: service_healthy }

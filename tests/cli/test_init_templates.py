@@ -4,6 +4,7 @@ from pathlib import Path
 
 from support.commands import run_command
 from support.stack import Stack
+from tidings.cli.home import Home
 
 
 async def test_existing_templates_do_not_change(stack: Stack, tmp_path: Path) -> None:
@@ -18,3 +19,13 @@ async def test_existing_templates_do_not_change(stack: Stack, tmp_path: Path) ->
     missing = {"TIDINGS_API_KEY_FILE": str(tmp_path / "none")}
     code, shown = await run_command("init", "templates", env={**environ, **missing})
     assert (code, "TIDINGS_API_KEY_FILE is not usable" in shown) == (2, True), shown
+
+
+async def test_templates_without_an_api_key(stack: Stack) -> None:
+    """With the services' secret, the command needs no API key, so it works after the first key is revoked."""
+    environ = {
+        "TIDINGS_TEMPLATES_URL": stack.ready["services"]["templates"]["url"],
+        "TIDINGS_SERVICE_SECRET": Home(stack.home).load_state().service_secret,
+    }
+    code, shown = await run_command("init", "templates", env=environ)
+    assert (code, shown.count(" kept")) == (0, 7), shown

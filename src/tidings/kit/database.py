@@ -193,7 +193,8 @@ async def open_database(
     building = [build_beside(sessions_url, schema=schema, indexes=large)] if large else []
     try:
         if direct_url is not None:
-            await keep_settings(direct_url, schema, timeout=max(CONNECT_TIMEOUT, patience))
+            keep = partial(keep_settings, direct_url, schema, timeout=max(CONNECT_TIMEOUT, patience))
+            await when_there(keep, direct_url, schema, DIRECT_URL_SETTING)
             await when_there(partial(_connect_once, pool), url, schema)
         async with background(*building):
             yield Database(pool, patience=patience)

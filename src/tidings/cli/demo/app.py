@@ -19,8 +19,8 @@ from tidings.cli.demo.templates import first_templates
 from tidings.cli.errors import CannotContinue
 from tidings.cli.output import counted
 from tidings.cli.ready_file import Ready
+from tidings.cli.repeating import CALL_SECONDS, open_repeating_session
 from tidings.cli.target import explained
-from tidings.client.http import open_session
 from tidings.client.sdk import Tidings
 from tidings.contracts.codes import Channel
 
@@ -70,8 +70,9 @@ async def remove(ready: Ready) -> None:
 async def _opened(ready: Ready) -> AsyncIterator[tuple[Tidings, OutsideWorld]]:
     gateway = ready.services["gateway"].url
     with explained(gateway):
-        async with open_session() as session:
-            yield Tidings(gateway, ready.api_key).over(session), OutsideWorld(session, ready.simulator.url)
+        async with open_repeating_session() as session:
+            tidings = Tidings(gateway, ready.api_key, seconds=CALL_SECONDS).over(session)
+            yield tidings, OutsideWorld(session, ready.simulator.url)
 
 
 async def _refuse_real_providers(tidings: Tidings, ready: Ready) -> None:

@@ -10,6 +10,7 @@ from uuid import UUID
 import aiohttp
 import msgspec
 
+from tidings.cli.repeating import CALL_SECONDS
 from tidings.client.http import ServiceHttp
 from tidings.client.paging import query
 from tidings.contracts.email import HeaderField
@@ -21,7 +22,6 @@ It cannot be registered (RFC 2606), so no email there reaches anyone.
 """
 FAULTS: Final = "/api/faults"
 PAGE: Final = 1_000
-TIMEOUT: Final = 30.0
 
 Fault = Mapping[str, Any]
 """A fault, in the format of the simulator's API."""
@@ -55,7 +55,7 @@ class OutsideWorld:
 
     def __init__(self, session: aiohttp.ClientSession, url: str) -> None:
         self._session = session
-        self._http = ServiceHttp(session, url, lambda: "none", seconds=TIMEOUT)
+        self._http = ServiceHttp(session, url, lambda: "none", seconds=CALL_SECONDS)
 
     async def arrivals(self, since: datetime) -> dict[UUID, list[datetime]]:
         """The times at which emails of each notification arrived, since a given time."""

@@ -12,6 +12,7 @@ import msgspec
 from tidings.cli.demo.outside import DOMAIN
 from tidings.cli.demo.templates import first_templates
 from tidings.cli.errors import CannotContinue
+from tidings.cli.setup.templates import create_once
 from tidings.client.sdk import Tidings
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.templates import NewTemplate, TemplateContent
@@ -79,7 +80,8 @@ class DemoPeople:
         authoring = self._tidings.authoring
         if not await authoring.exists(template_id):
             members = msgspec.structs.asdict(content)
-            await authoring.create(NewTemplate(id=template_id, note=note, published_by=AUTHOR, **members))
+            first = NewTemplate(id=template_id, note=note, published_by=AUTHOR, **members)
+            await create_once(authoring, first)
             return
         if not await self._is_ours(template_id):
             raise CannotContinue(

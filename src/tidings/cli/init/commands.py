@@ -1,14 +1,11 @@
 """`tidings init …`: the commands and their options."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
-from tidings.cli.options import SecretOption, target_options
-
-if TYPE_CHECKING:
-    from tidings.cli.target import Target
+from tidings.cli.home import Home
+from tidings.cli.options import SecretOption, gateway_options
 
 # What a command needs is imported when it runs, so that the others, and --help, do not wait for it.
 # ruff: noqa: PLC0415
@@ -91,14 +88,31 @@ def database(
 
 
 @init.command()
-@target_options
-def templates(*, target: "Target") -> None:
-    """Store the ready-made templates through the gateway.
+@gateway_options
+@click.option(
+    "--templates-url", envvar="TIDINGS_TEMPLATES_URL", metavar="URL", help="Address of the template service."
+)
+@click.option(
+    "--service-secret",
+    cls=SecretOption,
+    envvar="TIDINGS_SERVICE_SECRET",
+    metavar="SECRET",
+    help="The services' secret. Set TIDINGS_SERVICE_SECRET_FILE instead to keep it out of process lists.",
+)
+def templates(
+    *, home: Path, url: str | None, api_key: str | None, templates_url: str | None, service_secret: str | None
+) -> None:
+    """Store the ready-made templates.
 
-    Existing templates do not change.
+    Existing templates do not change. The command uses the gateway. If you give neither its address nor an API
+    key, it uses the template service in TIDINGS_TEMPLATES_URL with TIDINGS_SERVICE_SECRET, if both are set.
     """
     import asyncio
 
-    from tidings.cli.setup.templates import init_templates
+    from tidings.cli.setup.templates import init_at_service, init_through_gateway
+    from tidings.cli.target import find_target
 
-    asyncio.run(init_templates(target))
+    if templates_url and service_secret and not (url or api_key):
+        asyncio.run(init_at_service(templates_url, service_secret))
+    else:
+        asyncio.run(init_through_gateway(find_target(Home(home), url, api_key)))

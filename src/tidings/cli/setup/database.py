@@ -11,7 +11,8 @@ from tidings.cli.setup.provision import provision
 from tidings.cli.setup.roles import role_name, without_login
 from tidings.kit.database_urls import connect as open_connection
 
-CONNECT_TIMEOUT = 5.0
+CONNECT_TIMEOUT = 60.0
+"""Enough for a busy server, or one that has to wake up. A refused connection fails immediately."""
 
 _AT_WORK = """
     select usename as role, coalesce(host(client_addr), 'its own machine') as machine, count(*)
@@ -78,6 +79,12 @@ async def connect(url: str) -> asyncpg.Connection:
     """
     try:
         return await open_connection(url, timeout=CONNECT_TIMEOUT)
+    except asyncpg.InvalidCatalogNameError as error:
+        name = urlsplit(url).path.lstrip("/")
+        raise CannotContinue(
+            f"PostgreSQL at {without_login(url)} cannot be used: {error}. Correct the name, or create the "
+            f'database: CREATE DATABASE "{name}";'
+        ) from error
     except (OSError, TimeoutError, asyncpg.PostgresError, asyncpg.InterfaceError, ValueError) as error:
         reason = str(error) or f"no answer within {CONNECT_TIMEOUT:.0f} s"
         raise CannotContinue(f"PostgreSQL at {without_login(url)} cannot be used: {reason}") from error

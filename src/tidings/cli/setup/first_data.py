@@ -8,14 +8,14 @@ from uuid import UUID
 import aiohttp
 
 from tidings.cli.errors import CannotContinue
+from tidings.cli.repeating import CALL_SECONDS, open_repeating_session
 from tidings.cli.setup.jobs import Seeding
 from tidings.cli.setup.templates import store_ready_made
 from tidings.client.api.authoring import AuthoringClient
-from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp, open_session
-from tidings.contracts.users import NewPushToken, NewUser, User
+from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.contracts.users import NewPushToken, NewUser, User, Users
 from tidings.kit.auth import ServiceTokens
 
-TIMEOUT = 10.0
 GONE = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.GONE})
 
 
@@ -28,10 +28,10 @@ async def ensure_seeded(seeding: Seeding) -> str:
     tokens = ServiceTokens("cli", seeding.service_secret)
 
     def service(session: aiohttp.ClientSession, name: str, url: str) -> ServiceHttp:
-        return ServiceHttp(session, url, lambda: tokens.sign(name), seconds=TIMEOUT)
+        return ServiceHttp(session, url, lambda: tokens.sign(name), seconds=CALL_SECONDS)
 
     try:
-        async with open_session() as session:
+        async with open_repeating_session() as session:
             users = service(session, "users", seeding.users_url)
             authoring = AuthoringClient(service(session, "templates", seeding.templates_url), prefix="")
             user_id, _ = await asyncio.gather(
@@ -62,13 +62,7 @@ async def _find_user(users: ServiceHttp, user_id: str) -> User | None:
 
 async def _create_user(users: ServiceHttp) -> User:
     # Another home folder may have used the same database before.
-    for external_id in ("demo", f"demo-{secrets.token_hex(4)}"):
-        user = NewUser(
-            external_id=external_id, name="Ada Lovelace", email="ada@example.com", phone="+447900900123"
-        )
-        try:
-            return (await users.call("POST", "/users", body=user)).read(User)
-        except RemoteProblem as refused:
-            if refused.problem.status != HTTPStatus.CONFLICT:
-                raise
-    raise CannotContinue("Cannot create the demonstration user, because its external_id is in use.")
+    taken = (await users.read(Users, "/users", params={"external_id": "demo"})).users
+    external_id = f"demo-{secrets.token_hex(4)}" if taken else "demo"
+    user = NewUser(name="Ada Lovelace", email="ada@example.com", phone="+447900900123")
+    return (await users.call("PUT", f"/users/external/{external_id}", body=user)).read(User)

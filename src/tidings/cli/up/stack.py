@@ -22,10 +22,12 @@ from tidings.cli.processes.forks import Forks
 from tidings.cli.processes.supervisor import Child, Supervised, stop_all
 from tidings.cli.setup.jobs import Job
 from tidings.cli.up.environment import STOP_TIMEOUT
+from tidings.kit.background import background
 
-READY_TIMEOUT = 60.0
-RABBITMQ_READY_TIMEOUT = 300.0
-"""Time limit for a start. It takes five seconds of CPU time, which can be minutes on a busy machine."""
+READY_TIMEOUT = 1_800.0
+"""After this time, a start counts as stuck. Seconds of CPU time can be many minutes on a busy machine."""
+REPORT_EVERY = 30.0
+"""How often the operator is told why a process is not ready yet."""
 WARN_SECONDS = 5.0
 """How long a service waits for optional dependencies, such as one of several providers."""
 ASK_EVERY = 0.1
@@ -77,19 +79,18 @@ class Stack:
         """Start a backing service and wait until it responds.
 
         Raises:
-            CannotContinue: it does not respond within a minute, or RabbitMQ within five.
+            CannotContinue: it does not respond within half an hour.
         """
         process = Supervised(name, engine.start, self)
         self._engines[name] = (process, engine)
         self._keep(process)
-        limit = RABBITMQ_READY_TIMEOUT if isinstance(engine, RabbitMQ) else READY_TIMEOUT
-        await self._until_ready(name, engine.answers, limit)
+        await self._until_ready(name, engine.answers)
 
     async def start_service(self, name: str, environment: Mapping[str, str]) -> None:
         """Start a service and wait until it is ready. Only optional dependencies may be missing.
 
         Raises:
-            CannotContinue: it is not ready within a minute.
+            CannotContinue: it is not ready within half an hour.
         """
         log = self._home.log_file(name)
 
@@ -137,15 +138,14 @@ class Stack:
         """Wait until another process has replaced the one with the pid `killed`.
 
         Raises:
-            CannotContinue: this takes more than five minutes.
+            CannotContinue: this takes more than half an hour.
         """
         process = self._process(name)
-        try:
-            async with asyncio.timeout(RABBITMQ_READY_TIMEOUT):  # any process may have to wait for RabbitMQ
-                while process.pid == killed or not await self._works(name):  # noqa: ASYNC110 - as below
-                    await asyncio.sleep(ASK_EVERY)
-        except TimeoutError:
-            raise CannotContinue(await self._why_not_ready(name, RABBITMQ_READY_TIMEOUT)) from None
+
+        async def is_replaced() -> bool:
+            return process.pid != killed and await self._works(name)
+
+        await self._until_ready(name, is_replaced)
 
     async def stop(self, hurry: asyncio.Event) -> None:
         """Stop the services, then the backing services. If `hurry` is set, kill the remaining ones."""
@@ -195,27 +195,31 @@ class Stack:
         health = await ask_health(self._ports.host, self._ports.http[name])
         return health is not None and health.status != "fail"
 
-    async def _until_ready(
-        self, name: str, ready: Callable[[], Awaitable[bool]], limit: float = READY_TIMEOUT
-    ) -> None:
+    async def _until_ready(self, name: str, ready: Callable[[], Awaitable[bool]]) -> None:
+        started = monotonic()
+
+        async def why_not() -> str:
+            return f"{name} is not ready after {monotonic() - started:.0f} s: {await self._fault(name)}"
+
+        async def report() -> None:
+            while True:
+                await asyncio.sleep(REPORT_EVERY)
+                self._say(f"{await why_not()}. Still waiting; the logs are in {self._home.logs}")
+
         try:
-            async with asyncio.timeout(limit):
+            async with background(report()), asyncio.timeout(READY_TIMEOUT):
                 while not await ready():  # noqa: ASYNC110 - another process tells by answering
                     await asyncio.sleep(ASK_EVERY)
         except TimeoutError:
-            raise CannotContinue(await self._why_not_ready(name, limit)) from None
+            log = self._home.last_lines(name)
+            raise CannotContinue(f"{await why_not()}. The end of its log:\n{log}") from None
         self._was_ready.add(name)
 
-    async def _why_not_ready(self, name: str, limit: float) -> str:
+    async def _fault(self, name: str) -> str:
         health = (
             await ask_health(self._ports.host, self._ports.http[name]) if name in self._services else None
         )
-        reason = (
-            health.faults
-            if health
-            else f"it is not responding. The end of its log:\n{self._home.last_lines(name)}"
-        )
-        return f"{name} is not ready after {limit:.0f} s: {reason}"
+        return health.faults if health else "it is not responding"
 
 
 def _kill_all(pid: int) -> None:

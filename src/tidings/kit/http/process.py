@@ -8,7 +8,7 @@ import signal
 import socket
 import sys
 from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from dataclasses import dataclass
 from time import monotonic
@@ -21,6 +21,7 @@ import uvloop
 from litestar import Litestar
 
 from tidings.kit.diagnosis.reports import report_failed_start, reporting
+from tidings.kit.errors import Unavailable
 from tidings.kit.http.connection import BoundedConnection
 from tidings.kit.http.shortcuts import connections_of
 from tidings.kit.http.slow_clients import SlowHeads, limit_bodies
@@ -28,6 +29,7 @@ from tidings.kit.loop_delay import watching_loop
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError, load_settings
 from tidings.kit.telemetry import configure_logging
 from tidings.kit.tracing.export import open_tracing
+from tidings.kit.waiting import Waiting
 
 OPEN_FILES = 65_536
 """The number of open files that a process allows itself if the system sets no limit."""
@@ -39,6 +41,7 @@ COLLECT_EVERY = 5_000
 Large objects are collected immediately (`slow_clients`, `email/channel`)."""
 LAST_REQUEST_SECONDS = 0.1
 """How long new connections can still send their first request after the server has stopped listening."""
+START_AGAIN_SECONDS = 1.0
 _TICKS_PER_SECOND = 10  # uvicorn's
 
 S = TypeVar("S", bound=HttpSettings)
@@ -99,10 +102,21 @@ shared_server: ContextVar[SharedServer | None] = ContextVar("shared_server", def
 def serving(
     open_app: Callable[[S], AbstractAsyncContextManager[Litestar]],
 ) -> Callable[[S], Coroutine[None, None, None]]:
-    """`Service.run` for a service that consists only of its application."""
+    """`Service.run` for a service that consists only of its application.
+
+    If `open_app` raises `Unavailable`, because PostgreSQL is slow or restarts, the start begins again.
+    """
 
     async def run(settings: S) -> None:
-        async with open_app(settings) as app:
+        waiting = Waiting("waiting_for_postgresql")
+        async with AsyncExitStack() as stack:
+            while True:
+                try:
+                    app = await stack.enter_async_context(open_app(settings))
+                    break
+                except Unavailable as error:
+                    waiting.say(error=error.detail)
+                await asyncio.sleep(START_AGAIN_SECONDS)
             await serve(app, settings)
 
     return run

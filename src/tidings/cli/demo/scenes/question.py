@@ -1,7 +1,7 @@
 """A customer asks why an email did not arrive."""
 
 from tidings.cli.demo.scenes.newsletter import letter
-from tidings.cli.demo.stage import StoryStage
+from tidings.cli.demo.stage import PATIENCE, StoryStage
 from tidings.cli.demo.templates import NEWSLETTER
 from tidings.cli.errors import CannotContinue
 
@@ -17,7 +17,7 @@ async def question(stage: StoryStage) -> None:
     )
     await _unsubscribe(stage)
     (missing,) = await stage.hand_in([{"user_id": str(mia.id), "variables": {"name": "Mia"}}], letter(1))
-    await stage.tidings.notifications.wait(missing)
+    await stage.tidings.notifications.wait(missing, seconds=PATIENCE)
     explained = await stage.tidings.notifications.explain(missing)
     narrator.saw("The console says: {answer}", answer=explained.summary)
     if explained.advice:

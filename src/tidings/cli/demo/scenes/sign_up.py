@@ -1,7 +1,7 @@
 """A customer signs up and gets a welcome email."""
 
 from tidings.cli.demo.narrator import stopwatch
-from tidings.cli.demo.stage import StoryStage
+from tidings.cli.demo.stage import PATIENCE, StoryStage
 from tidings.cli.demo.templates import WELCOME
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import NewNotification
@@ -26,7 +26,7 @@ async def sign_up(stage: StoryStage) -> None:
     accepted = await stage.tidings.notifications.send(welcome)
     answered = seconds()
     email = await stage.arrived(accepted.id, mia)
-    await stage.tidings.notifications.wait(accepted.id)
+    await stage.tidings.notifications.wait(accepted.id, seconds=PATIENCE)
     arrival = (email.received_at - accepted.accepted_at).total_seconds()
     narrator.saw(
         "The API responded after {answer_seconds}. From then on, the email cannot be lost.",
