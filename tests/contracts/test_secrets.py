@@ -9,7 +9,14 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import MessageContent
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.secrets import HIDDEN, hidden, hidden_body, json_path, without_secrets
+from tidings.contracts.secrets import (
+    HIDDEN,
+    hidden,
+    hidden_body,
+    json_path,
+    without_quoted_values,
+    without_secrets,
+)
 from tidings.kit.ids import now
 
 LINK = "https://example.com/reset?token=b7c1f0"
@@ -44,6 +51,7 @@ def test_secrets_are_hidden() -> None:
     [
         (f"550 the URL {LINK} is listed", f"550 the URL {HIDDEN} is listed"),
         ("550 blocked: example.com/reset?token=b7c1f0.", f"550 blocked: {HIDDEN}."),
+        (f"550 url={LINK[:-3]}", f"550 {HIDDEN}"),
         ("550 5.7.1 mail from 192.0.2.1 refused", "550 5.7.1 mail from 192.0.2.1 refused"),
     ],
 )
@@ -53,6 +61,19 @@ def test_quoted_secrets_are_hidden(words: str, said: str) -> None:
     content = MessageContent(category="general", email=RenderedEmail(subject="Hi", text=f"Open {LINK} now"))
     in_content = message(content=content, secrets=[["content", "email"]])
     assert [without_secrets(words, one) for one in (in_variable, in_content)] == [said, said]
+
+
+@pytest.mark.parametrize(
+    ("error", "said"),
+    [
+        ("link is not a link: 'SHOP://X'; it isn't Ada's", f"link is not a link: {HIDDEN}; it isn't Ada's"),
+        ("""date: "it's kqzw… is not a date""", f"date: {HIDDEN} is not a date"),
+    ],
+)
+def test_errors_of_rendering_quote_no_values(error: str, said: str) -> None:
+    """A quoted value may be a secret that was changed or cut. Messages without secrets keep their errors."""
+    secret = message(variables={"link": LINK}, secrets=[["variables", "link"]])
+    assert [without_quoted_values(error, one) for one in (secret, message())] == [said, error]
 
 
 @pytest.mark.parametrize(

@@ -26,6 +26,10 @@ _WORD: Final = re.compile(r"[\w%=&?/.:+~@-]+")
 _PUNCTUATION: Final = "&?.:+~@-"
 """Characters that may follow a quoted value without belonging to it."""
 _SHORTEST_WORD: Final = 6
+_PIECE: Final = 16
+"""A word with this many characters of a secret quotes it, even if it was cut or has no digit."""
+_QUOTATION: Final = re.compile(r"""(?<!\w)(['"])(?:\\.|(?!\1)[^\\…])*(?:\1|…)""")
+"""A text as `repr` writes it, which may be cut."""
 
 Paths = Sequence[Sequence[str]]
 
@@ -154,26 +158,41 @@ def without_secrets(detail: str, message: DeliveryMessage) -> str:
     """A text from outside, such as a provider's response, with dots instead of quoted secrets."""
     if not message.secrets or not detail:
         return detail
-    secrets = [text for text in _texts(message) if len(text) >= _SHORTEST]
+    secrets = [text for text in secret_texts(message) if len(text) >= _SHORTEST]
     for text in sorted(secrets, key=len, reverse=True):
         detail = detail.replace(text, HIDDEN)
 
     def checked(found: re.Match[str]) -> str:
         word = found[0].rstrip(_PUNCTUATION)
-        quotes = len(word) >= _SHORTEST_WORD and any(map(str.isdigit, word))
-        hides = quotes and any(word in text for text in secrets)
+        hides = any(piece in text for piece in _pieces(word) for text in secrets)
         return HIDDEN + found[0][len(word) :] if hides else found[0]
 
     return _WORD.sub(checked, detail)
 
 
+def without_quoted_values(error: str, message: DeliveryMessage) -> str:
+    """An error of rendering without the values that it quotes, if the message has secrets.
+
+    A template can change a secret in any way, so comparing the error with the secrets is not enough.
+    """
+    return without_secrets(_QUOTATION.sub(HIDDEN, error), message) if message.secrets else error
+
+
+def _pieces(word: str) -> list[str]:
+    """The parts of a word that are not in a secret by chance."""
+    if len(word) >= _PIECE:
+        return [word[start : start + _PIECE] for start in range(len(word) - _PIECE + 1)]
+    return [word] if len(word) >= _SHORTEST_WORD and any(map(str.isdigit, word)) else []
+
+
 def without_secret_characters(characters: str, message: DeliveryMessage) -> str:
     """Only the characters that are in none of the message's secrets."""
-    secret = "".join(_texts(message)).casefold()
+    secret = "".join(secret_texts(message)).casefold()
     return "".join(one for one in characters if one.casefold() not in secret)
 
 
-def _texts(message: DeliveryMessage) -> Iterator[str]:
+def secret_texts(message: DeliveryMessage) -> Iterator[str]:
+    """Each secret value of a message, as text."""
     said = {VARIABLES: message.variables, CONTENT: msgspec.to_builtins(message.content)}
     for path in message.secrets:
         yield from _texts_in(value_at(said, path))
