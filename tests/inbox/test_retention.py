@@ -135,3 +135,10 @@ async def test_erased_user_leaves_no_messages(inboxes, user_id, person, database
 
     await eventually(is_empty)
     assert await titles(person) == []
+    await change(database, "update erased set look_again_at = now() where user_id = $1", user_id)
+    await RemovalStore(database).erase_stragglers()
+
+    async def has_no_inbox():
+        return await change(database, "select from inboxes where user_id = $1", user_id) == "SELECT 0"
+
+    await eventually(has_no_inbox)

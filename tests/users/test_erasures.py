@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from uuid import uuid4
 
 import httpx
 
@@ -29,6 +30,20 @@ async def test_erasures_are_listed_once(users: httpx.AsyncClient, add_user: AddU
     assert [one["user_id"] for one in found] == ids
     assert set(found[0]) == {"number", "user_id", "erased_at"}
     assert await after(users, int(str(found[1]["number"]))) == found[2:]
+
+
+async def test_erased_user_is_in_no_filter(users: httpx.AsyncClient, add_user: AddUser) -> None:
+    """Filters lose the `external_id` of an erased user, and still select the others."""
+    ada, bob, audience = f'äda"{uuid4()}', str(uuid4()), f"/audiences/a{uuid4().hex}"
+    erased, _ = [await add_user(external_id=one) for one in (ada, bob)]
+    other = {"field": "attributes.friend", "is": ada}
+    named = [{"field": "external_id", "is": ada}, {"field": "external_id", "in": [ada, bob]}, other]
+    assert (await users.put(audience, json={"name": "Two", "filter": {"any": named}})).is_success
+    await users.delete(f"/users/{erased}")
+    one, several, unchanged = (await users.get(audience)).json()["filter"]["any"]
+    assert one["is"].startswith("erased-")
+    assert (several["in"], unchanged) == ([one["is"], bob], other)
+    await users.delete(audience)
 
 
 async def test_following_concurrent_erasures(users: httpx.AsyncClient, add_user: AddUser) -> None:

@@ -41,6 +41,25 @@ async def test_old_broadcasts(opened: Opened, stored: Stored, world: World) -> N
     assert tuple(await stored.connection.fetchrow(left)) == (["new"], 1)
 
 
+async def test_broadcast_forgets_an_erased_user(opened: Opened, stored: Stored, world: World) -> None:
+    """A broadcast that has ended does not keep the id of an erased user as its place in the audience."""
+    user_id = await world.add_user(attributes={"group": "erased-last"})
+    audience = {"name": "Last", "filter": {"field": "attributes.group", "is": "erased-last"}}
+    assert (await world.users.http.put("/audiences/erased-last", json=audience)).is_success
+    notification = {"channel": "email", "content": {"email": {"subject": "News", "text": "News"}}}
+    body = {"request_id": "last", "audience": "erased-last", "notification": notification}
+    naming = "select count(*) from broadcasts b where strpos(b::text, $1) > 0"
+    async with opened(erasure_seconds=0.1) as gateway:
+        assert (await gateway.post("/v1/broadcasts", json=body)).status_code == 202
+        await eventually(lambda: _finished(stored, 1))
+        await world.users.http.delete(f"/users/{user_id}")
+
+        async def is_forgotten() -> bool:
+            return not await stored.connection.fetchval(naming, str(user_id))
+
+        await eventually(is_forgotten)
+
+
 async def _finished(stored: Stored, number: int) -> bool:
     """Whether this number of broadcasts is finished."""
     finished = "select count(*) from broadcasts where finished_at is not null"

@@ -99,6 +99,7 @@ class HistoryErasures:
             letters = await connection.fetch(_LETTERS, chosen.letters, names)
             await redact_letters(connection, letters, erased=True)
             await forget_recipient(connection, row["user_id"])
+            await connection.execute(_BROADCASTS, row["user_id"])
             first = chosen.whole and row["applied_at"] is None
             applied = Applied(row["user_id"], len(scheduled), len(redacted), chosen.whole, first)
             again = _next_look(row["erased_at"], applied, unsettled_after if unsettled else None)
@@ -243,6 +244,14 @@ _LETTERS = "select id, body from dead_letters where id = any($1::uuid[]) and use
 _REPLAY_JOBS = """
 update replay_jobs set filter = jsonb_set(filter, '{user_id}', to_jsonb($2::text))
 where filter ->> 'user_id' = any($1::text[])
+"""
+# Until a broadcast has ended, it needs these ids as places in its audience.
+_BROADCASTS = """
+update broadcasts set listed_after = null, listed_up_to = null
+where id = any(array(
+    select id from broadcasts where finished_at is not null and $1 in (listed_after, listed_up_to)
+    for update skip locked
+))
 """
 _UNSETTLED = """
 select exists (select from notifications where user_id = any($1::text[]) and status <> all($2::text[]))

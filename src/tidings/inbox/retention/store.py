@@ -64,10 +64,15 @@ class RemovalStore:
             await connection.execute(_HEARD, erasures[-1].number)
 
     async def erase_stragglers(self) -> None:
-        """Delete messages that arrived after their user was erased."""
+        """Delete messages that arrived after their user was erased, and the inboxes themselves.
+
+        An inbox stays until its tokens have expired, because open bells ignore a lower `revision`.
+        """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             rows = await connection.fetch(_LOOK_AGAIN, now(), LOOK_AGAIN, MOST_TOLD)
-            await _delete_all(connection, [row["user_id"] for row in rows])
+            ids = [row["user_id"] for row in rows]
+            await _delete_all(connection, ids)
+            await connection.execute("delete from inboxes where user_id = any($1::uuid[])", ids)
             await connection.execute("delete from erased where look_again_at > until")
 
 
