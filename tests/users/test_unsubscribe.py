@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from support.servers import SERVICE_SECRET, client_of
-from tidings.client.internal.links import unsubscribe_path
+from tidings.client.internal.links import TEST_USER, unsubscribe_path
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 from users.pages import page_of
@@ -198,6 +198,14 @@ async def test_link_of_erased_user(
         for answer in (await browser.get(path), await browser.post(path, data=ONE_CLICK)):
             assert answer.status_code == 200
             assert "We no longer send you anything" in page_of(answer).words
+
+
+async def test_link_of_a_test_notification(browser: httpx.AsyncClient, news: str) -> None:
+    """The links in test notifications lead to a page that says so."""
+    path = link(str(TEST_USER), news)
+    for answer in (await browser.get(path), await browser.post(path, data=ONE_CLICK)):
+        assert answer.status_code == 200
+        assert "This link is from a test message" in page_of(answer).words
 
 
 async def test_page_is_private(browser: httpx.AsyncClient, add_user: AddUser, news: str) -> None:

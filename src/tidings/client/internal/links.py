@@ -13,6 +13,9 @@ UNSUBSCRIBE = "unsubscribe"
 PREFERENCES = "preferences"
 ENGAGEMENT = "engagement"
 
+TEST_USER = UUID(int=0)
+"""The user in the links of test notifications. A test key can read these links, so they open no real user."""
+
 ENGAGEMENT_LIFETIME = timedelta(days=30)
 """A push service keeps a message for at most 28 days. Later clicks are of no interest."""
 
@@ -23,6 +26,10 @@ _NOTIFICATION, _DEVICE, _EXPIRES = "n", "d", "x"
 
 class ExpiredLink(InvalidLink):
     """A valid token that has expired."""
+
+
+class LinkOfTest(InvalidLink):
+    """A valid token from a notification that was sent with a test key."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,9 +73,12 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
     """Read the token in the last part of a path. `secrets`: the current secret, then earlier ones.
 
     Raises:
+        LinkOfTest: the token is from a test notification.
         InvalidLink: the token was changed, or is for another purpose.
     """
     claims = read(secrets, purpose, token)
+    if claims.get(_USER) == _short(TEST_USER):
+        raise LinkOfTest("The token is from a test notification")
     try:
         return RecipientLink(_long(claims[_USER]), claims.get(_CATEGORY), claims.get(_SENDER))
     except (KeyError, ValueError) as error:

@@ -74,7 +74,8 @@ def inbox_routes(recipients: RecipientChecks) -> list[ControllerRouterHandler]:
     async def forward_preferences(request: Caller, forwarder: Forwarding, tokens: Signing) -> ASGIResponse:
         # As in the preference centre, only these changes can end an opt-out.
         query = "?by=recipient" if request.method == "PATCH" else ""
-        token = tokens.sign("users", [Scope.USERS_READ, Scope.USERS_WRITE], on_behalf_of="recipient")
+        scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
+        token = tokens.sign("users", scopes, on_behalf_of="recipient", sandbox=request.user.sandbox)
         path = f"/users/{request.user.owner}/preferences{query}"
         return await forwarder.forward(request, _policy(request, "users", path, token))
 

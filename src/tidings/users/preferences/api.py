@@ -21,6 +21,7 @@ from tidings.contracts.users import (
     StoredQuietHours,
 )
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
+from tidings.kit.errors import Forbidden
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.problems import refusals
@@ -99,7 +100,7 @@ async def set_preferences(
     tags=["preferences"],
     summary="Change a user's preferences",
     operation_class=example_of(request=PATCH, answer=EXAMPLE),
-    responses=CHANGE_REFUSED,
+    responses=CHANGE_REFUSED | {403: refusals({403: "`missing_scope` or `live_key_required`"})[403]},
 )
 async def change_preferences(
     *,
@@ -114,10 +115,16 @@ async def change_preferences(
 
     Fields that you leave out do not change. `null` restores the default. Lists are replaced. With
     `by=recipient`, the changes count as the recipient's own, as in the preference centre. Only then can you
-    remove the recipient's opt-outs.
+    remove the recipient's opt-outs. That needs a live key.
     """
     person, actor, edit = USER.id_of(user_id), request.user.owner, partial(patched, patch=data)
     if by == "recipient":
+        if request.user.sandbox:
+            message = (
+                "A test key and its tokens cannot choose for a recipient, because the choice would also "
+                "apply to live notifications. Use a live key"
+            )
+            raise Forbidden(message, code="live_key_required")
         changed = await preferences_store.choose(
             person, lambda _: choices_in(data), edit=edit, actor=actor, if_match=if_match
         )

@@ -7,7 +7,7 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath
 from litestar.types import ControllerRouterHandler
 
-from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE
+from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, LinkOfTest
 from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
@@ -163,6 +163,12 @@ def _gone(request: PageRequest, _: Exception) -> Response[str]:
     )
 
 
+def _only_test(request: PageRequest, _: LinkOfTest) -> Response[str]:
+    language = _language(request)
+    values = {"heading": language.words.test, "text": language.words.test_explained}
+    return page("notice.html", language, values)
+
+
 def _failed(request: PageRequest, error: Exception) -> Response[str]:
     answer, language = render_problem(request, error), _language(request)
     values = {"heading": language.words.failed, "text": language.words.failed_explained}
@@ -178,7 +184,13 @@ ROUTES: list[ControllerRouterHandler] = [
         opt={UNLOGGED_PATH: True},
         path="/",
         route_handlers=[ask, stop, show_preferences, save_preferences],
-        exception_handlers={InvalidLink: _broken, NotFound: _gone, Gone: _gone, Exception: _failed},
+        exception_handlers={
+            LinkOfTest: _only_test,
+            InvalidLink: _broken,
+            NotFound: _gone,
+            Gone: _gone,
+            Exception: _failed,
+        },
         request_max_body_size=MAX_FORM_BYTES,
         include_in_schema=False,
     )

@@ -47,6 +47,8 @@ class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     always_on: str
     save: str
     saved: str
+    test: str
+    test_explained: str
     gone: str
     gone_explained: str
     broken: str
