@@ -1,5 +1,7 @@
 """The inbox as the front end of an application uses it, through the gateway."""
 
+from uuid import uuid4
+
 import httpx
 import jwt
 import msgspec
@@ -132,6 +134,37 @@ async def test_preferences_of_a_recipient(installation):
         changed = await browser.patch("/v1/inbox/preferences", json={"push": False})
         assert changed.status_code == httpx.codes.OK, changed.text
         assert (await browser.get("/v1/inbox/preferences")).json()["push"] is False
+
+
+async def test_token_of_a_test_key_changes_no_preferences(installation):
+    """Preferences also apply to live notifications, so the token of a test key can only read them."""
+    wanted = {"recipient": uuid4().hex, "preferences": True}
+    test_key = {"Authorization": f"Bearer {TEST_API_KEY}"}
+    issued = await installation.api.post("/v1/tokens", json=wanted, headers=test_key)
+    async with installation.browser(issued.json()["access_token"]) as browser:
+        refused = await browser.patch("/v1/inbox/preferences", json={"email": False})
+        assert (refused.status_code, refused.json()["code"]) == (403, "live_key_required")
+        assert (await browser.get("/v1/inbox/preferences")).json()["email"] is True
+
+
+@pytest.mark.parametrize(("method", "path"), [("POST", "mark"), ("PATCH", "preferences")])
+@pytest.mark.parametrize("announced", [True, False])
+async def test_large_body_is_not_an_outage(installation, method, path, announced):
+    """A body of more than 64 KiB gets a 413, with or without a Content-Length."""
+    body = b'{"read": true' + b" " * 70_000 + b"}"
+
+    async def parts():
+        yield body
+
+    token = await installation.token_for(uuid4().hex, preferences=True)
+    async with installation.browser(token) as browser:
+        answer = await browser.request(
+            method,
+            f"/v1/inbox/{path}",
+            content=body if announced else parts(),
+            headers={"Content-Type": "application/json"},
+        )
+    assert (answer.status_code, answer.json()["code"]) == (413, "body_too_large")
 
 
 async def test_export_contains_the_inbox(installation):

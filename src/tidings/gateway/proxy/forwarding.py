@@ -8,12 +8,12 @@ from typing import Any
 import aiohttp
 import msgspec
 from litestar import Request
-from litestar.exceptions import HTTPException
+from litestar.exceptions import ClientException, HTTPException
 from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
 from yarl import URL
 
-from tidings.kit.errors import Problem, ProblemError, TooSlow, Unavailable
+from tidings.kit.errors import Problem, ProblemError, Unavailable
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.problems import PROBLEM_JSON
 from tidings.kit.telemetry import trace_headers
@@ -53,7 +53,7 @@ class Forwarder:
 
         Raises:
             Unavailable: the service does not respond, or has no address.
-            TooSlow: the caller's body does not arrive.
+            TooSlow, HTTPException: the caller's body does not arrive, or is too large.
         """
         if policy.service not in self.urls:
             raise without_service(policy.service)
@@ -76,8 +76,8 @@ class Forwarder:
             )
             return await _passed_on(response, request.url.path, policy.response_headers)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            if isinstance(error.__cause__, TooSlow):  # the caller delays the service
-                raise error.__cause__ from None
+            if upload.fault is not None:
+                raise upload.fault from None
             message = f"The {policy.service} service is not responding"
             raise Unavailable(message, code=f"{policy.service}_unavailable") from error
 
@@ -101,12 +101,16 @@ class _Upload:
     def __init__(self, request: Request[Any, Any, Any]) -> None:
         self._request = request
         self.response: aiohttp.ClientResponse | None = None
+        self.fault: Exception | None = None
+        """The caller's mistake that ended the upload. The service is not to blame then."""
 
     async def parts(self) -> AsyncIterator[bytes]:
         try:
             async for part in self._request.stream():
                 yield part
-        except (ProblemError, HTTPException):  # too slow, or gone
+        except (ProblemError, HTTPException) as error:  # too slow, too large, or gone
+            if isinstance(error, ProblemError | ClientException):
+                self.fault = error
             # The service waits for the rest of the body, and we would wait for its response.
             if self.response is not None:
                 self.response.close()
