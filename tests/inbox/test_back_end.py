@@ -4,6 +4,7 @@ from uuid import uuid4
 
 import httpx
 
+from inbox.conftest import TEST_API_KEY
 from support.polling import eventually
 
 
@@ -26,6 +27,53 @@ async def test_withdrawing_a_message(installation):
         asked = {"service": log, "subject": notification}
         entries = (await installation.api.get("/v1/audit-log", params=asked)).json()["entries"]
         assert [one["action"] for one in entries] == ["inbox_message.withdrawn"]
+
+
+async def arrived(installation, notification):
+    """The notification, once it is in the inbox."""
+
+    async def is_sent():
+        return (await installation.api.get(f"/v1/notifications/{notification}")).json()["status"] == "sent"
+
+    await eventually(is_sent)
+    return (await installation.api.get(f"/v1/notifications/{notification}")).json()
+
+
+async def test_withdrawing_cancels_the_fallback(installation):
+    """The fallback of a withdrawn message is not sent. A wrong user or a test key cancels nothing."""
+    api, recipient = installation.api, uuid4().hex
+    notification = await installation.notify(
+        recipient,
+        "Offer",
+        to={"external_id": recipient, "email": f"{recipient}@example.com"},
+        fallback={"channel": "email", "after_seconds": 3600, "unless": "displayed"},
+        content={"email": {"subject": "Offer", "text": "Only today"}},
+    )
+    first = await arrived(installation, notification)
+    item, fallback = f"/v1/users/{first['user_id']}/inbox/{notification}", first["fallback_id"]
+    assert (await api.delete(f"/v1/users/{uuid4()}/inbox/{notification}")).status_code == 404
+    assert (await api.delete(item, headers={"Authorization": f"Bearer {TEST_API_KEY}"})).status_code == 404
+    assert (await api.get(f"/v1/notifications/{fallback}")).json()["status"] == "scheduled"
+    assert (await api.delete(item)).status_code == httpx.codes.NO_CONTENT
+    last = (await api.get(f"/v1/notifications/{fallback}")).json()["timeline"][-1]
+    assert (last["status"], last["detail"]) == ("cancelled", "The message in the inbox was withdrawn")
+
+
+async def test_live_key_reaches_test_messages(installation):
+    """With `sandbox`, a live key lists and counts the messages of test keys. It can also withdraw them."""
+    api, name = installation.api, uuid4().hex
+    content = {"inbox": {"title": "Test"}}
+    request = {"request_id": name, "channel": "inbox", "to": {"external_id": name}, "content": content}
+    sent = await api.post(
+        "/v1/notifications", json=request, headers={"Authorization": f"Bearer {TEST_API_KEY}"}
+    )
+    test = await arrived(installation, sent.json()["id"])
+    inbox = f"/v1/users/{test['user_id']}/inbox"
+    assert (await api.get(inbox)).json()["items"] == []
+    assert [one["id"] for one in (await api.get(f"{inbox}?sandbox=true")).json()["items"]] == [test["id"]]
+    assert (await api.get(f"{inbox}/counts?sandbox=true")).json()["unread"] == 1
+    assert (await api.delete(f"{inbox}/{test['id']}")).status_code == httpx.codes.NO_CONTENT
+    assert (await api.get(f"{inbox}?sandbox=true")).json()["items"] == []
 
 
 async def test_description_of_the_inbox(installation):

@@ -143,6 +143,12 @@ class RenderedInbox(RenderedMessage, frozen=True, kw_only=True):
         return structs.replace(self if len(new) > 1 else old, **new)
 
 
+class KeptInbox(RenderedInbox, frozen=True, kw_only=True):
+    """A message as the inbox stores it. If it has secrets, all but the recipient read `without_secrets`."""
+
+    without_secrets: RenderedInbox | None = None
+
+
 class InlineInbox(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """An inbox message that is stored unchanged. All texts are shown as plain text.
 

@@ -23,18 +23,20 @@ class UserInboxesClient:
         category: str | None = None,
         before: str | None = None,
         limit: int = 20,
+        sandbox: bool = False,
     ) -> InboxPage:
         """Messages of a user, latest first, with the counts. Nothing is marked as seen.
 
-        `before` is the `next` of the previous page.
+        `before` is the `next` of the previous page. `sandbox` selects the messages of test keys.
         """
-        params = query(status=status, category=category, before=before, limit=limit)
+        params = query(status=status, category=category, before=before, limit=limit, sandbox=sandbox or None)
         return await self._http.read(InboxPage, f"/v1/users/{user_id}/inbox", params=params)
 
-    async def counts(self, user_id: UUID) -> InboxCounts:
+    async def counts(self, user_id: UUID, *, sandbox: bool = False) -> InboxCounts:
         """The number for the bell."""
-        return await self._http.read(InboxCounts, f"/v1/users/{user_id}/inbox/counts")
+        params = query(sandbox=sandbox or None)
+        return await self._http.read(InboxCounts, f"/v1/users/{user_id}/inbox/counts", params=params)
 
     async def withdraw(self, user_id: UUID, item_id: UUID) -> None:
-        """Remove a message from a user's inbox. The notification remains."""
+        """Remove a message from a user's inbox, and cancel its fallback. The notification remains."""
         await self._http.call("DELETE", f"/v1/users/{user_id}/inbox/{item_id}", attempts=REPEATS)

@@ -7,9 +7,11 @@ from litestar.di import NamedDependency
 from litestar.handlers import HTTPRouteHandler
 from litestar.response.base import ASGIResponse
 
+from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.proxy.changes import MOST_SENDER_BYTES, ForwardedChanges
 from tidings.gateway.proxy.exports import InboxExport, with_notifications
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
+from tidings.gateway.proxy.withdrawals import cancel_fallback
 from tidings.gateway.search.store import ReadingStore
 from tidings.kit.auth import Principal, ServiceTokens, authenticated
 from tidings.kit.errors import ContentTooLarge
@@ -73,10 +75,13 @@ def _route(name: str) -> HTTPRouteHandler:
         reading: NamedDependency[ReadingStore],
         forwarded_changes: NamedDependency[ForwardedChanges],
         inbox_export: NamedDependency[InboxExport],
+        canceller: NamedDependency[Canceller],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
         await forwarded_changes.check(name, request)
         response = await forwarder.forward(request, _policy(request, tokens))
+        if request.method == "DELETE":
+            await cancel_fallback(request.url.path, response.status_code, request.user, reading, canceller)
         return await with_notifications(request, response, reading, inbox_export)
 
     return hand_on

@@ -8,10 +8,12 @@ from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.inbox import RenderedInbox
 from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.secrets import HIDDEN, hidden
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
 from tidings.delivery.outcome import Failed, Outcome, Refused
 from tidings.inbox.arrivals.provider import FiledMessage, InboxProvider, OutboundInbox
+from tidings.rendering import RenderError
 from tidings.rendering.bounded import BoundedRenderer
 
 
@@ -41,14 +43,28 @@ class InboxChannel:
         provided: Mapping[str, str],
     ) -> FiledMessage | None:
         """The message in the requested language, the user's, or the template's default."""
+        content = await self._rendered(template, message, contact, provided)
+        if content is None:
+            return None
+        if not message.secrets:
+            return FiledMessage(template.category, content)
+        try:
+            for_others = await self._rendered(template, hidden(message), contact, provided)
+        except RenderError:  # the template calculates with a secret, for example
+            for_others = None
+        return FiledMessage(template.category, content, for_others or RenderedInbox.saying(HIDDEN))
+
+    async def _rendered(
+        self,
+        template: CompiledTemplate,
+        message: DeliveryMessage,
+        contact: Contact,
+        provided: Mapping[str, str],
+    ) -> RenderedInbox | None:
         if message.content is not None:
-            content = message.content.inbox
-        else:
-            locales = (message.locale, contact.locale)
-            content = await self._renderer.render(
-                RenderedInbox, template, message.variables, locales, provided
-            )
-        return None if content is None else FiledMessage(template.category, content)
+            return message.content.inbox
+        locales = (message.locale, contact.locale)
+        return await self._renderer.render(RenderedInbox, template, message.variables, locales, provided)
 
     def shown(
         self, template: CompiledTemplate, content: FiledMessage, _outbound: OutboundInbox | None

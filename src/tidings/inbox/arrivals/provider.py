@@ -6,7 +6,7 @@ from uuid import UUID
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.inbox import RenderedInbox
+from tidings.contracts.inbox import KeptInbox, RenderedInbox
 from tidings.delivery.channel import BeforeBody, OutboundMessage, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers_file import ProviderConfig
@@ -22,10 +22,14 @@ class InboxConfig(ProviderConfig, frozen=True, kw_only=True, tag="inbox"):
 
 
 class FiledMessage(msgspec.Struct, frozen=True):
-    """A rendered message with the category by which people can filter their inbox."""
+    """A rendered message with the category by which people can filter their inbox.
+
+    `without_secrets` is what everyone but the recipient reads; None if the message has no secrets.
+    """
 
     category: str
     message: RenderedInbox
+    without_secrets: RenderedInbox | None = None
 
     @property
     def title(self) -> str:
@@ -58,13 +62,14 @@ class InboxProvider:
         """Store a message. If PostgreSQL is not responding, the message is retried."""
         await before_body()
         message, filed = outbound.message, outbound.content
+        kept = KeptInbox(**msgspec.structs.asdict(filed.message), without_secrets=filed.without_secrets)
         arrival = Arrival(
             outbound.target,
             message.notification_id,
             message.sandbox,
             filed.category,
             # PostgreSQL cannot store U+0000, and msgspec writes it as an escape sequence.
-            msgspec.json.encode(filed.message).decode(),
+            msgspec.json.encode(kept).decode(),
             message.expires_at,
         )
         try:

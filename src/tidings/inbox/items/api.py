@@ -75,7 +75,9 @@ async def read_inbox(
         tag = _tag(request, await item_store.version(person))
         if is_known(if_none_match, tag):
             return not_modified(tag)
-    listed = await item_store.page(person, status, category=category, before=position, limit=limit)
+    listed = await item_store.page(
+        person, status, category=category, before=position, limit=limit, with_secrets=True
+    )
     return Response(listed.page, headers={"ETag": _tag(request, listed.version), **PRIVATE})
 
 

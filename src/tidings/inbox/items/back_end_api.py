@@ -1,10 +1,11 @@
 """The inbox of any user, for the back end of your application."""
 
 from http import HTTPStatus
+from typing import Annotated
 
 from litestar import delete, get
 from litestar.di import NamedDependency
-from litestar.params import FromPath
+from litestar.params import FromPath, QueryParameter
 from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.inboxes import InboxCounts, InboxPage
@@ -21,6 +22,9 @@ TAGS = ["inboxes"]
 USER = Resource("user", code="unknown_user")
 
 Items = NamedDependency[ItemStore]
+Sandbox = Annotated[
+    bool, QueryParameter(description="Read the inbox with the messages of test keys. Test keys always do")
+]
 
 
 @get(
@@ -41,9 +45,10 @@ async def read_inbox_of_user(
     category: Category = None,
     before: Before = None,
     limit: Limit = 20,
+    sandbox: Sandbox = False,
 ) -> InboxPage:
-    """Lists messages as the user sees them. Nothing is marked. Test keys read the inboxes of test keys."""
-    person, position = _person(user_id, request), position_before(before)
+    """Lists messages as the user sees them, but with dots for secrets. Nothing is marked."""
+    person, position = _person(user_id, request, sandbox=sandbox), position_before(before)
     listed = await item_store.page(person, status, category=category, before=position, limit=limit)
     return listed.page
 
@@ -57,10 +62,10 @@ async def read_inbox_of_user(
     responses=refusals({404: "`unknown_user`: this is not a valid id"}),
 )
 async def count_messages_of_user(
-    user_id: FromPath[str], request: AuthenticatedRequest, item_store: Items
+    user_id: FromPath[str], request: AuthenticatedRequest, item_store: Items, *, sandbox: Sandbox = False
 ) -> InboxCounts:
     """Returns the number for the bell, for pages that your server renders."""
-    [counts] = await item_store.counts([_person(user_id, request)])
+    [counts] = await item_store.counts([_person(user_id, request, sandbox=sandbox)])
     return counts
 
 
@@ -74,9 +79,14 @@ async def count_messages_of_user(
 async def withdraw_message(
     user_id: FromPath[str], item_id: FromPath[str], request: AuthenticatedRequest, item_store: Items
 ) -> None:
-    """Removes a message from the inbox, such as an offer that is sold out. The notification remains."""
-    person = _person(user_id, request)
-    await item_store.withdraw(person, MESSAGE.id_of(item_id), actor=request.user.owner)
+    """Removes a message from the inbox, such as an offer that is sold out.
+
+    The notification remains. Its fallback is cancelled, unless it is already being sent.
+    """
+    caller = request.user
+    await item_store.withdraw(
+        USER.id_of(user_id), MESSAGE.id_of(item_id), only_tests=caller.sandbox, actor=caller.owner
+    )
 
 
 BACK_END_ROUTES: list[ControllerRouterHandler] = [
@@ -86,5 +96,5 @@ BACK_END_ROUTES: list[ControllerRouterHandler] = [
 ]
 
 
-def _person(user_id: str, request: AuthenticatedRequest) -> Person:
-    return Person(USER.id_of(user_id), request.user.sandbox)
+def _person(user_id: str, request: AuthenticatedRequest, *, sandbox: bool) -> Person:
+    return Person(USER.id_of(user_id), sandbox or request.user.sandbox)

@@ -11,7 +11,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.codes import Reason
-from tidings.contracts.inbox import RenderedInbox
+from tidings.contracts.inbox import KeptInbox
 from tidings.contracts.inboxes import (
     MOST_COUNTED,
     ChangedItem,
@@ -78,10 +78,11 @@ class ItemStore:
         category: str | None = None,
         before: int | None,
         limit: int,
+        with_secrets: bool = False,
     ) -> ListedPage:
         """At most `limit` messages that arrived `before` a position, with the counts of the same moment.
 
-        Without a `selection`, archived messages are included.
+        Without a `selection`, archived messages are included. Only the recipient reads `with_secrets`.
         """
         statement = _PAGE.format(selected="true" if selection is None else _SELECTED[selection])
         async with self._database.connection() as connection:
@@ -90,9 +91,8 @@ class ItemStore:
             )
         found = [row for row in rows if row["id"] is not None]
         following = str(found[limit - 1]["arrived"]) if len(found) > limit else None
-        page = InboxPage(
-            items=[_item(row) for row in found[:limit]], next=following, counts=_counts_in(rows[0])
-        )
+        items = [_item(row, with_secrets=with_secrets) for row in found[:limit]]
+        page = InboxPage(items=items, next=following, counts=_counts_in(rows[0]))
         return ListedPage(page, Version(rows[0]["revision"], rows[0]["expired"]))
 
     async def change(self, person: Person, item_id: UUID, marks: Marks) -> ChangedItem:
@@ -146,13 +146,16 @@ class ItemStore:
             [counts] = await _counts(connection, [person])
             return counts
 
-    async def withdraw(self, person: Person, item_id: UUID, *, actor: str) -> None:
-        """Remove a message from an inbox, even if the broker delivers it again.
+    async def withdraw(self, user_id: UUID, item_id: UUID, *, only_tests: bool, actor: str) -> None:
+        """Remove a message from an inbox of a user, even if the broker delivers it again.
 
         Raises:
             NotFound: there is no such message in this inbox.
         """
         async with self._database.transaction() as connection:
+            person = Person(
+                user_id, only_tests or bool(await connection.fetchval(_IS_TEST, user_id, item_id))
+            )
             await connection.execute(_LOCK, *person)
             withdrawn = await connection.fetchval(_WITHDRAW, *person, item_id)
             MESSAGE.found(withdrawn, item_id)
@@ -169,15 +172,16 @@ async def _counts(connection: Connection, people: Sequence[Person]) -> list[Inbo
 async def _changed(connection: Connection, person: Person, item_id: UUID) -> ChangedItem:
     row = MESSAGE.found(await connection.fetchrow(_ITEM, *person, item_id), item_id)
     [counts] = await _counts(connection, [person])
-    return ChangedItem(item=_item(row), counts=counts)
+    return ChangedItem(item=_item(row, with_secrets=True), counts=counts)
 
 
 def _counts_in(row: asyncpg.Record) -> InboxCounts:
     return InboxCounts(**{name: row[name] for name in ("unseen", "unread", "revision", "newest")})
 
 
-def _item(row: asyncpg.Record) -> InboxItem:
-    content = msgspec.json.decode(row["content"], type=RenderedInbox)
+def _item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
+    kept = msgspec.json.decode(row["content"], type=KeptInbox)
+    content = kept if with_secrets else kept.without_secrets or kept
     times = ("created_at", "expires_at", "seen_at", "read_at", "archived_at")
     return InboxItem(
         id=row["id"],
@@ -242,6 +246,7 @@ order by arrived desc
 """  # noqa: S608 - constants of ours
 _LOCK = "select from inboxes where user_id = $1 and sandbox = $2 for update"
 _ITEM = f"select * from items where user_id = $1 and sandbox = $2 and id = $3 and {_VISIBLE}"  # noqa: S608 - constants of ours
+_IS_TEST = "select sandbox from items where user_id = $1 and id = $2"
 _POSITION = "select arrived from items where user_id = $1 and sandbox = $2 and id = $3"
 # `displayed` is reported with the first mark, in the same transaction. The lock is taken by an earlier
 # statement, so this one sees all earlier changes.

@@ -1,0 +1,47 @@
+"""Cancels the fallback of an inbox message that is withdrawn."""
+
+from contextlib import suppress
+from http import HTTPStatus
+from typing import Final
+from uuid import UUID
+
+from tidings.contracts.codes import Status
+from tidings.gateway.cancel.canceller import Canceller
+from tidings.gateway.credentials.reach import reached
+from tidings.gateway.credentials.recipient_tokens import INBOX
+from tidings.gateway.search.store import ReadingStore
+from tidings.kit.auth import Principal
+from tidings.kit.errors import Conflict, NotFound
+
+REASON: Final = "The message in the inbox was withdrawn"
+
+
+async def cancel_fallback(
+    path: str, status: int, caller: Principal, reading: ReadingStore, canceller: Canceller
+) -> None:
+    """Cancel the fallback, after the inbox service has responded to a DELETE of `path` with `status`.
+
+    A message that has arrived and is not found also counts: the caller may repeat a request that failed here.
+
+    Raises:
+        Unavailable: PostgreSQL or Redis is not responding, so the fallback may still be sent.
+    """
+    ids = _ids_in(path)
+    if ids is None or status not in {HTTPStatus.NO_CONTENT, HTTPStatus.NOT_FOUND}:
+        return
+    user_id, notification_id = ids
+    first = reached(caller, await reading.notification(notification_id))
+    if first is None or first.fallback_id is None or first.channel != INBOX:
+        return
+    has_arrived = first.status in {Status.SENT, Status.DELIVERED} and first.user_id == str(user_id)
+    if status == HTTPStatus.NO_CONTENT or has_arrived:
+        with suppress(Conflict, NotFound):  # it is too late
+            await canceller.cancel(first.fallback_id, REASON, caller)
+
+
+def _ids_in(path: str) -> tuple[UUID, UUID] | None:
+    match path.strip("/").split("/"):
+        case ["v1", "users", user_id, part, item_id] if part == INBOX:
+            with suppress(ValueError):
+                return UUID(user_id), UUID(item_id)
+    return None
