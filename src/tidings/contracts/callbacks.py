@@ -10,6 +10,7 @@ from msgspec import UNSET, Meta, UnsetType, field
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.broadcasts import BroadcastProgress, BroadcastStatus
 from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.messages import RecordedRecipient
 
 
 class EventType(StrEnum):
@@ -256,13 +257,15 @@ class NotificationNews(Outgoing, frozen=True, kw_only=True):
     """The `data` of a callback about a notification.
 
     `sequence` grows with each event of a notification, so the highest is the newest. `attempt` is 0 for later
-    reports from a provider. `target` is the device, if the event is about only one.
+    reports from a provider. `target` is the device, if the event is about only one. `recipient` contains the
+    address that was used; it is null if none is recorded.
     """
 
     id: UUID
     request_id: str
     channel: Channel
     user_id: str
+    recipient: RecordedRecipient | None = None
     template_id: str
     template_version: int | None = None
     metadata: dict[str, str]

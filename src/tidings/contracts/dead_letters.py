@@ -12,7 +12,7 @@ from tidings.contracts.base import Incoming, Locale, Outgoing, Slug
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.contents import InlineContent, MessageContent
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import TimelineEvent
+from tidings.contracts.notifications import TimelineEvent, ToCurrentAddress
 
 DEFAULT_RATE = 50.0
 MAX_RATE = 1_000.0
@@ -167,13 +167,14 @@ class DeadLetterDetail(DeadLetter, frozen=True, kw_only=True):
     revision: int = 0
 
 
-class NewReplay(Incoming, frozen=True, kw_only=True):
+class NewReplay(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """Options for replaying one dead letter.
 
     With `again`, it is replayed even if it was replayed before, or has arrived.
     """
 
     again: bool = False
+    to_current_address: ToCurrentAddress = False
 
 
 class Replayed(Outgoing, frozen=True, kw_only=True):

@@ -44,6 +44,8 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """The content, if there is no template (contracts/contents.py)."""
     secrets: list[list[str]] = []
     """Paths of secret values in the message, such as `["variables", "code"]` (contracts/secrets.py)."""
+    address: str | None = None
+    """The email address or phone number that the request named, which replaces the user's own."""
 
     @property
     def begins_at(self) -> datetime:
@@ -57,6 +59,16 @@ class Decision(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True)
     step: str
     verdict: str
     detail: str | None = None
+
+
+class RecordedRecipient(msgspec.Struct, frozen=True, kw_only=True):
+    """The email address or phone number of a notification, and your own id of the user at that time.
+
+    `address` is null on channels without one, if the user had none, or if it is not known.
+    """
+
+    address: str | None = None
+    external_id: str | None = None
 
 
 class StatusEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -80,6 +92,7 @@ class StatusEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     trace: list[Decision] = []
     queued_at: datetime | None = None
     """The time at which the message was published, in the event of its first delivery."""
+    recipient: RecordedRecipient | None = None
 
 
 class StatusReport(msgspec.Struct, frozen=True, kw_only=True):

@@ -10,6 +10,7 @@ from tidings.contracts.base import WALL_CLOCK, Incoming, Locale, Outgoing, Slug
 from tidings.contracts.codes import Channel, Priority, Reached, Reason, Status
 from tidings.contracts.contents import InlineContent
 from tidings.contracts.email import EmailOptions
+from tidings.contracts.messages import RecordedRecipient
 from tidings.contracts.recipients import To
 from tidings.contracts.warnings import RequestWarning
 
@@ -102,6 +103,13 @@ DedupeKey = Annotated[
         examples=["order-17-shipped"],
     ),
 ]
+ToCurrentAddress = Annotated[
+    bool,
+    Meta(
+        description="Send to the user's current email address or phone number, even if the request named "
+        "another one. Not allowed for notifications with secret values"
+    ),
+]
 
 MAIN_FIELDS: Final = ("to", "channel", "template_id", "variables", "content", "request_id")
 """The fields that most requests need: the API description shows them first."""
@@ -190,7 +198,8 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
 class TimelineEvent(Outgoing, frozen=True, kw_only=True):
     """One step of a notification. `target` is the device, if there are several.
 
-    Reports that a provider sends after it has accepted the message have the attempt 0.
+    Reports that a provider sends after it has accepted the message have the attempt 0. `address` is the
+    email address or phone number that an attempt used. Event streams leave it out.
     """
 
     status: Status
@@ -202,6 +211,7 @@ class TimelineEvent(Outgoing, frozen=True, kw_only=True):
     provider_ref: str | None = None
     next_attempt_at: datetime | None = None
     target: str | None = None
+    address: str | None = None
 
 
 class Notification(Outgoing, frozen=True, kw_only=True):
@@ -216,6 +226,9 @@ class Notification(Outgoing, frozen=True, kw_only=True):
     rendered it. `redacted_at` is the time at which the content was deleted. `deleted_secrets` lists the
     secret values that you need to send it again, such as `$.variables.code`; it is only included if you read
     a single notification.
+
+    `recipient` contains the address that was used, or the one that the request named. It is null if none is
+    recorded, or if it was deleted. With `fixed_address`, a repeat goes there whatever the user's address is.
     """
 
     id: UUID
@@ -244,6 +257,8 @@ class Notification(Outgoing, frozen=True, kw_only=True):
     redacted_at: datetime | None = None
     note: str | None = None
     subject: str | None = None
+    recipient: RecordedRecipient | None = None
+    fixed_address: bool = False
     deleted_secrets: list[str] = []
     timeline: list[TimelineEvent] = []
 
@@ -305,6 +320,7 @@ class NewRepeat(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     ignore_expiry: bool = False
     variables: dict[str, Any] = {}
     content: InlineContent | None = None
+    to_current_address: ToCurrentAddress = False
 
 
 class Repeated(Outgoing, frozen=True, kw_only=True):

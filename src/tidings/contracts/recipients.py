@@ -82,10 +82,13 @@ class RecipientFault(Outgoing, frozen=True, kw_only=True):
 class FoundRecipient(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The user who was found. Without a `user_id`, there is no such user, or the recipient has `errors`.
 
+    `email` and `phone` are those that the request named, in their normal form.
     `contact`: only in a dry run, the contact that the user would have after a real request.
     """
 
     user_id: UUID | None = None
+    email: str | None = None
+    phone: str | None = None
     errors: list[RecipientFault] = []
     contact: Contact | None = None
 

@@ -58,6 +58,11 @@ def hidden_variables(
     return shown
 
 
+def hidden_address(address: str | None) -> str | None:
+    """The address of a message with secrets, which would tell whose account they open. Its domain stays."""
+    return address and HIDDEN + "".join(address.rpartition("@")[1:] if "@" in address else "")
+
+
 def hidden_body(body: bytes) -> str:
     """The body of an unreadable message with hidden secrets. A newer release also lists their paths in it."""
     try:

@@ -1,19 +1,20 @@
 """Collecting decisions while they are made."""
 
 from tidings.contracts.codes import Step, Verdict
-from tidings.contracts.messages import Decision
+from tidings.contracts.messages import Decision, RecordedRecipient
 
 
 class Trace:
-    """The decisions about one notification, in order.
+    """The decisions about one notification, in order, and the recipient that they were about.
 
-    They contain no addresses and no values. Only the subject can contain personal data, and is redacted.
+    Decisions contain no addresses and no values. Only the subject can contain personal data, and is redacted.
     """
 
-    __slots__ = ("decisions",)
+    __slots__ = ("decisions", "recipient")
 
     def __init__(self) -> None:
         self.decisions: list[Decision] = []
+        self.recipient: RecordedRecipient | None = None
 
     def note(self, step: Step, verdict: Verdict, detail: str | None = None) -> None:
         """Add a decision."""

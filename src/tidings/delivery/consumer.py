@@ -11,7 +11,7 @@ from prometheus_client import Counter, Histogram
 from structlog.contextvars import bind_contextvars
 
 from tidings.contracts.codes import Priority, Reason, Status, Step, Verdict
-from tidings.contracts.messages import DeliveryMessage, StatusEvent
+from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
 from tidings.contracts.secrets import without_secrets
 from tidings.contracts.tracing import Trace
 from tidings.delivery.messages import read_message
@@ -103,7 +103,8 @@ class DeliveryConsumer:
         """The events to report, and the settlement after that. The events are also logged and counted."""
         events, settlement = conclude(message, delivery, attempt, self._schedule)
         if events:  # the first event is the notification's own
-            events[0] = msgspec.structs.replace(events[0], trace=trace.decisions)
+            recipient = _recipient(message, attempt.outcome, trace)
+            events[0] = msgspec.structs.replace(events[0], trace=trace.decisions, recipient=recipient)
         for event in events:
             _note(message, event, attempt.outcome)
         return events, settlement
@@ -160,6 +161,13 @@ def after_bug(message: DeliveryMessage, error: Exception) -> Attempt:
 def note_first_attempt(message: DeliveryMessage, at: datetime) -> None:
     """Measure how long a message has waited for its first attempt."""
     _queue_wait(message.channel).observe((at - message.begins_at).total_seconds())
+
+
+def _recipient(message: DeliveryMessage, outcome: Outcome, trace: Trace) -> RecordedRecipient | None:
+    """The recipient to report. If another worker made the send, the user's address may have changed since."""
+    if isinstance(outcome, Sent) and outcome.repeated:
+        return msgspec.structs.replace(trace.recipient or RecordedRecipient(), address=message.address)
+    return trace.recipient
 
 
 def _note(message: DeliveryMessage, event: StatusEvent, outcome: Outcome) -> None:

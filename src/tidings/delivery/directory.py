@@ -9,7 +9,7 @@ from tidings.contracts.codes import Reason
 from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
-from tidings.contracts.users import Category, Contact
+from tidings.contracts.users import ADDRESS_FIELDS, AddressedContactQuery, Category, Contact
 from tidings.delivery.outcome import Failed, Retry
 
 SERVICE_DOWN_SECONDS = 5.0
@@ -36,6 +36,17 @@ class Directory:
         except (RemoteUnavailable, RemoteProblem) as error:
             return [service_down("users", error)] * len(messages)
         return [contact or _unknown(message) for contact, message in zip(contacts, messages, strict=True)]
+
+    async def addressed(self, message: DeliveryMessage, contact: Contact) -> Contact | Failed | Retry:
+        """The contact with the address that the request named, even if the user has another one now."""
+        fields, named = ADDRESS_FIELDS[message.channel], message.address
+        if not (named and fields.address) or named.lower() == (fields.single_of(contact) or "").lower():
+            return contact
+        query = AddressedContactQuery(user_id=contact.user_id, **{fields.address: named})
+        try:
+            return await self._users.addressed(query) or _unknown(message)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            return service_down("users", error)
 
     async def template(self, message: DeliveryMessage) -> CompiledTemplate | Failed | Retry:
         """The template in the version that the notification names, or the newest.

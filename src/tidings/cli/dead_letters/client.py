@@ -19,6 +19,7 @@ from tidings.contracts.dead_letters import (
     DeadLetter,
     DeadLetterFilter,
     DeadLetterPatch,
+    NewReplay,
     NewReplayJob,
     ReplayJob,
     ReplayState,
@@ -76,10 +77,10 @@ async def plan(target: Target, wanted: NewReplayJob, *, as_json: bool) -> None:
     answer(planned, tables.show_plan, as_json=as_json)
 
 
-async def replay_one(target: Target, letter_id: UUID, *, again: bool, as_json: bool) -> None:
+async def replay_one(target: Target, letter_id: UUID, how: NewReplay, *, as_json: bool) -> None:
     """Replay a dead letter, and print the id of the new notification."""
     async with _gateway(target) as client:
-        made = await client.replay(letter_id, again=again)
+        made = await client.replay(letter_id, again=how.again, to_current_address=how.to_current_address)
     answer(made, lambda replayed: out(str(replayed.notification_id)), as_json=as_json)
 
 

@@ -116,6 +116,11 @@ def edit(*, letter_id: UUID, as_json: bool, target: "Target", **changes: Any) ->
 @click.option("--dry-run", is_flag=True, help="Only count how many would be replayed and skipped.")
 @click.option("--again", is_flag=True, help="Include those that have been replayed or delivered already.")
 @click.option("--expired", is_flag=True, help="Include expired ones, and remove their expiry.")
+@click.option(
+    "--to-current-address",
+    is_flag=True,
+    help="Send to the user's current address, not the one in the request.",
+)
 @click.option("--everything", is_flag=True, help="Replay all, if you give no ids and no filter.")
 @click.option("--no-wait", is_flag=True, help="Print the id of the replay job and exit.")
 @json_option
@@ -128,6 +133,7 @@ def replay(
     dry_run: bool,
     again: bool,
     expired: bool,
+    to_current_address: bool,
     everything: bool,
     no_wait: bool,
     as_json: bool,
@@ -141,13 +147,18 @@ def replay(
     from msgspec.structs import replace
 
     from tidings.cli.dead_letters import client
-    from tidings.contracts.dead_letters import NewReplayJob, is_narrow
+    from tidings.contracts.dead_letters import NewReplay, NewReplayJob, is_narrow
 
     if not (ids or is_narrow(wanted) or everything):
         raise click.UsageError("Add ids, a filter or --everything.")
     if len(ids) == 1 and not (is_narrow(wanted) or dry_run or expired):
-        asyncio.run(client.replay_one(target, ids[0], again=again, as_json=as_json))
+        how = NewReplay(again=again, to_current_address=to_current_address)
+        asyncio.run(client.replay_one(target, ids[0], how, as_json=as_json))
         return
+    if to_current_address:
+        raise click.UsageError(
+            "--to-current-address needs a single ID, and no filter, --dry-run or --expired."
+        )
     job = NewReplayJob(
         filter=replace(wanted, ids=list(ids) or None), rate=rate, skip_expired=not expired, again=again
     )

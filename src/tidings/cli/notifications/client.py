@@ -86,6 +86,7 @@ async def repeat(target: Target, notification_id: UUID, wanted: NewRepeat) -> No
             notification_id,
             reason=wanted.reason,
             ignore_expiry=wanted.ignore_expiry,
+            to_current_address=wanted.to_current_address,
             variables=wanted.variables,
         )
     out(str(made.id))

@@ -99,6 +99,11 @@ def cancel(*, notification_id: UUID, reason: str | None, target: "Target") -> No
 )
 @click.option("--ignore-expiry", is_flag=True, help="Send it even if it has expired.")
 @click.option(
+    "--to-current-address",
+    is_flag=True,
+    help="Send to the user's current address, not the one in the request.",
+)
+@click.option(
     "--var",
     "variables",
     multiple=True,
@@ -111,6 +116,7 @@ def repeat(
     notification_id: UUID,
     reason: str | None,
     ignore_expiry: bool,
+    to_current_address: bool,
     variables: tuple[str, ...],
     target: "Target",
 ) -> None:
@@ -118,7 +124,12 @@ def repeat(
     from tidings.cli.notifications import client
     from tidings.contracts.notifications import NewRepeat
 
-    wanted = NewRepeat(reason=reason, ignore_expiry=ignore_expiry, variables=parse_variables(variables))
+    wanted = NewRepeat(
+        reason=reason,
+        ignore_expiry=ignore_expiry,
+        to_current_address=to_current_address,
+        variables=parse_variables(variables),
+    )
     asyncio.run(client.repeat(target, notification_id, wanted))
 
 

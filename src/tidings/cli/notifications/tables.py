@@ -36,6 +36,8 @@ def show_notification(notification: Notification) -> None:
     """Print the state and timeline of a notification."""
     reason = f" ({notification.reason})" if notification.reason else ""
     out(f"{notification.id}  {notification.channel}  {notification.status}{reason}")
+    if notification.recipient and notification.recipient.address:
+        out(f"to {notification.recipient.address}")
     table([_event(event) for event in notification.timeline])
 
 

@@ -75,10 +75,18 @@ class DeadLettersClient:
         answer = await self._http.once("PATCH", f"{PATH}/{letter_id}", body=patch)
         return answer.read(DeadLetterDetail)
 
-    async def replay(self, letter_id: UUID, *, again: bool = False, key: str | None = None) -> Replayed:
+    async def replay(
+        self,
+        letter_id: UUID,
+        *,
+        again: bool = False,
+        to_current_address: bool = False,
+        key: str | None = None,
+    ) -> Replayed:
         """Replay a dead letter as a new notification. Calls with the same `key` replay it only once."""
         path = f"{PATH}/{letter_id}/replay"
-        answer = await self._http.once("POST", path, body=NewReplay(again=again), key=key)
+        wanted = NewReplay(again=again, to_current_address=to_current_address)
+        answer = await self._http.once("POST", path, body=wanted, key=key)
         return answer.read(Replayed)
 
     async def plan(self, wanted: NewReplayJob) -> ReplayPlan:

@@ -178,6 +178,7 @@ class NotificationsClient:
         ignore_expiry: bool = False,
         variables: Mapping[str, Any] | None = None,
         content: InlineContent | None = None,
+        to_current_address: bool = False,
         key: str | None = None,
     ) -> Repeated:
         """Send a notification again, as a new one. Calls with the same `key` send it only once.
@@ -195,7 +196,11 @@ class NotificationsClient:
             "POST",
             f"{PATH}/{notification_id}/repeat",
             body=NewRepeat(
-                reason=reason, ignore_expiry=ignore_expiry, variables=dict(variables or {}), content=content
+                reason=reason,
+                ignore_expiry=ignore_expiry,
+                variables=dict(variables or {}),
+                content=content,
+                to_current_address=to_current_address,
             ),
             headers={"Idempotency-Key": key or str(new_id())},
             attempts=SENDS,

@@ -29,6 +29,7 @@ from tidings.contracts.recipients import (
 )
 from tidings.contracts.senders import Sender
 from tidings.contracts.users import (
+    AddressedContactQuery,
     Category,
     Contact,
     ContactQuery,
@@ -99,6 +100,16 @@ class UsersClient:
             RemoteUnavailable: the user service is not responding.
         """
         return await self._look_up(user_ids)
+
+    async def addressed(self, query: AddressedContactQuery) -> Contact | None:
+        """The contact that a user would have with another address; None if there is no such user.
+
+        Raises:
+            RemoteProblem: the user service belongs to a release that cannot tell.
+            RemoteUnavailable: the user service is not responding.
+        """
+        answer = await self._http.call("POST", "/contacts/addressed", body=query, attempts=3)
+        return answer.read(Contacts).contacts.get(str(query.user_id))
 
     def knows(self, user_id: str) -> bool:
         """Whether `exists` has found a user within the last minute."""

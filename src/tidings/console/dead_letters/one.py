@@ -24,13 +24,14 @@ from tidings.console.dead_letters.inline import rewritten, written
 from tidings.console.dead_letters.words import cause_of
 from tidings.console.layout.forms import Form, form_of
 from tidings.console.layout.pages import Pages
-from tidings.console.layout.people import names_of
+from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.variables.fields import by_field, fields_of
 from tidings.console.variables.previews import Preview, preview_of, unreadable
 from tidings.console.variables.typed import as_json
 from tidings.contracts.dead_letters import DeadLetterDetail, DeadLetterPatch
 from tidings.contracts.secrets import HIDDEN, hidden
+from tidings.contracts.users import ADDRESS_FIELDS, User
 from tidings.kit.ids import new_id
 
 AnyRequest = Request[Any, Any, Any]
@@ -85,7 +86,10 @@ async def _carried_out(
     if form.text("do") == "save":
         return Redirect(f"/dead-letters/{letter_id}?saved=yes", status_code=303)
     again, key = bool(form.text("again")), form.text("key") or None
-    made = await context.tidings.dead_letters.replay(letter_id, again=again, key=key)
+    moved = bool(form.text("to_current_address"))
+    made = await context.tidings.dead_letters.replay(
+        letter_id, again=again, to_current_address=moved, key=key
+    )
     return Redirect(f"/notifications/{made.notification_id}", status_code=303)
 
 
@@ -135,11 +139,13 @@ async def _page(
     faults: Mapping[str, str] | None = None,
     **values: Any,  # noqa: ANN401 - what a template shows
 ) -> Response[str]:
-    preview, original, names = await asyncio.gather(
+    preview, original, people = await asyncio.gather(
         _preview(context, correction),
         _original(context, letter, form),
-        names_of(context, [letter.user_id] if letter.user_id else []),
+        people_with(context, [letter.user_id] if letter.user_id else []),
     )
+    person = people.get(letter.user_id or "")
+    used = next((step.address for step in reversed(letter.attempts) if step.address), None)
     known = faults or (correction.faults if correction and form else {})
     wrong = faults or values.get("fault") or values.get("changed")
     return pages.render(
@@ -147,7 +153,9 @@ async def _page(
         context,
         status=422 if wrong else 200,
         letter=letter,
-        recipient=names.get(letter.user_id or ""),
+        recipient=(person and person.name) or used or (person and person.external_id),
+        used=used,
+        new_address=_new_address(letter, person),
         cause=cause_of(letter.reason),
         correction=correction,
         fields=fields_of(correction.shape, correction.typed, known) if correction else (),
@@ -160,6 +168,15 @@ async def _page(
         again=bool(form and form.text("again")),
         **values,
     )
+
+
+def _new_address(letter: DeadLetterDetail, person: User | None) -> str | None:
+    """The person's current address, if a replay can go there instead of the one that the request named."""
+    message = letter.message
+    if person is None or message is None or message.address is None or message.secrets:
+        return None
+    current = ADDRESS_FIELDS[message.channel].single_of(person)
+    return current if current and current.lower() != message.address.lower() else None
 
 
 def _inline(context: RequestContext, letter: DeadLetterDetail, form: Form | None) -> dict[str, str] | None:

@@ -14,6 +14,7 @@ import minijinja
 from litestar import MediaType, Response
 
 from tidings.console.layout import datetimes
+from tidings.console.layout.addresses import address_or_note
 from tidings.console.layout.request_context import UTC, RequestContext
 from tidings.console.layout.rights import roles_with
 from tidings.console.layout.words import (
@@ -126,6 +127,7 @@ class Pages:
                 "mark": _mark,
                 "why_suppressed": lambda reason: SUPPRESSED[reason],
                 "channel": _label,
+                "address_or_note": address_or_note,
                 "roles_with": lambda scope: roles_with(Scope(scope)),
             },
             globals={

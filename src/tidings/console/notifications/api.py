@@ -14,6 +14,7 @@ from litestar.response import Redirect, Stream
 from litestar.types import ControllerRouterHandler
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.console.layout.addresses import address_or_note
 from tidings.console.layout.forms import form_of
 from tidings.console.layout.letters import letter
 from tidings.console.layout.pages import Pages
@@ -30,7 +31,7 @@ from tidings.console.variables.reading import values_of
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.notifications import Notification, Notifications
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import User
+from tidings.contracts.users import ADDRESS_FIELDS, User
 
 AnyRequest = Request[Any, Any, Any]
 
@@ -118,7 +119,12 @@ async def download_notifications(
         return Redirect(wanted.address("/notifications"), status_code=303)
     columns = {name: _column(name) for name in COLUMNS}
     if context.may(Scope.USERS_READ):
-        columns |= {name: _of_person(name) for name in ("name", "email", "external_id")}
+        columns |= {
+            "name": lambda row: getattr(row[1], "name", None),
+            "email": _address("email"),
+            "external_id": _external_id,
+            "phone": _address("phone"),
+        }
     rows = _with_people(context, context.tidings.notifications.find(**wanted.asked))
     return await download("notifications", rows, columns)
 
@@ -198,6 +204,7 @@ async def repeat_notification(
             reason=reason[:200] or None,
             ignore_expiry=bool(form.text("ignore_expiry")),
             variables=variables,
+            to_current_address=bool(form.text("to_current_address")),
             key=form.text("key") or None,
         )
     except RemoteProblem as error:
@@ -262,5 +269,10 @@ def _column(name: str) -> Callable[[Recipient], object]:
     return lambda row: getattr(row[0], name)
 
 
-def _of_person(name: str) -> Callable[[Recipient], object]:
-    return lambda row: getattr(row[1], name, None)
+def _address(field: str) -> Callable[[Recipient], object]:
+    return lambda row: address_or_note(row[0]) if ADDRESS_FIELDS[row[0].channel].address == field else None
+
+
+def _external_id(row: Recipient) -> str | None:
+    one, person = row
+    return getattr(one.recipient, "external_id", None) or getattr(person, "external_id", None)

@@ -12,6 +12,7 @@ import msgspec
 from litestar import Response
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.console.layout.addresses import changed_address
 from tidings.console.layout.pages import Pages
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext
@@ -91,6 +92,7 @@ async def show_one(
         summary=without_codes(explained.summary, one.reason),
         recipient=recipient,
         remedy=remedy(one, explained, recipient),
+        new_address=changed_address(one, recipient),
         newer=newer,
         sender=_sender(explained),
         scenes=list(story(explained)),

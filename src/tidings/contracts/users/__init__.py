@@ -9,7 +9,13 @@ from tidings.contracts.users.categories import (
     CategoryWords,
     NewCategory,
 )
-from tidings.contracts.users.contacts import ADDRESS_FIELDS, Contact, ContactQuery, Contacts
+from tidings.contracts.users.contacts import (
+    ADDRESS_FIELDS,
+    AddressedContactQuery,
+    Contact,
+    ContactQuery,
+    Contacts,
+)
 from tidings.contracts.users.devices import NewPushToken, PushToken, SubscriptionKeys, WebPushSubscription
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
 from tidings.contracts.users.imports import ImportCounts, ImportEvent, ImportFault
@@ -53,6 +59,7 @@ from tidings.contracts.users.suppressions import (
 
 __all__ = [
     "ADDRESS_FIELDS",
+    "AddressedContactQuery",
     "Categories",
     "Category",
     "CategoryWords",

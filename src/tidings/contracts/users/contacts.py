@@ -19,6 +19,7 @@ class Contact(Outgoing, frozen=True, kw_only=True):
     """The addresses and preferences of a user, as channels need them. Suppressed devices are left out."""
 
     user_id: UUID
+    external_id: str | None = None
     email: str | None = None
     email_suppressed: SuppressionReason | None = None
     phone: str | None = None
@@ -44,6 +45,15 @@ class AddressFields(NamedTuple):
         """Whether a contact or a user has an address for the channel."""
         return self.address is None or bool(getattr(owner, self.address))
 
+    @property
+    def is_single(self) -> bool:
+        """Whether a user has at most one address for the channel, such as a phone number."""
+        return self.suppressed is not None
+
+    def single_of(self, owner: object) -> str | None:
+        """That address of a contact or a user; None if there is none."""
+        return getattr(owner, self.address) if self.address and self.is_single else None
+
 
 ADDRESS_FIELDS: Final[Mapping[Channel, AddressFields]] = {
     Channel.EMAIL: AddressFields("email", suppressed="email_suppressed"),
@@ -57,6 +67,14 @@ class ContactQuery(Incoming, frozen=True, kw_only=True):
     """A request for many contacts."""
 
     user_ids: Annotated[list[str], Meta(max_length=500)]
+
+
+class AddressedContactQuery(Incoming, frozen=True, kw_only=True, omit_defaults=True):
+    """A request for the contact that a user would have with another address or phone number."""
+
+    user_id: UUID
+    email: str | None = None
+    phone: str | None = None
 
 
 class Contacts(Outgoing, frozen=True, kw_only=True):

@@ -8,7 +8,7 @@ import structlog
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.recipients import Recipient, To, WantedRecipient
+from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ADDRESS_FIELDS, Contact
 from tidings.kit.auth import Principal
@@ -36,10 +36,11 @@ class RecipientFinder:
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False
-    ) -> tuple[str, Contact | None]:
-        """The id of the recipient. A new user in `to` is stored, and details in `to` are updated.
+    ) -> tuple[str, FoundRecipient]:
+        """The id of the recipient, and the addresses that the request names.
 
-        A `dry_run` stores nothing. It also returns the contact that the request would store.
+        A new user in `to` is stored, and details in `to` are updated. A `dry_run` stores nothing, and also
+        returns the contact that the request would store.
 
         Raises:
             Unprocessable: the request does not name exactly one user, or the user does not exist.
@@ -52,7 +53,7 @@ class RecipientFinder:
                 raise invalid_field("$.to", message)
             user_id = in_one_form(request.user_id)
             await self.check(user_id)
-            return user_id, None
+            return user_id, FoundRecipient()
         if request.user_id is not None:
             raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
         wanted = WantedRecipient(
@@ -95,7 +96,7 @@ class RecipientFinder:
 
     async def _look_up(
         self, wanted: WantedRecipient, caller: Principal, *, dry_run: bool
-    ) -> tuple[str, Contact | None]:
+    ) -> tuple[str, FoundRecipient]:
         if _has_details(wanted.to) and not caller.may(Scope.USERS_WRITE):
             text = (
                 f"To store the details in `to`, you need the scope {Scope.USERS_WRITE}, which "
@@ -118,7 +119,7 @@ class RecipientFinder:
                 "No user has this `external_id`. To create the user, add an `email`, a `phone` or a `device`"
             )
             raise invalid_field("$.to.external_id", text, code="unknown_user")
-        return str(found.user_id), found.contact
+        return str(found.user_id), found
 
 
 def zone_in(contact: Contact) -> ZoneInfo:

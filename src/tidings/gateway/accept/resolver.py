@@ -12,8 +12,10 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
 from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.gateway.accept.email_options import Enclosed, enclosed, parts_for
 from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content, content_for
 from tidings.gateway.accept.recipients import RecipientFinder, zone_in
@@ -86,13 +88,14 @@ class RequestResolver:
         """
         content = await self._content(request, caller, shared)
         # Look up the recipient after the content, so that a rejected request stores no user.
-        user_id, contact = await self.recipients.find(request, caller, dry_run=dry_run)
+        user_id, found = await self.recipients.find(request, caller, dry_run=dry_run)
+        contact = found.contact
 
         async def find_zone() -> ZoneInfo:
             return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
 
         timing = await timing_of(request, find_zone)
-        messages = _messages(request, content, caller, key=key, user_id=user_id)
+        messages = _messages(request, content, caller, key=key, user_id=user_id, named=found)
         return ResolvedRequest(
             owner=caller.owner,
             key=key,
@@ -112,7 +115,7 @@ class RequestResolver:
             Unavailable: the template service is not responding.
         """
         content = await self._content(request, caller, None, surely=True)
-        (message,) = _messages(request, content, caller, key="", user_id="")
+        (message,) = _messages(request, content, caller, key="", user_id="", named=FoundRecipient())
         return message, content.template.category or DEFAULT_CATEGORY
 
     async def _content(
@@ -222,7 +225,13 @@ def _check_fields(request: NewNotification, channels: dict[Channel, str]) -> Non
 
 
 def _messages(
-    request: NewNotification, content: _CheckedContent, caller: Principal, *, key: str, user_id: str
+    request: NewNotification,
+    content: _CheckedContent,
+    caller: Principal,
+    *,
+    key: str,
+    user_id: str,
+    named: FoundRecipient,
 ) -> list[DeliveryMessage]:
     channels, email, template = content
     paths = all_paths(request.variables) if template.secrets is None else template.secrets
@@ -234,6 +243,7 @@ def _messages(
             request_id=request.request_id or key,
             channel=channel,
             user_id=user_id,
+            address=ADDRESS_FIELDS[channel].single_of(named),
             template_id=request.template_id or INLINE_ID,
             template_version=template.version,
             variables=request.variables,

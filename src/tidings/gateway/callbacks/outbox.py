@@ -20,9 +20,10 @@ from tidings.contracts.callbacks import (
     NotificationNews,
 )
 from tidings.contracts.codes import Reason, Status
-from tidings.contracts.messages import StatusEvent
+from tidings.contracts.messages import RecordedRecipient, StatusEvent
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.outbox.id_spans import span_of
+from tidings.gateway.outbox.recipients import RECIPIENT
 from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
 
@@ -159,6 +160,7 @@ def _body(told: _Told, row: asyncpg.Record, number: int) -> bytes:
         request_id=row["request_id"],
         channel=row["channel"],
         user_id=row["user_id"],
+        recipient=row["recipient"] and msgspec.convert(row["recipient"], RecordedRecipient),
         template_id=row["template_id"],
         template_version=row["template_version"],
         metadata=row["metadata"],
@@ -206,13 +208,13 @@ async def drop_older(connection: Connection, moment: datetime, *, limit: int) ->
     return len(await connection.fetch(_DROP, moment, limit))
 
 
-_NOTIFICATIONS = """
+_NOTIFICATIONS = f"""
 select id, owner, request_id, channel, user_id, template_id, status, reason, accepted_at,
     (message->>'template_version')::int as template_version,
     coalesce((message->>'sandbox')::boolean, false) as sandbox,
-    coalesce(message->'metadata', '{}') as metadata
+    coalesce(message->'metadata', '{{}}') as metadata, {RECIPIENT.format(row="notifications")} as recipient
 from notifications where id = any($1::uuid[]) and id between $2 and $3 and owner = any($4::text[])
-"""
+"""  # noqa: S608 - a constant of ours
 _NUMBERS = "select nextval('callback_sequence') as number from generate_series(1, $1::int)"
 _INSERT = """
 insert into callback_deliveries

@@ -44,7 +44,7 @@ UNDELIVERABLE = (
     "`invalid_request`, `naive_time`, `already_expired`, `unreadable_dead_letter`, "
     "`redacted_dead_letter`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`, "
     "`template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables` or "
-    "`deleted_secret`: `errors` lists each invalid field"
+    "`deleted_secret`, `secret_address`: `errors` lists each invalid field"
 )
 
 Letters = NamedDependency[DeadLetterStore]
@@ -176,7 +176,14 @@ async def replay_dead_letter(
     """
     key = DEAD_LETTER.id_of(letter_id)
     caller = request.user
-    terms = ReplayTerms(caller.owner, caller.sandbox, caller.senders, again=data is not None and data.again)
+    how = data or NewReplay()
+    terms = ReplayTerms(
+        caller.owner,
+        caller.sandbox,
+        caller.senders,
+        again=how.again,
+        to_current_address=how.to_current_address,
+    )
     made = await replayer.replay(key, terms)
     return Response(
         Replayed(dead_letter_id=key, notification_id=made),

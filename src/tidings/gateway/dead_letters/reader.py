@@ -7,7 +7,7 @@ import msgspec
 from tidings.contracts.dead_letters import DeadLetterDetail, ReplayedAs
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import TimelineEvent
-from tidings.contracts.secrets import changed_edits, hidden, hidden_body
+from tidings.contracts.secrets import changed_edits, hidden, hidden_address, hidden_body
 from tidings.gateway.dead_letters.editor import found, original_of
 from tidings.gateway.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.gateway.search.store import ReadingStore
@@ -34,7 +34,7 @@ class DeadLetterReader:
         message = _message_in(letter)
         return DeadLetterDetail(
             **msgspec.structs.asdict(letter.summary),
-            message=None if message is None else hidden(message),
+            message=None if message is None else _shown(message),
             body=hidden_body(letter.body)[:SHOWN_CHARS] if message is None else None,
             edits=changed_edits(letter.edits, message, hidden) if message and letter.edits else letter.edits,
             revision=letter.revision,
@@ -56,6 +56,11 @@ class DeadLetterReader:
             id=one.id, status=one.status, settled=one.settled, reason=one.reason, accepted_at=one.accepted_at
         )
         return [made]
+
+
+def _shown(message: DeliveryMessage) -> DeliveryMessage:
+    address = hidden_address(message.address) if message.secrets else message.address
+    return msgspec.structs.replace(hidden(message), address=address)
 
 
 def _message_in(letter: StoredDeadLetter) -> DeliveryMessage | None:

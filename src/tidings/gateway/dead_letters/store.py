@@ -19,6 +19,7 @@ from tidings.gateway.channels.fallbacks import First
 from tidings.gateway.channels.store import follow, with_fallbacks
 from tidings.gateway.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, conditions
 from tidings.gateway.outbox.id_spans import PLAN_ONCE
+from tidings.gateway.outbox.recipients import RECIPIENT
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import DATABASE_TIMEOUT, Database
 
@@ -53,7 +54,7 @@ class FailedMessage:
 class StoredDeadLetter:
     """A dead letter as it was read. Its `revision` grows with each edit and each replay.
 
-    `owner` and `status` belong to its notification; None if there is none.
+    `owner`, `status` and `address` belong to its notification; None if there is none.
     """
 
     summary: DeadLetter
@@ -62,6 +63,7 @@ class StoredDeadLetter:
     revision: int
     owner: str | None
     status: Status | None
+    address: str | None
 
 
 class DeadLetterStore:
@@ -190,7 +192,9 @@ def _summary(row: asyncpg.Record) -> DeadLetter:
 def _kept(row: asyncpg.Record) -> StoredDeadLetter:
     edits = None if row["edits"] is None else msgspec.convert(row["edits"], DeadLetterEdits)
     status = None if row["status"] is None else Status(row["status"])
-    return StoredDeadLetter(_summary(row), row["body"], edits, row["revision"], row["owner"], status)
+    return StoredDeadLetter(
+        _summary(row), row["body"], edits, row["revision"], row["owner"], status, row["address"]
+    )
 
 
 _FIELDS = (
@@ -256,14 +260,15 @@ from {{letters}} where {{where}}
 group by reason, provider, template_id, cause
 order by count desc, last_at desc limit ${{limit}}
 """  # noqa: S608 - a text of ours
-_READ = """
-select {summary}, body, edits, revision, owner, status from {letters}
+_READ = f"""
+select {{summary}}, body, edits, revision, owner, status, address from {{letters}}
 left join lateral (
-    select owner, status, (message ->> 'sandbox')::boolean as is_test from notifications
-    where notifications.id = notification_id
+    select owner, status, (message ->> 'sandbox')::boolean as is_test,
+        {RECIPIENT.format(row="notifications")} ->> 'address' as address
+    from notifications where notifications.id = notification_id
 ) as its_notification on true
 where id = any($1::uuid[]) and (coalesce(is_test, false) or not $2::boolean)
-"""
+"""  # noqa: S608 - a text of ours
 _NOTE_PROVIDERS = f"""
 with chosen as materialized (
     select id from dead_letters where last_provider is null and recorded_at < $1

@@ -98,7 +98,7 @@ class StepStore:
 
 
 _NAMED = ("notification_id", "request_id", "channel", "user_id", "template_id", "sandbox")
-_FIELDS = NotificationStep.__struct_fields__
+_FIELDS = [name for name in NotificationStep.__struct_fields__ if name != "address"]
 
 
 def _step(row: asyncpg.Record | dict[str, Any]) -> NotificationStep:

@@ -35,7 +35,7 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.TEMPLATE_LACKS_CHANNEL: f"Publish a version for this channel, {_REPLAY}.",
     Reason.RENDER_FAILED: "Correct the template, or the variables in the dead letter. Then replay the dead "
     "letter.",
-    Reason.RECIPIENT_REFUSED: f"Correct the address, {_REPLAY}.",
+    Reason.RECIPIENT_REFUSED: f"Correct the address, {_REPLAY} to the current address.",
     Reason.CONTENT_REFUSED: f"Change the content that the provider rejects, {_REPLAY}.",
     Reason.CREDENTIAL_REFUSED: "Correct the provider's credentials or the providers file. `tidings doctor` "
     "checks both.",

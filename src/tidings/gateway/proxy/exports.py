@@ -82,7 +82,7 @@ async def _pages(
     """Pages of notifications, newest first; at least one page."""
     wanted, before = NotificationFilter(user_id=user_id), None
     while True:
-        page = await reading.page(wanted, before=before, limit=PAGE, only_tests=only_tests)
+        page = await reading.page(wanted, before=before, limit=PAGE, only_tests=only_tests, reads_users=True)
         yield page
         if len(page) < PAGE:
             return

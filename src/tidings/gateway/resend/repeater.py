@@ -26,6 +26,7 @@ from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.gateway.outbox.attachments import with_own_files
 from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.store import Dispatch, NewRow
+from tidings.gateway.resend.addresses import readdressed
 from tidings.gateway.resend.store import KeptNotification, RepeatStore
 from tidings.gateway.search.store import NOTIFICATION
 from tidings.kit.auth import Principal
@@ -58,7 +59,10 @@ class Repeater:
             Unavailable: the database or the channel's service is not responding.
         """
         kept = await self._kept(notification_id, caller)
-        content = await self._channels.content(hidden(kept.message, deleted=HIDDEN))
+        message = msgspec.structs.replace(hidden(kept.message, deleted=HIDDEN), address=kept.address)
+        content = await self._channels.content(message)
+        if kept.address is None:  # The user's address of today may not be the one that was used.
+            content = msgspec.structs.replace(content, headers=[h for h in content.headers if h.name != "To"])
         return _without_address(content) if kept.message.secrets else content
 
     async def repeat(
@@ -84,8 +88,9 @@ class Repeater:
         try:
             # A notification that has arrived is sent unchanged. One that failed may need the fixed template.
             version = None if kept.status in FAILED else message.template_version
+            message = await self._resolver.resolve_again(message, version=version, key_senders=caller.senders)
             fresh = msgspec.structs.replace(
-                await self._resolver.resolve_again(message, version=version, key_senders=caller.senders),
+                readdressed(message, kept.address, to_current_address=wanted.to_current_address),
                 notification_id=new_id(),
                 accepted_at=now(),
                 due_at=None,

@@ -10,6 +10,7 @@ import msgspec
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.outbox.attachments import copy_files
+from tidings.gateway.outbox.recipients import RECIPIENT
 from tidings.gateway.outbox.store import ATTACHMENTS_TIMEOUT, NewRow, add_notifications
 from tidings.gateway.retention.secrets import end_secrets
 from tidings.kit.audit.store import record as audit
@@ -18,12 +19,16 @@ from tidings.kit.database import Database
 
 @dataclass(frozen=True, slots=True)
 class KeptNotification:
-    """A stored notification with its variables. `owner` is the API key that has sent it."""
+    """A stored notification with its variables. `owner` is the API key that has sent it.
+
+    `address` is its address of record.
+    """
 
     message: DeliveryMessage
     owner: str
     status: Status
     redacted_at: datetime | None
+    address: str | None
 
 
 class RepeatStore:
@@ -39,7 +44,9 @@ class RepeatStore:
         if row is None:
             return None
         message = msgspec.convert(row["message"], DeliveryMessage)
-        return KeptNotification(message, row["owner"], Status(row["status"]), row["redacted_at"])
+        return KeptNotification(
+            message, row["owner"], Status(row["status"]), row["redacted_at"], row["address"]
+        )
 
     async def repeat(self, row: NewRow, copies: Mapping[UUID, UUID], *, actor: str) -> bool:
         """Commit a repeat of `row.replay_of` with copies of its files; False if a file was deleted."""
@@ -57,10 +64,10 @@ class RepeatStore:
         return True
 
 
-_READ = """
-select message, owner, status, redacted_at from notifications
-where id = $1 and (not $2::boolean or (message ->> 'sandbox')::boolean)
-"""
+_READ = f"""
+select message, owner, status, redacted_at, {RECIPIENT.format(row="n")} ->> 'address' as address
+from notifications n where id = $1 and (not $2::boolean or (message ->> 'sandbox')::boolean)
+"""  # noqa: S608 - a constant of ours
 _LINK = """
 update dead_letters
 set replayed_as = replayed_as || $2::uuid, revision = revision + 1,

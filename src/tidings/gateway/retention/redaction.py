@@ -29,7 +29,7 @@ def redacted_message(body: bytes, *, erased: bool) -> bytes:
     except msgspec.DecodeError:
         return b""
     user_id = ERASED if erased else message.user_id
-    silent = msgspec.structs.replace(message, variables={}, content=None, secrets=[])
+    silent = msgspec.structs.replace(message, variables={}, content=None, secrets=[], address=None)
     return msgspec.json.encode(
         msgspec.structs.replace(silent, user_id=user_id, metadata={}, email=None, note=None)
     )
@@ -38,7 +38,7 @@ def redacted_message(body: bytes, *, erased: bool) -> bytes:
 def redacted_callback(body: bytes, *, erased: bool) -> bytes:
     """A callback that only contains the notification's id and outcome."""
     told = msgspec.json.decode(body)  # as plain values, because it may name a channel of a newer release
-    told["data"] |= {"metadata": {}, "detail": None}
+    told["data"] |= {"metadata": {}, "detail": None, "recipient": None}
     if erased:
         told["data"] |= {"user_id": ERASED, "provider_ref": None, "target": None}
     return msgspec.json.encode(told)
@@ -163,6 +163,7 @@ select notification_id as id, there from ready
 _LOCK = """
 select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
 """
+# A trigger removes the recipient's address (migrations/0038_recipients.sql).
 _NOTIFICATIONS = """
 update notifications
 set message = message || '{"variables": {}, "metadata": {}, "email": null, "note": null, "content": null,

@@ -6,6 +6,7 @@ from litestar.params import FromPath
 from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.notifications import Notification, NotificationFilter, Notifications
+from tidings.contracts.scopes import Scope
 from tidings.gateway.credentials.reach import reached
 from tidings.gateway.search import examples
 from tidings.gateway.search.filters import BY_QUERY
@@ -41,7 +42,11 @@ async def search_notifications(
 ) -> Notifications:
     """Lists the notifications that match all filters, without their timelines."""
     found = await reading.page(
-        wanted, before=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox
+        wanted,
+        before=position_of(cursor),
+        limit=limit + 1,
+        only_tests=request.user.sandbox,
+        reads_users=request.user.may(Scope.USERS_READ),
     )
     page, next_cursor = page_of(found, limit)
     return Notifications(notifications=page, next_cursor=next_cursor)
@@ -58,7 +63,9 @@ async def read_notification(
     notification_id: FromPath[str], request: AuthenticatedRequest, reading: NamedDependency[ReadingStore]
 ) -> Notification:
     """Returns the current state, and the timeline with every step that led to it."""
-    found = await reading.notification(NOTIFICATION.id_of(notification_id))
+    found = await reading.notification(
+        NOTIFICATION.id_of(notification_id), reads_users=request.user.may(Scope.USERS_READ)
+    )
     return NOTIFICATION.found(reached(request.user, found), notification_id)
 
 

@@ -10,10 +10,11 @@ import msgspec
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.decoding import convert, known
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import DeliveryMessage, RecordedRecipient
 from tidings.contracts.notifications import Notification, NotificationFilter, TimelineEvent
-from tidings.contracts.secrets import json_path
+from tidings.contracts.secrets import hidden_address, json_path
 from tidings.gateway.outbox.id_spans import PLAN_ONCE
+from tidings.gateway.outbox.recipients import RECIPIENT
 from tidings.gateway.search.search import Search
 from tidings.kit.database import Database
 from tidings.kit.http.resources import Resource
@@ -28,12 +29,12 @@ NOTIFICATION = Resource("notification", code="unknown_notification")
 
 
 class ReadingStore:
-    """Reads notifications."""
+    """Reads notifications. If they have secrets, only a caller who `reads_users` sees their recipients."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def notification(self, notification_id: UUID) -> Notification | None:
+    async def notification(self, notification_id: UUID, *, reads_users: bool = False) -> Notification | None:
         """A notification with its timeline, both read at the same time."""
         async with (
             self._database.connection() as connection,
@@ -45,17 +46,24 @@ class ReadingStore:
                 return None
             events = await connection.fetch(_READ_EVENTS, notification_id)
         deleted = sorted(set(map(json_path, row["deleted_secrets"])))
-        return msgspec.structs.replace(_notification(row, _timeline(row, events)), deleted_secrets=deleted)
+        found = _notification(row, _timeline(row, events), reads_users=reads_users)
+        return msgspec.structs.replace(found, deleted_secrets=deleted)
 
     async def page(
-        self, wanted: NotificationFilter, *, before: UUID | None, limit: int, only_tests: bool
+        self,
+        wanted: NotificationFilter,
+        *,
+        before: UUID | None,
+        limit: int,
+        only_tests: bool,
+        reads_users: bool = False,
     ) -> list[Notification]:
         """A page of notifications that match the filter, newest first, without timelines.
 
         `only_tests`: include only notifications sent with test keys.
         """
         search = Search(wanted, before=before, only_tests=only_tests, limit=limit)
-        columns = f"{_SHOWN}, {_SUBJECT.format(id='page.id')}"
+        columns = f"{_SHOWN}, {_SUBJECT.format(id='page.id')}, {RECIPIENT.format(row='page')} as recipient"
         statement = f"select {columns} from {search.source} order by id desc limit {limit:d}"  # noqa: S608 - our own text
         async with (
             self._database.connection() as connection,
@@ -63,12 +71,16 @@ class ReadingStore:
         ):
             await connection.execute(search.settings)
             rows = await connection.fetch(statement, *search.values)
-        return [_notification(row, []) for row in rows]
+        return [_notification(row, [], reads_users=reads_users) for row in rows]
 
 
-def _notification(row: asyncpg.Record, timeline: list[TimelineEvent]) -> Notification:
+def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_users: bool) -> Notification:
     message = msgspec.convert(row["message"], DeliveryMessage)
     status = Status(row["status"])
+    recipient = row["recipient"] and msgspec.convert(row["recipient"], RecordedRecipient)
+    if recipient and message.secrets and not reads_users:
+        recipient = RecordedRecipient(address=hidden_address(recipient.address))
+        timeline = [msgspec.structs.replace(one, address=hidden_address(one.address)) for one in timeline]
     return Notification(
         id=row["id"],
         request_id=row["request_id"],
@@ -96,6 +108,8 @@ def _notification(row: asyncpg.Record, timeline: list[TimelineEvent]) -> Notific
         redacted_at=row["redacted_at"],
         note=message.note,
         subject=row["subject"],
+        recipient=recipient,
+        fixed_address=bool(recipient and recipient.address and (message.address or message.secrets)),
         timeline=timeline,
     )
 
@@ -144,10 +158,12 @@ updated_at, replay_of, send_at, schedule_id, broadcast_id, group_id, fallback_of
 redacted_at
 """
 _READ = f"""
-select {_SHOWN}, deleted_secrets(message) as deleted_secrets, {_SUBJECT.format(id="notifications.id")}
+select {_SHOWN}, deleted_secrets(message) as deleted_secrets, {_SUBJECT.format(id="notifications.id")},
+    {RECIPIENT.format(row="notifications")} as recipient
 from notifications where id = $1
 """  # noqa: S608 - a constant of ours
 _READ_EVENTS = """
-select attempt, status, at, reason, detail, provider, provider_ref, next_attempt_at, target
+select attempt, status, at, reason, detail, provider, provider_ref, next_attempt_at, target,
+    recipient ->> 'address' as address
 from events where notification_id = $1
 """

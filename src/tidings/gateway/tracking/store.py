@@ -11,7 +11,7 @@ import msgspec
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.decoding import known
-from tidings.contracts.messages import StatusEvent
+from tidings.contracts.messages import RecordedRecipient, StatusEvent
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.channels.fallbacks import First
 from tidings.gateway.channels.store import follow, with_fallbacks
@@ -91,7 +91,7 @@ def _told(event: StatusEvent, redacted: Container[UUID]) -> StatusEvent:
     # Late reports of providers often quote the address, which would restore redacted data.
     if event.notification_id not in redacted:
         return event
-    return msgspec.structs.replace(event, detail=None, provider_ref=None, trace=[])
+    return msgspec.structs.replace(event, detail=None, provider_ref=None, trace=[], recipient=None)
 
 
 def _state(status: str, reason: str | None) -> State:
@@ -169,6 +169,7 @@ _EVENT_FIELDS = (
     "next_attempt_at",
     "target",
     "trace",
+    "recipient",
 )
 
 
@@ -177,7 +178,7 @@ def _event_columns(events: Sequence[StatusEvent]) -> list[list[Any]]:
 
 
 def _storable(value: object) -> object:
-    if isinstance(value, list):  # the trace, as text: asyncpg would read a list of lists as a matrix
+    if isinstance(value, list | RecordedRecipient):  # as text: asyncpg would read a list of lists as a matrix
         return msgspec.json.encode(value).decode() if value else None
     # Responses of providers may contain U+0000, which PostgreSQL's text cannot store.
     return value.replace("\0", "") if isinstance(value, str) else value
@@ -192,13 +193,13 @@ order by id for update
 _INSERT_EVENTS = """
 insert into events
     (notification_id, attempt, status, at, reason, detail, provider, provider_ref, next_attempt_at, target,
-     trace)
+     trace, recipient)
 select notification_id, attempt, status, at, reason, detail, provider, provider_ref, next_attempt_at, target,
-     trace::jsonb
+     trace::jsonb, recipient::jsonb
 from unnest($1::uuid[], $2::smallint[], $3::text[], $4::timestamptz[], $5::text[], $6::text[],
-                     $7::text[], $8::text[], $9::timestamptz[], $10::text[], $11::text[])
+                     $7::text[], $8::text[], $9::timestamptz[], $10::text[], $11::text[], $12::text[])
     as incoming (notification_id, attempt, status, at, reason, detail, provider, provider_ref,
-                 next_attempt_at, target, trace)
+                 next_attempt_at, target, trace, recipient)
 on conflict do nothing
 """
 # If a worker reports a notification, it was queued, even if the gateway has not marked it yet.

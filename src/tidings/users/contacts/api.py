@@ -7,8 +7,8 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
 from litestar.types import ControllerRouterHandler
 
-from tidings.contracts.users import Contact, ContactQuery, Contacts
-from tidings.kit.auth import requires
+from tidings.contracts.users import AddressedContactQuery, Contact, ContactQuery, Contacts
+from tidings.kit.auth import only_services, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.problems import refusals
 from tidings.users import examples
@@ -65,7 +65,14 @@ async def read_contacts(
     )
 
 
-ROUTES: list[ControllerRouterHandler] = [read_contact, read_contacts]
+@post("/contacts/addressed", status_code=200, guards=[*READ, only_services], include_in_schema=False)
+async def read_addressed_contact(data: JSONBody[AddressedContactQuery], contact_finder: Finder) -> Contacts:
+    """For workers: the contact for a notification to an address that its user does not have any more."""
+    found = await contact_finder.addressed(data)
+    return Contacts(contacts={} if found is None else {str(data.user_id): found})
+
+
+ROUTES: list[ControllerRouterHandler] = [read_contact, read_contacts, read_addressed_contact]
 
 
 def _uuid_of(text: str) -> UUID | None:

@@ -12,7 +12,7 @@ from redis.exceptions import RedisError
 
 from tidings.contracts.kept_contacts import BARRED, contact_key, kept_contact
 from tidings.contracts.senders import Sender
-from tidings.contracts.users import Category, Contact
+from tidings.contracts.users import AddressedContactQuery, Category, Contact
 from tidings.kit.cache import CACHE_ERRORS
 from tidings.kit.redis_servers import redis_reason
 from tidings.users.contacts.store import ContactStore
@@ -129,3 +129,7 @@ class ContactFinder:
             await self._cache.keep(fresh)
             found |= fresh
         return found
+
+    async def addressed(self, query: AddressedContactQuery) -> Contact | None:
+        """A user's contact with another address. This is rare, so it is not cached."""
+        return await self._store.addressed(query)

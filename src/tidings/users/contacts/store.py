@@ -7,7 +7,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.decoding import convert
-from tidings.contracts.users import Contact
+from tidings.contracts.users import AddressedContactQuery, Contact
 from tidings.kit.database import Connection, Database
 from tidings.users.opt_outs.rules import with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
@@ -21,9 +21,9 @@ _STRONGEST = """
     )
     limit 1
 """
-SELECT_CONTACTS = f"""
+_CONTACT = f"""
     select
-        id as user_id, email, phone, name, locale, time_zone, preferences,
+        id as user_id, external_id, email, phone, name, locale, time_zone, preferences,
         (
             select reason from suppressions
             where lower(suppressions.email) = lower(users.email) and {_STRONGEST}
@@ -43,8 +43,15 @@ SELECT_CONTACTS = f"""
             '[]'
         ) as tokens,
         {REFUSED % "$2"} as refused
-    from users where id = any($1) and erased_at is null
 """  # noqa: S608 - a constant of ours
+SELECT_CONTACTS = f"{_CONTACT} from users where id = any($1) and erased_at is null"
+SELECT_ADDRESSED = f"""
+    {_CONTACT} from (
+        select id, external_id, coalesce($3, email) as email, coalesce($4, phone) as phone, name, locale,
+            time_zone, preferences
+        from users where id = $1 and erased_at is null
+    ) as users
+"""  # noqa: S608 - the same
 
 
 class ContactStore:
@@ -59,8 +66,16 @@ class ContactStore:
         async with self._database.connection() as connection:
             return await self.read(connection, user_ids)
 
+    async def addressed(self, query: AddressedContactQuery) -> Contact | None:
+        """A user's contact with another address, and with the suppressions and opt-outs of that address."""
+        async with self._database.connection() as connection:
+            row = await connection.fetchrow(
+                SELECT_ADDRESSED, query.user_id, self._opt_outs.keys, query.email, query.phone
+            )
+        return None if row is None else _contact(row)
+
     async def read(self, connection: Connection, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
-        """The same, inside a transaction."""
+        """The contacts of users, inside a transaction."""
         rows = await connection.fetch(SELECT_CONTACTS, list(user_ids), self._opt_outs.keys)
         return {row["user_id"]: _contact(row) for row in rows}
 

@@ -49,4 +49,7 @@ def _answer(
         errors = [RecipientFault(field=fault.field, message=fault.message) for fault in faults]
         return FoundRecipient(errors=errors)
     user_id = found[named.key]
-    return FoundRecipient(user_id=user_id, contact=contacts.get(user_id) if user_id else None)
+    contact = contacts.get(user_id) if user_id else None
+    return FoundRecipient(
+        user_id=user_id, email=named.person.email, phone=named.person.phone, contact=contact
+    )

@@ -17,6 +17,7 @@ from tidings.gateway.dead_letters.store import BATCH_TIMEOUT, DeadLetterStore, S
 from tidings.gateway.outbox.attachments import with_own_files
 from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.store import Dispatch
+from tidings.gateway.resend.addresses import readdressed
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
@@ -43,6 +44,7 @@ class ReplayTerms:
     senders: Sequence[str]
     again: bool = False
     skip_expired: bool = True
+    to_current_address: bool = False
 
 
 class Replayer:
@@ -125,6 +127,7 @@ class Replayer:
         message = await self._resolver.resolve_again(
             message, version=message.template_version, key_senders=terms.senders, surely=True
         )
+        message = readdressed(message, letter.address, to_current_address=terms.to_current_address)
         message, copies = with_own_files(message)
         fresh = msgspec.structs.replace(
             message,
