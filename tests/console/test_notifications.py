@@ -147,6 +147,27 @@ async def test_filters_and_export_of_notifications(stack, page, check):
     assert {(row["name"], row["email"]) for row in rows} == {("Lise Listed", "listed@example.com")}
 
 
+async def test_pages_show_the_address_that_was_used(stack, page, check):
+    """After a correction, page, list and file keep the mistyped address. A repeat can use the new one."""
+    name = uuid4().hex
+    mistyped, corrected = f"{name}@shpo.example", f"{name}@shop.example"
+    sent = await stack.wait_settled(await stack.accept(user_id=None, to=mistyped))
+    user_id = sent["user_id"]
+    (
+        await stack.http.patch(f"{stack.gateway}/v1/users/{user_id}", json={"email": corrected})
+    ).raise_for_status()
+    await page.goto(f"/notifications?user_id={user_id}")
+    await expect(page.locator("#found tbody")).to_contain_text(mistyped)
+    file = await (await page.request.get(f"/notifications.csv?user_id={user_id}")).text()
+    assert [row["email"] for row in csv.DictReader(io.StringIO(file))] == [mistyped]
+    await page.goto(f"/notifications/{sent['id']}?again=true")
+    await expect(page.locator("#address")).to_have_text(mistyped)
+    await page.get_by_label(f"current address, {corrected}").check()
+    await check()
+    await page.get_by_role("button", name="Send this notification again").click()
+    await expect(page.locator("#address")).to_have_text(corrected)
+
+
 async def test_cancelling_a_notification(stack, page):
     """A waiting notification is cancelled with a reason, and an open page shows the new state."""
     later = (now() + timedelta(hours=1)).isoformat()

@@ -53,7 +53,7 @@ def mover(stack, request):
 async def test_each_request_goes_to_its_own_address(mover):
     """A warning reaches the old address, although the same batch gives the user a new one."""
     requests = [mover.request(mover.old), mover.request(mover.new)]
-    results = (await mover.post("notifications/batch", {"notifications": requests})).json()["results"]
+    results = (await mover.post("notifications/batch", {"notifications": requests})).json()["items"]
     ended = [await mover.stack.wait_settled(one["id"]) for one in results]
     assert await mover.arrivals() == [1, 1]
     assert [one["recipient"] for one in ended] == [
@@ -146,7 +146,7 @@ async def test_erasure_removes_the_address(mover):
 async def test_replay_to_a_corrected_address(stack):
     """A dead letter of a mistyped address is replayed to the corrected one. Its content keeps the first."""
     mover = Mover(stack, "email")
-    mover.old = f"refused+{mover.id}@simulator.tidings.test"
+    await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1})
     failed = await mover.settled("notifications", mover.request(mover.old))
     await mover.move(mover.new)
     url = f"{stack.gateway}/v1/notifications/{failed['id']}"

@@ -69,6 +69,7 @@ async def test_reading_a_contact(users: httpx.AsyncClient, add_user: AddUser) ->
     second = await users.get(f"/users/{user_id}/contact")
     assert first.json() == second.json()
     assert first.json() == {
+        "external_id": None,
         "user_id": user_id,
         "email": "ada@example.com",
         "email_suppressed": None,

@@ -8,7 +8,7 @@ import msgspec
 from gateway.callbacks.conftest import Caller, Desk, Hooks, step
 from support.polling import eventually
 from tidings.contracts.codes import Channel, Reason, Status
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import DeliveryMessage, RecordedRecipient
 from tidings.contracts.queues import FAILED_QUEUE
 from tidings.kit.broker.deadletters import DETAIL, QUEUE, REASON
 from tidings.kit.broker.port import Message
@@ -28,6 +28,17 @@ async def test_new_state_sends_signed_event(caller: Caller, hooks: Hooks) -> Non
     assert event["data"]["id"] == str(notification_id)
     assert event["data"]["metadata"] == {"order": "17"}
     assert event["data"]["status"] == "sent"
+
+
+async def test_events_name_the_address_that_was_used(caller: Caller, hooks: Hooks) -> None:
+    """The event of a later receipt also contains the recipient that the worker reported."""
+    hook = hooks.new()
+    await caller.add(hook)
+    notification_id, used = await caller.send(), {"address": "old@example.com", "external_id": "customer-1"}
+    sent = msgspec.structs.replace(step(notification_id, Status.SENT), recipient=RecordedRecipient(**used))
+    await caller.report(sent, step(notification_id, Status.DELIVERED, attempt=0))
+    await hook.wait_for(2)
+    assert [event["data"]["recipient"] for event in hook.events] == [used, used]
 
 
 async def test_bodies_match_openapi_webhooks(caller: Caller, hooks: Hooks) -> None:

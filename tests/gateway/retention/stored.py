@@ -73,6 +73,7 @@ class Stored:
             email=EmailParts(reply_to=f"{SECRET}@example.com"),
             content=MessageContent(category="news", email=RenderedEmail(subject=SECRET, text=SECRET)),
             accepted_at=moment,
+            address=f"{SECRET}@example.com",
         )
         await self.connection.execute(
             """
@@ -91,8 +92,8 @@ class Stored:
         )
         await self.connection.execute(
             """
-            insert into events (notification_id, attempt, status, at, detail, provider_ref, trace)
-            values ($1, 1, $2, $3, $4, 'ref-1', $5)
+            insert into events (notification_id, attempt, status, at, detail, provider_ref, trace, recipient)
+            values ($1, 1, $2, $3, $4, 'ref-1', $5, jsonb_build_object('address', $4::text))
             """,
             message.notification_id,
             status,

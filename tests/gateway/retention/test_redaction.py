@@ -11,7 +11,7 @@ from support.polling import eventually
 from support.servers import PATIENCE
 from tidings.contracts.callbacks import EventType, NotificationCallback, NotificationNews
 from tidings.contracts.codes import Channel, Status
-from tidings.contracts.messages import StatusEvent, StatusReport
+from tidings.contracts.messages import RecordedRecipient, StatusEvent, StatusReport
 from tidings.contracts.queues import STATUS_QUEUE, topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
@@ -27,6 +27,7 @@ async def add_callback(stored: Stored, notification_id: UUID, said: str, *, atte
         request_id="r",
         channel=Channel.EMAIL,
         user_id="somebody",
+        recipient=RecordedRecipient(address=f"{said}@example.com", external_id=said),
         template_id="welcome",
         metadata={"order": said},
         sandbox=False,
