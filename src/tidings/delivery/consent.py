@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 from tidings.contracts.codes import Channel, Priority, Reason, Step, Verdict
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.senders import choose_sender
+from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import (
     ADDRESS_FIELDS,
@@ -32,10 +32,10 @@ DEFAULT_ZONE = ZoneInfo("UTC")
 REQUIRED = "the category is required"
 
 
-def sender_of(message: DeliveryMessage, category: Category) -> str:
-    """The id of the sender that a message of this category comes from."""
+def sender_of(message: DeliveryMessage, category: Category | None) -> SenderChoice:
+    """The sender of a message of this category on any channel, and whether its key can use it."""
     options = message.email or EmailParts()
-    return choose_sender(options.sender, category.sender, options.key_senders).id
+    return choose_sender(options.sender, category.sender if category else None, options.key_senders)
 
 
 def refusal(
@@ -59,7 +59,7 @@ def refusal(
         for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS):
             trace.note(step, Verdict.SKIPPED, REQUIRED)
         return None
-    sender = sender_of(message, category)
+    sender = sender_of(message, category).id
     if not contact.preferences.allow(sender, channel):
         is_whole = not getattr(contact.preferences, channel)
         off = str(channel) if is_whole else f"{channel} from the sender {sender}"

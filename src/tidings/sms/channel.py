@@ -61,6 +61,8 @@ class SmsChannel:
         provided: Mapping[str, str],
     ) -> ComposedSms | Retry | None:
         """The text message in the requested language, the user's, or the template's default."""
+        # This comes before any wait, so that it is the sender that the pipeline has just checked.
+        sender_id = sender_of(message, self._users.categories.get(template.category)).id
         if message.content is None:
             locales = (message.locale, contact.locale)
             sms = await self._renderer.render(RenderedSms, template, message.variables, locales, provided)
@@ -71,8 +73,6 @@ class SmsChannel:
         # Timelines show these characters.
         shown = without_secret_characters(sms.costly_characters, message)
         sms = structs.replace(sms, costly_characters=shown)
-        category = self._users.categories.get(template.category)
-        sender_id = sender_of(message, category) if category else DEFAULT_SENDER
         if sender_id == DEFAULT_SENDER:
             return ComposedSms(sms)
         try:

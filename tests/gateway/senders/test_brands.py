@@ -144,6 +144,18 @@ async def test_schedule_keeps_the_limit_of_its_key(
     assert await made_by(brands.shop, added.json()["id"]) == []
 
 
+async def test_foreign_schedule_cannot_be_resumed(brands: Brands, user_id: str) -> None:
+    """A limited key resumes the schedules of other keys only if they send as one of its senders."""
+    answers = []
+    for category in ("club", "general", "shop"):
+        notification = {"channel": "email", "user_id": user_id, "content": TEXT, "category": category}
+        schedule = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=1), "notification": notification}
+        path = (await brands.admin.post("/v1/schedules", json=schedule)).headers["Location"]
+        await brands.admin.post(f"{path}/pause")
+        answers.append(await brands.shop.post(f"{path}/resume"))
+    assert [result(answer) for answer in answers] == [NOT_ALLOWED, NOT_ALLOWED, (200, None)]
+
+
 async def test_keys_pass_on_their_limit(brands: Brands) -> None:
     """A limited key creates keys with its own limit or a narrower one. It cannot rotate an unlimited key."""
     unlimited = (await brands.new_key()).json()

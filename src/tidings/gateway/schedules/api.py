@@ -163,7 +163,13 @@ async def pause_schedule(
     summary="Resume a schedule",
     operation_class=example_of(answer=examples.SCHEDULE),
     responses=refusals(
-        {404: UNKNOWN, 409: "`schedule_ended`", 422: "`no_occurrence` or `unknown_user`", 503: AWAY}
+        {
+            403: SENDER_NOT_ALLOWED,
+            404: UNKNOWN,
+            409: "`schedule_ended`",
+            422: "`no_occurrence` or `unknown_user`",
+            503: AWAY,
+        }
     ),
 )
 async def resume_schedule(
@@ -172,6 +178,7 @@ async def resume_schedule(
     """Continues with the next occurrence. Occurrences during the pause are not sent."""
     found = await _found_for(request.user, schedules, schedule_id)
     if found.schedule.status is ScheduleStatus.PAUSED:
+        await planner.check_sender(found, request.user)
         zone, first = await planner.next_of(found)
         await schedules.resume(found.schedule.id, zone.key, first, actor=request.user.owner)
     return await _going_on(schedule_id, request.user, schedules, planner)

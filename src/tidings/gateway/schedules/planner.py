@@ -69,6 +69,18 @@ class Planner:
         zone = await self._zone(kept.schedule.time_zone, kept.user_id)
         return zone, _first(kept.recurrence, zone)
 
+    async def check_sender(self, kept: StoredSchedule, caller: Principal) -> None:
+        """Check that a caller who resumes a schedule could send its notifications.
+
+        Raises:
+            Forbidden: `sender_not_allowed`.
+            Unprocessable: the caller is limited to senders, and the notification could not be delivered.
+        """
+        if caller.senders:
+            owner = msgspec.structs.replace(caller, senders=tuple(kept.senders))
+            resolved = await self._resolver.resolve(as_request(kept.schedule.notification), "", b"", owner)
+            await self._resolver.resolve_again(resolved.first, version=None, key_senders=caller.senders)
+
     async def shown(self, kept: StoredSchedule) -> Schedule:
         """The schedule with its next five times, and dots for its secrets."""
         return await self.without_secrets(_with_moments(kept))

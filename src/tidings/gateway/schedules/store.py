@@ -31,7 +31,7 @@ class StoredSchedule:
     """A schedule, its recipient, and what its next occurrences are calculated from.
 
     A schedule without a `planned` occurrence is paused or has ended. Schedules of earlier releases can lack
-    `began_at`.
+    `began_at`. `senders` are those to which its API key is limited.
     """
 
     schedule: Schedule
@@ -39,6 +39,7 @@ class StoredSchedule:
     zone: str
     planned: Occurrence | None
     began_at: datetime | None
+    senders: Sequence[str] = ()
 
     @property
     def recurrence(self) -> Recurrence:
@@ -147,13 +148,13 @@ def _kept(row: asyncpg.Record) -> StoredSchedule:
     fields["next_at"] = [] if next_at is None else [next_at]
     planned = None if next_at is None else Occurrence(next_local, next_at)
     user_id = str(fields["notification"]["user_id"])
-    return StoredSchedule(msgspec.convert(fields, Schedule), user_id, zone, planned, began_at)
+    return StoredSchedule(msgspec.convert(fields, Schedule), user_id, zone, planned, began_at, row["senders"])
 
 
 _PLANNED = ("zone", "next_local", "next_at", "began_at")
 _SHOWN = """
 id, name, rrule, start_at_local, time_zone, notification, status, paused_because, zone, next_local, next_at,
-began_at, made, skipped, last_problem, sandbox, created_at, updated_at
+began_at, made, skipped, last_problem, sandbox, created_at, updated_at, senders_of(owner) as senders
 """
 _INSERT = f"""
 insert into schedules
