@@ -55,6 +55,9 @@ async def _judge_sends(channel: str, subject: Subject, route: Route[Any, Any]) -
             "address or your sender. Then replay the dead letters"
         )
         return [subject.error(message, remedy)]
+    if (held := route.held_lane()).wait():
+        message = f"Notifications with the priority `{held.lane}` or lower cannot use it: {held.words}"
+        return [subject.warning(message, REMEDIES[Reason.BUDGET_SPENT])]
     return []
 
 

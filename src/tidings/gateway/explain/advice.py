@@ -62,4 +62,6 @@ def advice(found: Notification, reason: Reason | None) -> str | None:
         return _BY_REASON[Reason.EXPIRED]
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
         return f"{_BY_ITSELF}."
+    if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
+        return "Nothing for now. It is sent when the limit against fraud allows it."
     return _BY_REASON.get(reason) if reason else None

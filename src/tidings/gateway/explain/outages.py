@@ -86,7 +86,7 @@ def outage_of(states: ChannelStates | None, priority: Priority) -> Outage | None
             else None
         )
     providers = _serving(states.providers, priority)
-    reasons = [one.reason for one in providers if one.reason is not None]
+    reasons = [one.reason for one in providers if one.reason and priority not in one.reserved_for]
     if not providers or len(reasons) < len(providers):
         return None
     until = [one.until for one in providers if one.until and one.until > now()]
