@@ -7,29 +7,38 @@ from litestar import Litestar
 
 import tidings
 from tidings.client.http import open_session
+from tidings.intake.certificates import open_certificates
+from tidings.intake.diagnosis import CertificateCheck, read_findings
 from tidings.intake.sending import Sending
 from tidings.intake.server import serve_smtp
 from tidings.intake.settings import IntakeSettings
 from tidings.kit.auth import Authenticator, ServiceTokens
+from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import build_app
 
 
 @asynccontextmanager
 async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
-    """The SMTP servers, and the application with the health of the service."""
+    """The SMTP servers, and the application with the health of the service.
+
+    Raises:
+        SettingsError: the certificate is not usable.
+    """
+    certificates = open_certificates(settings)
+    check = None if certificates is None else CertificateCheck(certificates)
     async with AsyncExitStack() as stack:
         session = await stack.enter_async_context(open_session())
         sending = Sending(session, settings.gateway_url)
-        await stack.enter_async_context(serve_smtp(settings, sending))
+        await stack.enter_async_context(serve_smtp(settings, sending, certificates))
         yield build_app(
             name="intake",
             version=tidings.__version__,
-            routes=[],
+            routes=[read_findings],
             authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),
             checks={},
-            provides=[],
-            optional_checks={"gateway": sending.ping},
+            provides=[Examination("intake", [check.look] if check else [])],
+            optional_checks={"gateway": sending.ping, **({"certificate": check.ping} if check else {})},
         )
 
 

@@ -14,15 +14,21 @@ log = structlog.get_logger(__name__)
 class Certificates:
     """The TLS context of all connections. A renewed certificate applies to new connections.
 
+    OpenSSL keeps one certificate for each type of key in a context, so loading an RSA certificate would not
+    replace an ECDSA one. Each certificate gets its own context, and each handshake switches to the newest.
+
     Raises:
         SettingsError: the files cannot be read, or do not belong together.
     """
 
     def __init__(self, certificate_file: str, key_file: str) -> None:
         self._files = (certificate_file, key_file)
-        self._read = self._state()
+        self.context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+        self.context.sni_callback = self._use_newest  # OpenSSL also calls it if a program sends no name
+        self.unusable: str | None = None
+        """The reason why the files cannot be loaded, while an earlier certificate is in use."""
         try:
-            self.context = self._new_context()
+            self._load(self._state())
         except (OSError, ssl.SSLError) as error:
             raise SettingsError(
                 f"TIDINGS_INTAKE_CERTIFICATE_FILE or TIDINGS_INTAKE_KEY_FILE is not usable: {error}"
@@ -34,21 +40,27 @@ class Certificates:
         Call this for each new connection. It only looks at the time of the files.
         """
         state = self._state()
-        if state == self._read:
+        if state == self._read and self.unusable is None:
             return
         try:
-            self._new_context()  # a failed load would leave the shared context with only one of the two
-            self.context.load_cert_chain(*self._files)
+            self._load(state)
         except (OSError, ssl.SSLError) as error:
-            log.warning("certificate_not_renewed", error=str(error))
+            if str(error) != self.unusable:
+                log.warning("certificate_not_renewed", error=str(error))
+            self.unusable = str(error)
             return
-        self._read = state
+        self.unusable = None
         log.info("certificate_renewed")
 
-    def _new_context(self) -> ssl.SSLContext:
+    def _load(self, state: list[tuple[int, int, int] | None]) -> None:
         context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
         context.load_cert_chain(*self._files)
-        return context
+        self.chain = Path(self._files[0]).read_bytes()
+        """The certificates in use (PEM)."""
+        self._newest, self._read = context, state
+
+    def _use_newest(self, connection: ssl.SSLSocket | ssl.SSLObject, *_: object) -> None:
+        connection.context = self._newest
 
     def _state(self) -> list[tuple[int, int, int] | None]:
         return [_version(Path(file)) for file in self._files]

@@ -7,7 +7,7 @@ from functools import partial
 
 import structlog
 
-from tidings.intake.certificates import open_certificates
+from tidings.intake.certificates import Certificates
 from tidings.intake.connection import IntakeSmtp, SmtpCommands
 from tidings.intake.logins import Logins
 from tidings.intake.sending import Sending
@@ -22,16 +22,16 @@ log = structlog.get_logger(__name__)
 
 
 @asynccontextmanager
-async def serve_smtp(settings: IntakeSettings, sending: Sending) -> AsyncIterator[None]:
+async def serve_smtp(
+    settings: IntakeSettings, sending: Sending, certificates: Certificates | None
+) -> AsyncIterator[None]:
     """Accept emails for as long as the block runs.
 
     Raises:
         CannotListen: a port is in use.
-        SettingsError: the certificate is not usable.
     """
     # aiosmtpd logs addresses and parts of emails, and warns about one of its own attributes at each login.
     logging.getLogger("mail.log").setLevel(logging.CRITICAL)
-    certificates = open_certificates(settings)
     tls = None if certificates is None else certificates.context
     connections, memory, commands = (
         SmtpConnections(MAX_CONNECTIONS),
