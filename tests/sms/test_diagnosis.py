@@ -6,8 +6,10 @@ import pytest
 
 from support.answering import answering, http
 from tidings.client.http import ServiceHttp, open_session
+from tidings.contracts.codes import Priority
 from tidings.delivery.providers_file import in_order
-from tidings.sms.diagnosis import look_at_origins, look_at_senders
+from tidings.kit.diagnosis.incidents import MANY
+from tidings.sms.diagnosis import UnlistedCountries, look_at_origins, look_at_senders
 from tidings.sms.providers.console import SmsConsoleConfig
 
 
@@ -51,3 +53,17 @@ async def test_warning_about_names_of_named_senders(countries, subjects):
         users.answer = http(503)
         assert [one for look in looks for one in await look.examine()] == []
     assert [one.subject for one in findings] == subjects
+
+
+async def test_finding_about_unlisted_countries():
+    """Suppressed text messages are a warning that names their countries, and an error with many codes."""
+    countries = UnlistedCountries()
+    countries.turned_away(None, Priority.CRITICAL)
+    assert await countries.check.examine() == []
+    countries.turned_away("FR", Priority.BULK)
+    assert [one.severity for one in await countries.check.examine()] == ["warning"]
+    for _ in range(MANY):
+        countries.turned_away("DE", Priority.CRITICAL)
+    (found,) = await countries.check.examine()
+    assert (found.severity, f"DE: {MANY} within a day" in found.detail) == ("error", True)
+    assert "add DE, FR to TIDINGS_SMS_COUNTRIES" in found.remedy

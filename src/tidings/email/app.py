@@ -12,6 +12,7 @@ from tidings.contracts.codes import Channel
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
 from tidings.delivery.receipts.publisher import receipts_publisher
+from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.delivery.receipts.sns import simulated_hosts
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import consuming_receipts
@@ -42,14 +43,19 @@ async def run(settings: EmailSettings) -> None:
     providers, senders = settings.providers(), settings.senders()
     async with open_files(settings, providers) as outbound, open_renderer() as renderer:
         webhooks = open_webhooks(providers.configs, outbound, _return_path(settings))
+        rejected = RejectedWebhooks()
         await run_channel(
             "email",
             settings,
             providers,
             channel_maker(settings, providers, outbound, renderer),
-            routes=[_test_emails(senders), sending_domains_route(senders.domains), _webhooks(webhooks)],
+            routes=[
+                _test_emails(senders),
+                sending_domains_route(senders.domains),
+                _webhooks(webhooks, rejected),
+            ],
             beside=companions(settings),
-            looks=lambda _: look_at_domains(settings),
+            looks=lambda _: [*look_at_domains(settings), rejected.check],
         )
 
 
@@ -132,9 +138,11 @@ def _test_emails(senders: EmailSenders) -> Router:
     return Router(path="/", route_handlers=[send_test_email], dependencies={"own_senders": provide})
 
 
-def _webhooks(by_name: dict[str, Webhook]) -> Router:
+def _webhooks(by_name: dict[str, Webhook], rejected: RejectedWebhooks) -> Router:
     def webhooks(runtime: NamedDependency[ChannelRuntime]) -> ProviderWebhooks:
-        return ProviderWebhooks(by_name, receipts_publisher(runtime.collaborators.broker, Channel.EMAIL))
+        return ProviderWebhooks(
+            by_name, receipts_publisher(runtime.collaborators.broker, Channel.EMAIL), rejected
+        )
 
     provide = Provide(webhooks, sync_to_thread=False, use_cache=True)
     return Router(path="/", route_handlers=webhook_routes(), dependencies={"webhooks": provide})

@@ -1,4 +1,4 @@
-"""Warns about names as senders in countries where networks do not deliver such text messages."""
+"""Checks the countries of text messages: some are not allowed, and some deliver none from a name."""
 
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
@@ -6,16 +6,52 @@ from functools import partial
 from typing import Final
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.contracts.codes import Priority
 from tidings.contracts.senders import MAX_SENDERS, Senders
 from tidings.delivery.providers_file import Providers
 from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.diagnosis.incidents import ENDS, MANY, Incidents
 from tidings.sms.providers.config import DEFAULT, SmsProviderFields
 
 # https://docs.aws.amazon.com/sms-voice/latest/userguide/sender-id.html
 WITHOUT_NAMES: Final = ("CA", "CN", "US")
 _NAME: Final = re.compile(r"(?=.*[A-Za-z])[A-Za-z0-9 ]{1,11}")
 """Ids of number pools are longer."""
+MOST_NAMED: Final = 5
+
+
+class UnlistedCountries:
+    """The text messages that this process has suppressed within a day because of their country."""
+
+    def __init__(self) -> None:
+        self._every = Incidents()
+        self._critical = Incidents()
+        self.check = DiagnosticCheck(Subject(Area.SETTINGS, "SMS countries"), self._examine, quick=True)
+
+    def turned_away(self, country: str | None, priority: Priority) -> None:
+        """Count a suppressed text message. Satellite phones have no country that could be listed."""
+        if country is not None:
+            self._every.note(country)
+            if priority is Priority.CRITICAL:
+                self._critical.note(country)
+
+    async def _examine(self) -> Iterable[Finding]:
+        countries = self._every.recent()[:MOST_NAMED]
+        if not countries:
+            return []
+        critical = sum(one.count for one in self._critical.recent())
+        each = "; ".join(f"{one.kind}: {one.summary}" for one in countries)
+        message = f"Text messages were not sent, because their country is not listed ({each})"
+        if critical:
+            message += f". Critical ones, such as one-time codes: {critical:,}"
+        names = ", ".join(one.kind for one in countries)
+        remedy = (
+            f"If you have users there, add {names} to TIDINGS_SMS_COUNTRIES and restart the SMS service. "
+            f"Otherwise check your forms for abuse. {ENDS}"
+        )
+        subject = self.check.subject
+        return [(subject.error if critical >= MANY else subject.warning)(message, remedy)]
 
 
 def look_at_origins(providers: Providers, countries: Collection[str]) -> Sequence[DiagnosticCheck]:

@@ -10,7 +10,9 @@ from support.sms_providers import GATEWAYS, SECRET, resources
 from support.world import SERVICE_SECRET
 from tidings.contracts.messages import Receipt
 from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
+from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.kit.auth import Authenticator, ServiceTokens
+from tidings.kit.diagnosis.incidents import MANY
 from tidings.kit.http.service import build_app
 from tidings.sms.providers.registry import open_webhooks
 
@@ -22,7 +24,13 @@ def published() -> list[Receipt]:
 
 
 @pytest.fixture
-def app(published: list[Receipt]) -> Litestar:
+def rejected() -> RejectedWebhooks:
+    """The webhooks that were rejected."""
+    return RejectedWebhooks()
+
+
+@pytest.fixture
+def app(published: list[Receipt], rejected: RejectedWebhooks) -> Litestar:
     """The webhooks of the documented gateways."""
 
     async def publish(events):
@@ -34,7 +42,7 @@ def app(published: list[Receipt]) -> Litestar:
         routes=webhook_routes(),
         authenticator=Authenticator(ServiceTokens("sms", SERVICE_SECRET)),
         checks={},
-        provides=[ProviderWebhooks(open_webhooks(GATEWAYS, resources()), publish)],
+        provides=[ProviderWebhooks(open_webhooks(GATEWAYS, resources()), publish, rejected)],
     )
 
 
@@ -57,3 +65,22 @@ async def test_gateway_gets_its_response(app, published, method, name, response)
     assert (answer.status_code, answer.text) == (200, response)
     assert (forged.status_code, forged.json()["code"]) == (401, "forged_webhook")
     assert [event.notification_id for event in published] == [notification_id] * (name == "vonage")
+
+
+async def test_rejected_webhooks_are_findings(app, rejected):
+    """A wrong token is a warning, then an error. An unknown name is only reported if it is repeated."""
+
+    async def findings():
+        return {one.subject: one for one in await rejected.check.examine()}
+
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://sms") as http:
+        for severity in [*["warning"] * (MANY - 1), "error"]:
+            assert "unknown webhooks" not in await findings()
+            await http.get("/webhooks/vonage", params={"token": "outdated-token"})
+            await http.get("/webhooks/vonnage", params={"token": SECRET})
+            assert (await findings())["webhooks of vonage"].severity == severity
+        assert (await http.get("/webhooks/vonage", params={"token": SECRET})).is_success
+    found = await findings()
+    assert "no valid token" in found["webhooks of vonage"].detail
+    assert "`vonnage`" in found["unknown webhooks"].detail
+    assert "outdated-token" not in repr(found)

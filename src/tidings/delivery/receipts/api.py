@@ -12,6 +12,7 @@ from prometheus_client import Counter
 
 from tidings.contracts.messages import SubscriptionChange
 from tidings.delivery.receipts.publisher import PublishEvents
+from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.delivery.receipts.webhook import (
     Forged,
     RespondingWebhook,
@@ -34,9 +35,12 @@ log = structlog.get_logger(__name__)
 class ProviderWebhooks:
     """The webhooks of all providers that have one. `publish` stores receipts durably."""
 
-    def __init__(self, by_name: Mapping[str, Webhook], publish: PublishEvents) -> None:
+    def __init__(
+        self, by_name: Mapping[str, Webhook], publish: PublishEvents, rejected: RejectedWebhooks | None = None
+    ) -> None:
         self._by_name = by_name
         self._publish = publish
+        self._rejected = rejected or RejectedWebhooks()
 
     async def take(self, name: str, request: WebhookRequest) -> WebhookResponse:
         """Verify a request and publish all its events together. The provider gets the returned response.
@@ -47,6 +51,7 @@ class ProviderWebhooks:
         """
         webhook = self._by_name.get(name)
         if webhook is None:
+            self._rejected.unknown(name)
             raise NotFound(
                 "No provider with this name has a webhook. Add its webhook secret to the providers file",
                 code="unknown_webhook",
@@ -56,6 +61,8 @@ class ProviderWebhooks:
         except ProblemError as refusal:
             WEBHOOKS.labels(name, refusal.code).inc()
             log.warning("webhook_refused", provider=name, code=refusal.code, detail=refusal.detail)
+            if not isinstance(refusal, Unavailable):  # the provider sends those again
+                self._rejected.invalid(name, refusal.detail)
             raise
         WEBHOOKS.labels(name, "taken").inc()
         for event in events:

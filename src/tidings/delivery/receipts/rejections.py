@@ -1,0 +1,58 @@
+"""Reports rejected webhooks to the doctor. Their delivery reports and opt-outs are lost."""
+
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from tidings.delivery.routing.calls import DETAIL_CHARS
+from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.diagnosis.incidents import ENDS, MANY, Incidents
+from tidings.kit.telemetry import mask_address
+
+_NAME: Final = re.compile(r"[\w.-]{1,40}")
+_UNKNOWN: Final = Subject(Area.PROVIDERS, "unknown webhooks")
+_LOST: Final = "Their delivery reports and opt-outs are lost"
+
+
+class RejectedWebhooks:
+    """The webhooks that this process has rejected within a day.
+
+    An accepted webhook does not end a finding: a provider can have one address for reports, and another one
+    for replies.
+    """
+
+    def __init__(self) -> None:
+        self._invalid = Incidents()
+        self._unknown = Incidents()
+        self.check = DiagnosticCheck(Subject(Area.PROVIDERS, "webhooks"), self._examine, quick=True)
+
+    def invalid(self, provider: str, reason: str) -> None:
+        """Count a webhook with a wrong signature or body."""
+        self._invalid.note(provider, mask_address(reason[:DETAIL_CHARS]))
+
+    def unknown(self, name: str) -> None:
+        """Count a request for a name that has no webhook."""
+        if _NAME.fullmatch(name):
+            self._unknown.note(name)
+
+    async def _examine(self) -> Iterable[Finding]:
+        found = []
+        for one in self._invalid.recent():
+            subject = Subject(Area.PROVIDERS, f"webhooks of {one.kind}")
+            message = f"Webhooks were rejected: {one.summary}. {_LOST}. The reason: {one.detail}"
+            remedy = (
+                "Compare the webhook's address and secret at the provider with TIDINGS_PUBLIC_URL and the "
+                f"providers file. Then copy the missed opt-outs from the provider's log. {ENDS}"
+            )
+            found.append((subject.error if one.count >= MANY else subject.warning)(message, remedy))
+        # Scanners try many names, so only the most frequent name counts, and only if it is repeated.
+        for one in self._unknown.recent()[:1]:
+            if one.count >= MANY:
+                message = f"Webhooks arrived for `{one.kind}`, which has no webhook: {one.summary}. {_LOST}"
+                remedy = (
+                    "If your provider sends them, add its webhook secret to the providers file, or correct "
+                    f"the channel and the name in the address that it calls. {ENDS}"
+                )
+                found.append(_UNKNOWN.warning(message, remedy))
+        return found

@@ -1,0 +1,59 @@
+"""Counts things that went wrong in this process, for checks that report them later."""
+
+from collections import deque
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+
+from tidings.kit.datetimes import written
+from tidings.kit.ids import now
+
+KEPT: Final = timedelta(days=1)
+MOST_KINDS: Final = 50
+MOST_EACH: Final = 1_000
+MANY: Final = 5
+"""Fewer incidents of a kind can be chance, or the work of a stranger."""
+ENDS: Final = "This finding ends after a day, or when the service restarts"
+
+
+@dataclass(frozen=True, slots=True)
+class IncidentCount:
+    """The incidents of one kind within a day. `detail` describes the last one."""
+
+    kind: str
+    count: int
+    last_at: datetime
+    detail: str
+
+    @property
+    def summary(self) -> str:
+        """The number and the last time, to follow a colon."""
+        more = " or more" if self.count == MOST_EACH else ""
+        return (
+            f"{self.count:,}{more} within a day, the last at {written(self.last_at.replace(microsecond=0))}"
+        )
+
+
+class Incidents:
+    """The incidents of the last day, by kind. The memory is bounded, because strangers can cause them."""
+
+    def __init__(self) -> None:
+        self._kinds: dict[str, tuple[deque[datetime], str]] = {}
+
+    def note(self, kind: str, detail: str = "") -> None:
+        """Count an incident. If there are too many kinds, the least recent one is dropped."""
+        times, _ = self._kinds.pop(kind, (deque[datetime](maxlen=MOST_EACH), ""))
+        times.append(now())
+        self._kinds[kind] = times, detail
+        if len(self._kinds) > MOST_KINDS:
+            del self._kinds[next(iter(self._kinds))]
+
+    def recent(self) -> list[IncidentCount]:
+        """The kinds with incidents within a day, the most frequent first."""
+        since = now() - KEPT
+        counts = [
+            IncidentCount(kind, sum(at > since for at in times), times[-1], detail)
+            for kind, (times, detail) in self._kinds.items()
+            if times[-1] > since
+        ]
+        return sorted(counts, key=lambda one: -one.count)
