@@ -219,3 +219,21 @@ def test_resolver_without_ip_address_is_rejected(settings):
     """A name instead of the resolver's IP address is rejected at the start, with an example."""
     with pytest.raises(SettingsError, match="TIDINGS_EMAIL_DNS_SERVER is not an IP address"):
         look_at_domains(msgspec.structs.replace(settings, dns_server="dns.acme.com"))
+
+
+@pytest.mark.parametrize(
+    ("place", "tags", "severity"),
+    [
+        ("mail.acme.com", "p=reject", "warning"),
+        ("mail.acme.com", "p=Quarantine; sp=none", "warning"),
+        ("mail.acme.com", "p=none", "unknown"),
+        ("acme.com", "p=reject", "warning"),
+        ("acme.com", "p=none; sp=reject", "warning"),
+        ("acme.com", "p=reject; sp=none", "unknown"),
+    ],
+)
+async def test_domain_without_dkim_key_under_strict_dmarc(settings, dns, place, tags, severity):
+    """A missing key is a warning if the DMARC policy for the sender's domain rejects or quarantines."""
+    dns.records = {(f"_dmarc.{place}", "TXT"): [f'"v=DMARC1; {tags}"']}
+    found = (await found_with(settings, dkim_key_file=None))["DKIM"]
+    assert (found.severity, "TIDINGS_EMAIL_DKIM_KEY_FILE" in found.remedy) == (severity, True)

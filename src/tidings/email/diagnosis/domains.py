@@ -13,6 +13,7 @@ from tidings.email.diagnosis.rules import (
     judge_dmarc,
     judge_mail_servers,
     judge_spf,
+    judge_unsigned,
 )
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.smtp.config import SmtpConfig
@@ -42,7 +43,7 @@ def look_at_domains(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
             returns.setdefault(domain.bounce_domain or domain.name, []).extend(relays)
             mailboxes.add(domain.bounce_domain)
         if relays or any(isinstance(config, MailgunConfig) for config in allowed):
-            looks.append(_signatures(domain, records))
+            looks.append(_signatures(domain, records, relayed=bool(relays)))
     for name, relays in returns.items():
         mailbox = (settings.ehlo_name or name) if name in mailboxes else None
         looks += [_Domain(records, name).spf(relays), _Domain(records, name).mail_servers(mailbox)]
@@ -56,13 +57,10 @@ def _example(name: str) -> DiagnosticCheck:
     )
 
 
-def _signatures(domain: SendingDomain, records: DnsRecords) -> DiagnosticCheck:
+def _signatures(domain: SendingDomain, records: DnsRecords, *, relayed: bool) -> DiagnosticCheck:
     if domain.signer is not None:
         return _Domain(records, domain.signer.record_name).dkim(domain.signer.public_key)
-    subject = Subject(Area.DNS, f"DKIM of {domain.name}")
-    message = "Tidings does not sign emails, because it has no key. Your mail server may sign them"
-    remedy = f"Check that your mail server signs for the domain, or set {domain.key_setting}"
-    return DiagnosticCheck(subject, _always(subject.unknown(message, remedy)))
+    return _Domain(records, domain.name).unsigned(domain.key_setting, relayed=relayed)
 
 
 class _Domain:
@@ -89,17 +87,30 @@ class _Domain:
 
     def dmarc(self) -> DiagnosticCheck:
         async def judged() -> Finding:
-            # Without its own record, a domain uses that of its parent.
-            labels = self._name.split(".")
-            for above in range(len(labels) - 1):
-                place = ".".join(labels[above:])
-                texts = await self._records.texts(f"_dmarc.{place}")
-                if found := dmarc_records(texts):
-                    return replace(judge_dmarc(self._name, place, texts), record=dmarc_record(place, found))
-            return replace(judge_dmarc(self._name, None, ()), record=missing)
+            place, found = await self._policies()
+            return replace(
+                judge_dmarc(self._name, place, found), record=dmarc_record(place or self._name, found)
+            )
 
-        missing = dmarc_record(self._name, ())
-        return _look(f"DMARC of {self._name}", judged, missing)
+        return _look(f"DMARC of {self._name}", judged, dmarc_record(self._name, ()))
+
+    def unsigned(self, key_setting: str, *, relayed: bool) -> DiagnosticCheck:
+        """The check of a domain without a key. The policy only counts with a relay, because Mailgun signs."""
+
+        async def judged() -> Finding:
+            place, found = await self._policies() if relayed else (None, ())
+            return judge_unsigned(self._name, place, found, key_setting)
+
+        return _look(f"DKIM of {self._name}", judged, None)
+
+    async def _policies(self) -> tuple[str | None, Sequence[str]]:
+        """The DMARC records with their domain. Without its own record, a domain uses that of its parent."""
+        labels = self._name.split(".")
+        for above in range(len(labels) - 1):
+            place = ".".join(labels[above:])
+            if found := dmarc_records(await self._records.texts(f"_dmarc.{place}")):
+                return place, found
+        return None, ()
 
     def mail_servers(self, mailbox: str | None) -> DiagnosticCheck:
         """`mailbox` is the host of our own bounce mailbox."""
@@ -112,7 +123,7 @@ class _Domain:
         return _look(f"MX of {self._name}", judged, mail_server_record(self._name, (), mailbox))
 
 
-def _look(name: str, judged: Callable[[], Awaitable[Finding]], unseen: DnsRecord) -> DiagnosticCheck:
+def _look(name: str, judged: Callable[[], Awaitable[Finding]], unseen: DnsRecord | None) -> DiagnosticCheck:
     subject = Subject(Area.DNS, name)
 
     async def examine() -> Iterable[Finding]:

@@ -12,6 +12,7 @@ from tidings.kit.diagnosis.findings import Area, Finding, Subject
 MOST_LOOKUPS = 10
 """RFC 7208, section 4.6.4."""
 _LOOKS_UP = ("include", "a", "mx", "ptr", "exists", "redirect")
+_CONSEQUENCES = {"reject": "reject them", "quarantine": "treat them as spam"}
 
 
 def judge_spf(domain: str, texts: Sequence[str]) -> Finding:
@@ -81,6 +82,23 @@ def judge_dmarc(domain: str, found_at: str | None, texts: Sequence[str]) -> Find
     if policy not in {"none", "quarantine", "reject"}:
         return subject.error(f"The DMARC record at {found_at} has no policy (`p`)", remedy)
     return subject.ok(f"The policy is {policy}, at {found_at}")
+
+
+def judge_unsigned(domain: str, found_at: str | None, texts: Sequence[str], key_setting: str) -> Finding:
+    """Check what the DMARC policy means for emails that Tidings does not sign (RFC 7489, section 6.3)."""
+    subject = Subject(Area.DNS, f"DKIM of {domain}")
+    message = "Tidings does not sign emails, because it has no key"
+    records = dmarc_records(texts)
+    tags = _tags(records[0]) if len(records) == 1 else {}
+    policy = ((tags.get("sp") if found_at != domain else None) or tags.get("p", "")).lower()
+    if policy not in _CONSEQUENCES:
+        remedy = f"Check that your mail server signs for the domain, or set {key_setting}"
+        return subject.unknown(f"{message}. Your mail server may sign them", remedy)
+    return subject.warning(
+        f"{message}, and the DMARC policy is {policy}. Unless your mail server signs them, receivers "
+        f"{_CONSEQUENCES[policy]} when SPF does not match, for example after forwarding",
+        f"Set {key_setting}, and publish its record. A second signature from your mail server does no harm",
+    )
 
 
 def dmarc_records(texts: Sequence[str]) -> list[str]:
