@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from tidings.cli.errors import CannotContinue
+from tidings.contracts.services import OPTIONAL_SERVICES
 
 LOOPBACK = "127.0.0.1"
 SERVICES = (
@@ -18,8 +19,6 @@ TOGETHER = tuple(name for name in SERVICES if name != "simulator")
 """The services that `tidings run all` starts in one process, in the same order."""
 STORING = ("gateway", "users", "templates", "inbox")
 """The services that have their own schema and migrate it."""
-OPTIONAL = {"inbox": "DATABASE_URL", "sms": "PROVIDERS_FILE"}
-"""The services that an installation only runs if this setting exists for them."""
 
 DEFAULT_PORTS = {
     "gateway": 8000,
@@ -46,8 +45,11 @@ def set_up(services: Iterable[str], environ: Mapping[str, str]) -> tuple[str, ..
     return tuple(
         service
         for service in services
-        if service not in OPTIONAL
-        or any(environ.get(f"TIDINGS_{service.upper()}_{OPTIONAL[service]}{end}") for end in ("", "_FILE"))
+        if service not in OPTIONAL_SERVICES
+        or any(
+            environ.get(f"TIDINGS_{service.upper()}_{OPTIONAL_SERVICES[service]}{end}")
+            for end in ("", "_FILE")
+        )
     )
 
 

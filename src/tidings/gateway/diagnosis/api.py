@@ -6,6 +6,7 @@ from litestar import get
 from litestar.di import NamedDependency
 from litestar.types import ControllerRouterHandler
 
+from tidings.gateway.diagnosis.buffering import send_probe
 from tidings.gateway.diagnosis.collector import Diagnoses
 from tidings.kit.auth import requires
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity, Subject
@@ -41,4 +42,4 @@ async def read_diagnosis(diagnoses: NamedDependency[Diagnoses]) -> Diagnosis:
     return await diagnoses.newest()
 
 
-DIAGNOSIS_ROUTES: list[ControllerRouterHandler] = [read_diagnosis]
+DIAGNOSIS_ROUTES: list[ControllerRouterHandler] = [read_diagnosis, send_probe]

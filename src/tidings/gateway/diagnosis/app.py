@@ -7,8 +7,14 @@ import aiohttp
 from tidings.client.http import ServiceHttp
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import topology
-from tidings.gateway.diagnosis.collector import Diagnoses
+from tidings.gateway.credentials.recipient_tokens import INBOX
+from tidings.gateway.diagnosis.buffering import look_at_stream
+from tidings.gateway.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
+from tidings.gateway.diagnosis.lost import look_for_lost_messages
 from tidings.gateway.diagnosis.senders import look_at_senders
+from tidings.gateway.diagnosis.store import OverdueStore
+from tidings.gateway.explain.outages import OutageFinder
+from tidings.gateway.providers.client import ProviderReader
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.broker.port import Broker
 from tidings.kit.database import Database
@@ -39,6 +45,9 @@ def diagnoses(
         *look_at_database(database, settings.database_url, schema="gateway", production=production),
         look_at_broker(broker),
         look_at_queues(broker, queues),
+        look_for_lost_messages(
+            OverdueStore(database), broker, OutageFinder(ProviderReader(services), broker)
+        ),
     ]
     if settings.rabbitmq_api_url is not None:
         # Imported here, because RabbitMQ's client takes megabytes that other installations do not need.
@@ -50,8 +59,22 @@ def diagnoses(
         own.append(_unseen_rabbitmq())
     if "email" in services:
         own.append(look_at_senders(services["users"], services["email"]))
-    others = {name: services.get(name) for name in SERVICES if name not in settings.absent_channels}
+    if INBOX in services and settings.public_url:
+        own.append(look_at_stream(session, settings.public_url))
+    known = {**services, **front_ends(settings, session, SERVICE_TIMEOUT)}
+    names = (*SERVICES, *settings.front_end_urls)
+    others = {name: known.get(name) for name in names if name not in settings.absent_channels}
     return Diagnoses(Examination("gateway", own), others, settings.cache_url)
+
+
+def front_ends(
+    settings: GatewaySettings, session: aiohttp.ClientSession, seconds: float
+) -> dict[str, ServiceHttp]:
+    """The console and the intake, if they have an address. They cannot check tokens, so they get none."""
+    urls = settings.front_end_urls
+    return {
+        name: ServiceHttp(session, url, lambda: "none", seconds=seconds) for name, url in urls.items() if url
+    }
 
 
 def _unseen_rabbitmq() -> DiagnosticCheck:

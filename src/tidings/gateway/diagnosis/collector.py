@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from time import monotonic
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.contracts.services import OPTIONAL_SERVICES
 from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.api import PROCESS
 from tidings.kit.diagnosis.configuration import fault_and_remedy
@@ -13,11 +14,15 @@ from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, Examination
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Subject, merged, worst
 from tidings.kit.diagnosis.processes import failed_start, judge_processes
 from tidings.kit.diagnosis.reports import UNREACHABLE, ProcessReport, process_reports
+from tidings.kit.http.service import Health
 from tidings.kit.ids import now
 
 KEPT_SECONDS = 10.0
 """All callers share one diagnosis for this time: checks are slow, and providers count calls."""
 SERVICE_TIMEOUT = CHECK_TIMEOUT + 2.0
+
+_FRONT_ENDS = {"console": "TIDINGS_GATEWAY_CONSOLE_SERVICE_URL", "intake": "TIDINGS_INTAKE_URL"}
+"""The services without the service secret, and the variables with their addresses."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,16 +46,17 @@ class Diagnoses:
         self._others = others
         self._cache_url = cache_url
         self._looking = asyncio.Lock()
-        self._kept: Diagnosis | None = None
+        self.last: Diagnosis | None = None
+        """The last diagnosis, however old it is."""
         self._old_at = 0.0
 
     async def newest(self) -> Diagnosis:
         """A diagnosis that is at most `KEPT_SECONDS` old. Concurrent callers share one."""
         async with self._looking:
-            if self._kept is None or monotonic() >= self._old_at:
-                self._kept = await self._look()
+            if self.last is None or monotonic() >= self._old_at:
+                self.last = await self._look()
                 self._old_at = monotonic() + KEPT_SECONDS
-            return self._kept
+            return self.last
 
     async def _look(self) -> Diagnosis:
         reports = await self._reports()
@@ -80,11 +86,16 @@ class Diagnoses:
 
 async def _ask(name: str, service: ServiceHttp | None, reports: Iterable[ProcessReport]) -> _Answer:
     subject = Subject(Area.SERVICES, name)
-    variable = f"TIDINGS_{name}_URL".upper()
+    variable = _FRONT_ENDS.get(name, f"TIDINGS_{name}_URL".upper())
     if service is None:
         return _Answer(
             [subject.unknown("The gateway does not know its address", f"Set {variable}, if you use it")]
         )
+    if name in _FRONT_ENDS:
+        try:
+            return _Answer(await _ask_front_end(subject, variable, service))
+        except (RemoteUnavailable, RemoteProblem):
+            return _Answer([_silent(subject, variable, reports)])
     try:
         answer = await service.call("GET", "/diagnosis")
         found = answer.read(list[Finding])
@@ -92,8 +103,22 @@ async def _ask(name: str, service: ServiceHttp | None, reports: Iterable[Process
         return _Answer([_silent(subject, variable, reports)])
     except RemoteProblem as refused:
         remedy = "Give all services the same TIDINGS_SERVICE_SECRET, and the same release"
-        return _Answer([subject.error(f"It refuses the gateway: {refused.code}", remedy)])
+        return _Answer([subject.error(f"It rejects the gateway: {refused.code}", remedy)])
     return _Answer([subject.ok("It responds"), *found], answer.headers.get(PROCESS))
+
+
+async def _ask_front_end(subject: Subject, variable: str, service: ServiceHttp) -> Sequence[Finding]:
+    """The findings of a service that only shows its health."""
+    health = (await service.call("GET", "/health/ready")).read(Health)
+    if health.service != subject.name:
+        return [subject.error(f"Its address leads to the {health.service} service", f"Correct {variable}")]
+    own = subject.ok("It responds")
+    if (gateway := health.checks.get("gateway")) and gateway.status != "pass":
+        remedy = "Check its TIDINGS_GATEWAY_URL, and whether a firewall blocks it"
+        own = subject.error(f"It cannot reach the gateway: {gateway.detail}", remedy)
+    if "certificate" not in health.checks:
+        return [own]
+    return [own, *(await service.call("GET", "/health/findings")).read(list[Finding])]
 
 
 def _silent(subject: Subject, variable: str, reports: Iterable[ProcessReport]) -> Finding:
@@ -107,7 +132,12 @@ def _silent(subject: Subject, variable: str, reports: Iterable[ProcessReport]) -
     if failed := failed_start(subject.name, reports):
         fault, remedy = fault_and_remedy(failed.failed_start or "")
         return subject.error(f"It could not start at {failed.process}: {fault}", remedy)
-    remedy = f"Start it, or read the end of its log. If it runs, check whether {variable} is its address"
+    remedy = "Start it, or read the end of its log. "
+    if setting := OPTIONAL_SERVICES.get(subject.name):
+        remedy += f"`tidings run all` only starts it if TIDINGS_{subject.name.upper()}_{setting} is set. "
+    remedy += f"If it runs, check whether {variable} is its address"
+    if setting or subject.name in _FRONT_ENDS:
+        remedy += ". If you do not use it, remove that variable"
     return subject.error("It is not responding", remedy)
 
 

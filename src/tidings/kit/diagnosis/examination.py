@@ -8,6 +8,7 @@ import msgspec
 import structlog
 
 from tidings.kit.diagnosis.findings import Finding, Subject
+from tidings.kit.errors import Unavailable
 
 CHECK_TIMEOUT = 5.0
 """The time limit for one check."""
@@ -54,8 +55,10 @@ async def _within_limit(look: DiagnosticCheck) -> Iterable[Finding]:
         async with asyncio.timeout(CHECK_TIMEOUT):
             return await look.examine()
     except TimeoutError:
-        return [look.subject.unknown(f"There was no answer within {CHECK_TIMEOUT:g} s")]
+        return [look.subject.unknown(f"The check did not finish within {CHECK_TIMEOUT:g} s")]
+    except Unavailable as error:
+        return [look.subject.unknown(f"The check could not run: {error.detail}")]
     except Exception as error:
         # The error's text stays in the log, because it may contain secrets.
         log.exception("look_failed", subject=look.subject.name)
-        return [look.subject.unknown(f"The look itself failed ({type(error).__name__}); the log says more")]
+        return [look.subject.unknown(f"The check failed ({type(error).__name__})", "Read the service's log")]

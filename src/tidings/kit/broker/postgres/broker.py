@@ -76,7 +76,7 @@ class PostgresBroker:
 
     async def ping(self) -> None:
         """Raise unless PostgreSQL responds."""
-        async with self._connection("asking for life") as connection:
+        async with self._connection("asking for a response") as connection:
             await connection.execute("SELECT")
 
     async def close(self) -> None:
