@@ -11,7 +11,13 @@ from playwright.async_api import expect
 from console.conftest import SECONDS, open_context, sign_in
 from tidings.client.sdk import Tidings
 from tidings.console.layout.pages import Pages
-from tidings.console.overview.attention import of_dead_letters, of_diagnosis, of_endpoints
+from tidings.console.overview.attention import (
+    AttentionItem,
+    in_order,
+    of_dead_letters,
+    of_diagnosis,
+    of_endpoints,
+)
 from tidings.console.overview.chart import LEAST_FAILED, draw, scale
 from tidings.console.overview.findings import AttentionList
 from tidings.console.overview.outcomes import compared
@@ -189,6 +195,7 @@ def test_problems_link_to_the_right_page():
     assert [(need.words, need.link, need.detail) for need in needs] == [
         ("example.com: It has no SPF record", "/domains", "Add one"),
         ("The message broker has a problem", None, "connection: <ConnectionError: (111)>. Start it"),
+        ("A provider has a problem", None, "ses: It refuses our credentials. Renew them"),
         ("1,117 dead letters", "/dead-letters?group=5f0c2e9a41b7", "421 Too many connections"),
         ("12 dead letters", "/dead-letters", "These people have no address or device for the channel"),
         ("Dead letters with other causes", "/dead-letters", ""),
@@ -197,3 +204,20 @@ def test_problems_link_to_the_right_page():
     causes = [*unreachable, group, replace(group, group="other", cause="421 Try again later", count=3)]
     needs = of_dead_letters(DeadLetterGroups(groups=causes, more=False), most=1)
     assert sum(need.count for need in needs) == 1_120
+
+
+def test_overview_lists_warnings_after_errors_and_each_provider_once():
+    """Every warning and error of the doctor is listed. A paused provider only has the line of its state."""
+    findings = [
+        Subject(Area.DNS, "DKIM").warning("There is no key", "Set one"),
+        Subject(Area.DNS, "MX").unknown("The DNS is not responding"),
+        Subject(Area.PROVIDERS, "ses").error("The provider is paused", "Wait"),
+        Subject(Area.PROVIDERS, "webhooks of ses").error("Webhooks were rejected", "Compare the secret"),
+    ]
+    found = of_diagnosis(Diagnosis(severity=Severity.ERROR, checked_at=NOON, findings=findings))
+    needs = in_order([*found, AttentionItem("ses is unavailable", link="/providers", provider="ses")])
+    assert [(need.words, need.detail, need.bad) for need in needs] == [
+        ("A provider has a problem", "webhooks of ses: Webhooks were rejected. Compare the secret", True),
+        ("ses is unavailable", "", True),
+        ("DKIM: There is no key", "Set one", False),
+    ]

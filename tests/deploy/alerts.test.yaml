@@ -650,3 +650,84 @@ tests:
               summary: "Many notifications fail permanently"
               description: "100% of the recently finished notifications became dead letters."
               runbook_url: docs/runbooks.md#tidingsdeadlettersrising
+  - name: The doctor finds problems, some of which have their own alerts
+    interval: 1m
+    input_series:
+      - series: 'tidings_doctor_findings{instance="a",area="services",subject="intake certificate",level="error"}'
+        values: 1x30 stale
+      - series: 'tidings_doctor_findings{instance="b",area="services",subject="intake certificate",level="error"}'
+        values: 1x30 stale
+      - series: 'tidings_doctor_findings{instance="a",area="broker",subject="lost messages",level="error"}'
+        values: 1x30 stale
+      - series: 'tidings_doctor_findings{instance="a",area="providers",subject="webhooks of twilio",level="error"}'
+        values: 1x30 stale
+      - series: 'tidings_doctor_findings{instance="a",area="services",subject="inbox stream",level="warning"}'
+        values: 1x30 stale
+      - series: 'tidings_doctor_findings{instance="a",area="services",subject="intake",level="error"}'
+        values: 1x30 stale
+      - series: 'tidings_service_answers{service="intake"}'
+        values: 0x40
+      - series: 'tidings_doctor_findings{instance="a",area="broker",subject="sms.queue",level="error"}'
+        values: 1x30 stale
+      - series: 'tidings_queue_consumers{queue="sms.queue"}'
+        values: 0x40
+      - series: 'tidings_doctor_findings{instance="a",area="providers",subject="relay",level="warning"}'
+        values: 1x30 stale
+      - series: 'tidings_provider_state{channel="email",provider="relay",state="paused"}'
+        values: 1x40
+    alert_rule_test:
+      - eval_time: 4m
+        alertname: TidingsDoctorFindsProblem
+        exp_alerts: []
+      - eval_time: 5m
+        alertname: TidingsDoctorFindsProblem
+        exp_alerts:
+          - exp_labels: { area: services, subject: intake certificate, level: error, severity: page }
+            exp_annotations:
+              summary: "The doctor found a problem: intake certificate (services)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the error and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+          - exp_labels: { area: broker, subject: lost messages, level: error, severity: page }
+            exp_annotations:
+              summary: "The doctor found a problem: lost messages (broker)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the error and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+      - eval_time: 14m
+        alertname: TidingsDoctorFindsProblem
+        exp_alerts:
+          - exp_labels: { area: services, subject: intake certificate, level: error, severity: page }
+            exp_annotations:
+              summary: "The doctor found a problem: intake certificate (services)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the error and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+          - exp_labels: { area: broker, subject: lost messages, level: error, severity: page }
+            exp_annotations:
+              summary: "The doctor found a problem: lost messages (broker)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the error and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+      - eval_time: 15m
+        alertname: TidingsDoctorFindsProblem
+        exp_alerts:
+          - exp_labels: { area: services, subject: intake certificate, level: error, severity: page }
+            exp_annotations:
+              summary: "The doctor found a problem: intake certificate (services)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the error and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+          - exp_labels: { area: broker, subject: lost messages, level: error, severity: page }
+            exp_annotations:
+              summary: "The doctor found a problem: lost messages (broker)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the error and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+          - exp_labels: { area: providers, subject: webhooks of twilio, level: error, severity: ticket }
+            exp_annotations:
+              summary: "The doctor found a problem: webhooks of twilio (providers)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the error and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+          - exp_labels: { area: services, subject: inbox stream, level: warning, severity: ticket }
+            exp_annotations:
+              summary: "The doctor found a problem: inbox stream (services)"
+              description: "Run `tidings doctor`, or open the console's overview. Both show the warning and how to fix it."
+              runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+      - eval_time: 32m
+        alertname: TidingsDoctorFindsProblem
+        exp_alerts: []

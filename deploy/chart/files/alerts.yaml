@@ -289,6 +289,38 @@ groups:
             The oldest {{ $labels.priority }} notification by {{ $labels.channel }} has been due for
             {{ $value | humanizeDuration }}. The reason is {{ $labels.reason }}.
           runbook_url: docs/runbooks.md#tidingsnotificationswaiting
+      # Each finding of `tidings doctor` raises an alert, unless its subject already has an alert of its own.
+      - record: tidings:findings_without_own_alert
+        expr: |
+          max by (area, subject, level) (tidings_doctor_findings)
+          unless on (subject) (
+            label_replace(max by (service) (tidings_service_answers) == 0, "subject", "$1", "service", "(.+)")
+            or label_replace(max by (queue) (tidings_queue_consumers) == 0, "subject", "$1", "queue", "(.+)")
+            or label_replace(
+              max by (provider) (max_over_time(tidings_provider_state{state=~"open|paused"}[2m])) == 1,
+              "subject", "$1", "provider", "(.+)")
+          )
+      # Strangers can cause findings in other areas, for example with forged webhooks, so those do not page.
+      - alert: TidingsDoctorFindsProblem
+        expr: tidings:findings_without_own_alert{level="error", area=~"services|broker"}
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: 'The doctor found a problem: {{ $labels.subject }} ({{ $labels.area }})'
+          description: >-
+            Run `tidings doctor`, or open the console's overview. Both show the {{ $labels.level }} and how to fix it.
+          runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
+      - alert: TidingsDoctorFindsProblem
+        expr: |
+          tidings:findings_without_own_alert
+          unless tidings:findings_without_own_alert{level="error", area=~"services|broker"}
+        for: 15m
+        labels: { severity: ticket }
+        annotations:
+          summary: 'The doctor found a problem: {{ $labels.subject }} ({{ $labels.area }})'
+          description: >-
+            Run `tidings doctor`, or open the console's overview. Both show the {{ $labels.level }} and how to fix it.
+          runbook_url: docs/runbooks.md#tidingsdoctorfindsproblem
       - alert: TidingsServiceDown
         expr: max by (service) (tidings_service_answers) == 0
         for: 5m

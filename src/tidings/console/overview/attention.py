@@ -22,6 +22,7 @@ _HEADINGS: Final = {
     Area.BROKER: "The message broker has a problem",
     Area.CACHE: "Redis has a problem",
     Area.CLOCKS: "The clock of a machine is wrong",
+    Area.PROVIDERS: "A provider has a problem",
 }
 """Headings that everyone understands. The finding itself is below, for operators."""
 UNREACHABLE: Final = frozenset({Reason.NO_EMAIL_ADDRESS, Reason.NO_PHONE_NUMBER, Reason.NO_PUSH_TOKEN})
@@ -30,7 +31,10 @@ UNREACHABLE: Final = frozenset({Reason.NO_EMAIL_ADDRESS, Reason.NO_PHONE_NUMBER,
 
 @dataclass(frozen=True, slots=True)
 class AttentionItem:
-    """One problem with its link and details. `bad`: it is urgent. `count` is its number of dead letters."""
+    """One problem with its link and details. `bad`: it is urgent. `count` is its number of dead letters.
+
+    `provider` names the provider that has the problem.
+    """
 
     words: str
     link: str | None = None
@@ -38,17 +42,31 @@ class AttentionItem:
     since: datetime | None = None
     bad: bool = True
     count: int = 0
+    provider: str | None = None
 
 
 def of_diagnosis(diagnosis: Diagnosis) -> Iterable[AttentionItem]:
-    """Errors in the installation. The state of providers is separate, because it changes faster."""
+    """The doctor's errors and warnings, each with its remedy."""
     for one in diagnosis.findings:
-        if one.severity is Severity.ERROR and one.area is not Area.PROVIDERS:
+        if one.severity in {Severity.ERROR, Severity.WARNING}:
             found, remedy = f"{one.subject}: {one.detail}", one.remedy or ""
-            if heading := _HEADINGS.get(one.area):
-                yield AttentionItem(heading, detail=f"{found}. {remedy}" if remedy else found)
-            else:
-                yield AttentionItem(found, link=_PAGES.get(one.area), detail=remedy)
+            heading = _HEADINGS.get(one.area)
+            yield AttentionItem(
+                heading or found,
+                link=_PAGES.get(one.area),
+                detail=". ".join(filter(None, (found, remedy))) if heading else remedy,
+                bad=one.severity is Severity.ERROR,
+                provider=one.subject if one.area is Area.PROVIDERS else None,
+            )
+
+
+def in_order(items: Iterable[AttentionItem]) -> list[AttentionItem]:
+    """The urgent problems first. A paused provider is listed once, with the link to its state."""
+    every = list(items)
+    paused = {one.provider for one in every if one.provider and one.link}
+    return sorted(
+        (one for one in every if one.link or one.provider not in paused), key=lambda one: not one.bad
+    )
 
 
 def of_providers(states: ProviderStates) -> Iterable[AttentionItem]:
@@ -61,6 +79,7 @@ def of_providers(states: ProviderStates) -> Iterable[AttentionItem]:
                 detail=in_words(one.reason),
                 since=one.since,
                 bad=one.state is BreakerState.OPEN,
+                provider=one.name,
             )
 
 

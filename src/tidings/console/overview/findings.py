@@ -18,6 +18,7 @@ from tidings.console.layout.pages import NavigationAlert
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.overview.attention import (
     AttentionItem,
+    in_order,
     of_dead_letters,
     of_diagnosis,
     of_endpoints,
@@ -114,7 +115,7 @@ class Findings:
             return None
         found = await asyncio.gather(*(self._answer(context, look) for look in looks))
         return AttentionList(
-            each=[need for answer in found for need in answer.found or ()],
+            each=in_order(need for answer in found for need in answer.found or ()),
             looking=any(answer.is_older_than(GOOD_SECONDS) for answer in found),
             whole=len(looks) == len(_LOOKS) and not any(answer.lacking for answer in found),
         )
