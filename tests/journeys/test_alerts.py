@@ -145,6 +145,7 @@ async def test_every_alert_fires(watched: Watched) -> None:
     await watched.fires("TidingsProviderResting", "TidingsCredentialRefused")
     await sign_up_neighbours(stack)
     await watched.fires("TidingsNeighbouringNumbers")
+    await stack.http.post(f"{stack.gateway}/webhooks/sms/simulator?token=outdated", json={"text": "STOP"})
     await stack.faults()
     await stack.restart("email")
     assert (await counted(stack, waiting)).settled == {"sent": MANY}
@@ -170,7 +171,7 @@ async def test_every_alert_fires(watched: Watched) -> None:
         "update gateway.notifications set id = 'ffffffff-ffff-7fff-bfff-ffffffffffff' where id = $1", sent[0]
     )
     await stack.restart("gateway")
-    await watched.fires("TidingsClockOrPartitions")
+    await watched.fires("TidingsClockOrPartitions", "TidingsDoctorFindsProblem")
 
     watched.postgres.stop()
 

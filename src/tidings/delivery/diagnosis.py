@@ -9,7 +9,7 @@ from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.contracts.providers import BreakerState
 from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import Refused
-from tidings.delivery.provider_states.rules import REMEDIES
+from tidings.delivery.provider_states.rules import remedy_for
 from tidings.delivery.routing.calls import DETAIL_CHARS
 from tidings.delivery.routing.routes import Route, Routes, rejected_senders
 from tidings.kit.diagnosis.clocks import compare_clock
@@ -32,7 +32,7 @@ def look_at_providers(channel: str, routes: Routes[Any, Any]) -> Sequence[Diagno
     looks = []
     for name, route in routes.by_name.items():
         subject = Subject(Area.PROVIDERS, name)
-        looks.append(DiagnosticCheck(subject, _Proof(route).examine))
+        looks.append(DiagnosticCheck(subject, _Proof(channel, route).examine))
         looks.append(DiagnosticCheck(subject, partial(_judge_sends, channel, subject, route), quick=True))
     return looks
 
@@ -42,7 +42,7 @@ async def _judge_sends(channel: str, subject: Subject, route: Route[Any, Any]) -
     if route.wait() or route.breaker.state is not BreakerState.CLOSED:
         said = mask_address(route.words)[:DETAIL_CHARS]
         message = f"The provider is paused ({route.reason}). Its last response: {said}"
-        remedy = REMEDIES.get(route.reason, "Tidings tries it again soon").format(channel=channel)
+        remedy = (remedy_for(route.reason, said) or "Tidings tries it again soon").format(channel=channel)
         judge = subject.warning if route.reason in _PASSING else subject.error
         return [judge(message, remedy)]
     if rejected := rejected_senders(route):
@@ -57,7 +57,7 @@ async def _judge_sends(channel: str, subject: Subject, route: Route[Any, Any]) -
         return [subject.error(message, remedy)]
     if (held := route.held_lane()).wait():
         message = f"Notifications with the priority `{held.lane}` or lower cannot use it: {held.words}"
-        return [subject.warning(message, REMEDIES[Reason.BUDGET_SPENT])]
+        return [subject.warning(message, remedy_for(Reason.BUDGET_SPENT, "") or "")]
     return []
 
 
@@ -71,7 +71,8 @@ def _judge_sender(subject: Subject, route: Route[Any, Any]) -> Finding:
 class _Proof:
     """The last result of testing our credentials with one provider."""
 
-    def __init__(self, route: Route[Any, Any]) -> None:
+    def __init__(self, channel: str, route: Route[Any, Any]) -> None:
+        self._channel = channel
         self._route = route
         self._subject = Subject(Area.PROVIDERS, route.provider.name)
         self._found: Sequence[Finding] = ()
@@ -82,7 +83,7 @@ class _Proof:
             asked_at = now()
             said = await self._route.provider.prove()
             if isinstance(said, Refused):
-                self._found = [_refused(self._subject, said)]
+                self._found = [_refused(self._channel, self._subject, said)]
             else:
                 clock = [compare_clock(self._subject.name, said.clock, asked_at)] if said.clock else []
                 self._found = [self._subject.ok(said.detail), *clock]
@@ -90,14 +91,11 @@ class _Proof:
         return self._found
 
 
-def _refused(subject: Subject, refused: Refused) -> Finding:
+def _refused(channel: str, subject: Subject, refused: Refused) -> Finding:
     if refused.owner is ErrorOwner.CREDENTIAL:
-        remedy = (
-            "Correct its credentials in the settings or the providers file, and restart the service. "
-            "If the response speaks of an address, allow this machine's address at the provider"
-        )
-        return subject.error(f"It rejects this installation: {refused.detail}", remedy)
+        advice = (remedy_for(Reason.CREDENTIAL_REFUSED, refused.detail) or "").format(channel=channel)
+        return subject.error(f"Tidings cannot log in: {refused.detail}", advice)
     if refused.owner in {ErrorOwner.OUTAGE, ErrorOwner.AMBIGUOUS}:
         remedy = "See its status page, and whether this machine may connect to it"
         return subject.error(f"It cannot be reached: {refused.detail}", remedy)
-    return subject.unknown(f"It says neither yes nor no: {refused.detail}")
+    return subject.unknown(f"The credentials could not be checked: {refused.detail}")

@@ -12,6 +12,7 @@ from tidings.contracts.codes import Channel
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
 from tidings.delivery.receipts.publisher import receipts_publisher
+from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.delivery.receipts.sns import simulated_hosts
 from tidings.delivery.receipts.worker import consuming_receipts
 from tidings.delivery.worker import ChannelRuntime, Collaborators, run_channel
@@ -21,7 +22,7 @@ from tidings.kit.http.process import Service, run_process
 from tidings.kit.outbound import Outbound, open_outbound
 from tidings.rendering.bounded import open_renderer
 from tidings.sms.channel import SmsChannel
-from tidings.sms.diagnosis import look_at_origins, look_at_senders
+from tidings.sms.diagnosis import UnlistedCountries, look_at_origins, look_at_senders
 from tidings.sms.limits import SmsGuard
 from tidings.sms.providers.registry import make_providers, open_webhooks
 from tidings.sms.providers.resources import SmsResources
@@ -32,6 +33,7 @@ from tidings.sms.settings import SmsSettings
 
 async def run(settings: SmsSettings) -> None:
     providers = settings.providers()
+    countries, rejected = UnlistedCountries(), RejectedWebhooks()
     certificates = open_outbound(allow=simulated_hosts(providers.configs.values()))
     async with certificates as outbound, open_renderer() as renderer:
 
@@ -41,7 +43,7 @@ async def run(settings: SmsSettings) -> None:
                 make_providers(providers, SmsResources(given.session, settings.public_url, outbound)),
                 SmsSandboxProvider(receipts_publisher(given.broker, Channel.SMS)),
                 given.users,
-                SmsGuard(given.redis, settings.limits),
+                SmsGuard(given.redis, settings.limits, countries.turned_away),
             )
 
         await run_channel(
@@ -49,9 +51,9 @@ async def run(settings: SmsSettings) -> None:
             settings,
             providers,
             make_channel,
-            routes=[_webhooks(settings, providers, outbound)],
+            routes=[_webhooks(settings, providers, outbound, rejected)],
             beside=[partial(_applying_receipts, settings)],
-            looks=partial(_looks, settings, providers),
+            looks=lambda runtime: [*_looks(settings, providers, runtime), countries.check, rejected.check],
         )
 
 
@@ -78,12 +80,14 @@ def _applying_receipts(settings: SmsSettings, runtime: ChannelRuntime) -> Abstra
     )
 
 
-def _webhooks(settings: SmsSettings, providers: Providers, outbound: Outbound) -> Router:
+def _webhooks(
+    settings: SmsSettings, providers: Providers, outbound: Outbound, rejected: RejectedWebhooks
+) -> Router:
     def webhooks(runtime: NamedDependency[ChannelRuntime]) -> ProviderWebhooks:
         given = runtime.collaborators
         resources = SmsResources(given.session, settings.public_url, outbound)
         by_name = open_webhooks(providers.configs, resources)
-        return ProviderWebhooks(by_name, receipts_publisher(given.broker, Channel.SMS))
+        return ProviderWebhooks(by_name, receipts_publisher(given.broker, Channel.SMS), rejected)
 
     provide = Provide(webhooks, sync_to_thread=False, use_cache=True)
     return Router(path="/", route_handlers=webhook_routes(), dependencies={"webhooks": provide})

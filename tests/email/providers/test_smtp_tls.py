@@ -9,8 +9,9 @@ import pytest
 
 from simulator.running import Simulator
 from support.smtp_desk import config_at, config_for, desk, inbox, misbehave, rude_server
-from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.delivery.outcome import ProviderAccepted
+from tidings.delivery.provider_states.rules import remedy_for
 from tidings.email.providers.smtp.config import SmtpConfig
 
 
@@ -49,6 +50,7 @@ async def test_invalid_certificate_needs_operator(
         assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
         assert words in refused.detail
         assert "ca_file" in refused.detail
+        assert "server's certificate" in remedy_for(Reason.CREDENTIAL_REFUSED, refused.detail)
         assert isinstance(await sending.send(), ProviderAccepted)
 
 

@@ -32,8 +32,9 @@ async def finding(gateway, subject):
 
 async def test_services_are_checked(open_gateway):
     """The diagnosis reports a service that is down as an error, and one without an address as unknown."""
+    down = f"http://127.0.0.1:{free_port()}"
     async with open_gateway(
-        environment="development", email_url=f"http://127.0.0.1:{free_port()}"
+        environment="development", email_url=down, inbox_url=down, intake_url=down
     ) as gateway:
         diagnoses = []
 
@@ -44,10 +45,13 @@ async def test_services_are_checked(open_gateway):
             return {name: found[name] for name in expected} == expected
 
         expected = {"users": "ok", "templates": "ok", "email": "error", "push": "unknown"}
+        expected |= {"intake": "error", "console": "unknown"}
         await eventually(are_right)
     diagnosis = diagnoses[-1]
     found = {(one.area, one.subject): one for one in diagnosis.findings}
     assert "TIDINGS_EMAIL_URL" in found["services", "email"].remedy
+    assert "TIDINGS_INTAKE_URL" in found["services", "intake"].remedy
+    assert "only starts it if TIDINGS_INBOX_DATABASE_URL" in found["services", "inbox"].remedy
     for service in ("gateway", "users", "templates"):
         own = found["database", f"schema {service}"]
         assert (own.severity, own.services) == ("ok", [service])
@@ -129,6 +133,20 @@ async def test_settings_that_are_unsafe_in_production(open_gateway):
     assert [(one.severity, one.services) for one in found] == [("error", ["gateway"])]
     assert found[0].remedy == "Set the output of: openssl rand -hex 32"
     assert (refused.severity, "TIDINGS_SERVICE_SECRET" in refused.remedy) == ("error", True)
+
+
+async def test_findings_are_metrics(open_gateway):
+    """Scrapes start a diagnosis and show its errors, so that alerts see them. The intake is watched, too."""
+    async with open_gateway(intake_url=f"http://127.0.0.1:{free_port()}") as gateway:
+
+        async def are_shown():
+            lines = (await gateway.get("/metrics")).text.splitlines()
+            return {
+                'tidings_doctor_findings{area="services",level="error",subject="intake"} 1.0',
+                'tidings_service_answers{service="intake"} 0.0',
+            } <= set(lines)
+
+        await eventually(are_shown)
 
 
 async def test_diagnosis_is_cached(open_gateway):

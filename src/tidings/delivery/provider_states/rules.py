@@ -15,10 +15,11 @@ _WORST_FIRST: Final = (
     Reason.PROVIDER_THROTTLED,
     Reason.BUDGET_SPENT,
 )
-REMEDIES: Final = {
+_REMEDIES: Final = {
     Reason.CREDENTIAL_REFUSED: (
         "Correct its credentials in the settings or the providers file, and restart the {channel} service. "
-        "If it rejects the sender, verify the sender's address or domain there"
+        "If it rejects the sender, verify the sender's address or domain there. If it rejects an IP address, "
+        "allow this machine's address there"
     ),
     Reason.PROVIDER_UNAVAILABLE: (
         "See whether it has an outage, and whether this machine may connect to it. It is tried again soon"
@@ -31,6 +32,18 @@ REMEDIES: Final = {
         "Wait until there is a new one, or raise it in the providers file if the provider's plan allows more"
     ),
 }
+_INSECURE: Final = ("cannot be trusted", "does not offer STARTTLS")
+"""A mail server without a secure connection counts as rejecting the credentials, which it never received."""
+
+
+def remedy_for(reason: Reason | None, response: str) -> str | None:
+    """The advice for a paused provider, with the placeholder `{channel}`."""
+    if reason is Reason.CREDENTIAL_REFUSED and any(words in response for words in _INSECURE):
+        return (
+            "Correct the server's certificate, or `host`, `tls` and `ca_file` of the provider. Then "
+            "restart the {channel} service"
+        )
+    return _REMEDIES.get(reason) if reason else None
 
 
 def merged(
@@ -66,7 +79,7 @@ def _state(
     worst = min(reports, key=_rank)
     alike = [one for one in reports if _rank(one) == _rank(worst)]
     refusals = [one.last_refusal for one in reports if one.last_refusal]
-    remedy = REMEDIES.get(worst.reason) if worst.reason else None
+    remedy = remedy_for(worst.reason, worst.detail or "")
     return ProviderState(
         channel=channel,
         name=worst.name,
