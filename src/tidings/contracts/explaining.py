@@ -11,6 +11,7 @@ from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Channel, Reason, Status, Verdict
 from tidings.contracts.messages import Decision, DeliveryMessage
 from tidings.contracts.users import Contact
+from tidings.contracts.warnings import RequestWarning
 
 StepName = Annotated[
     str, Meta(description="The decision. docs/following.md lists all steps", examples=["quiet_hours"])
@@ -87,7 +88,7 @@ class DryRun(Outgoing, frozen=True, kw_only=True):
     """The result that a request would have now. Nothing was sent, stored or counted as a notification.
 
     `code` is the error code that the request would get. `replay_of` is the notification of an earlier request
-    with the same key.
+    with the same key. `warnings` are those that its response would have.
     """
 
     would: Would
@@ -98,6 +99,7 @@ class DryRun(Outgoing, frozen=True, kw_only=True):
     replay_of: UUID | None = None
     steps: list[ExplainedStep]
     channels: list[ChannelOutlook] = []
+    warnings: list[RequestWarning] = []
 
 
 class NewChannelDryRun(Incoming, frozen=True, kw_only=True, omit_defaults=True):

@@ -99,7 +99,8 @@ DedupeKey = Annotated[
     Meta(
         min_length=1,
         max_length=255,
-        description="Of several requests with the same key, only the first within `dedupe_seconds` is sent",
+        description="Of several requests with the same key, only the first within `dedupe_seconds` is sent."
+        " Within a batch, each recipient gets one notification",
         examples=["order-17-shipped"],
     ),
 ]

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from typing import Any
 
+import asyncpg
 import httpx
 import msgspec
 import pytest
@@ -16,6 +17,8 @@ from support.ports import free_port
 from support.servers import PATIENCE
 from support.serving import serving
 from support.slow_sender import all_of
+from tidings.contracts.notifications import NewNotification
+from tidings.gateway.accept.fingerprints import fingerprint_of
 
 USUAL = {"dry_run": "false"}
 """A query, even one that changes nothing, leads a request through the framework."""
@@ -87,17 +90,30 @@ async def responses(gateway: httpx.AsyncClient, *parts: bytes) -> bytes:
         return received
 
 
+@pytest.mark.parametrize("locale", [None, "de-DE-u-fw-mon", "de_DE"])
 async def test_plain_request_gets_the_response_of_the_framework(
-    gateway: httpx.AsyncClient, new_body: NewBody
+    gateway: httpx.AsyncClient, new_body: NewBody, locale: str | None
 ) -> None:
     """New or repeated, a request gets the same response with and without the framework, and is sent once."""
     for first, second in ((None, USUAL), (USUAL, None)):
-        body = new_body()
+        body = new_body(locale=locale)
         taken = await gateway.post("/v1/notifications", json=body, params=first)
         again = await gateway.post("/v1/notifications", json=body, params=second)
         assert (taken.status_code, again.headers["Idempotent-Replayed"]) == (202, "true")
         assert again.json() == taken.json()
         assert set(again.headers) - set(taken.headers) == {"idempotent-replayed"}
+
+
+async def test_request_of_an_earlier_release_can_be_repeated(
+    gateway: httpx.AsyncClient, new_body: NewBody, admin: asyncpg.Connection
+) -> None:
+    """Its fingerprint contains the extensions of its locale."""
+    body = new_body(locale="de-DE-u-fw-mon")
+    first = (await gateway.post("/v1/notifications", json=body)).json()
+    stored = fingerprint_of(msgspec.convert(body, NewNotification), body["request_id"])
+    change = "update idempotency_keys set fingerprint = $1 where notification_id = $2"
+    await admin.execute(change, stored, first["id"])
+    assert (await gateway.post("/v1/notifications", json=body)).json() == first
 
 
 @pytest.mark.parametrize("changed", WRONG, ids=lambda changed: next(iter(changed)))

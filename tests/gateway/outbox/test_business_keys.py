@@ -17,7 +17,7 @@ from gateway.http.test_refusals import assert_problem
 from gateway.keys import add_key
 from support.polling import eventually
 from support.servers import PATIENCE, open_schema
-from support.world import World
+from support.world import World, fresh_address
 from tidings.gateway.outbox.store import OutboxStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import new_id
@@ -29,6 +29,13 @@ async def count_of(admin: asyncpg.Connection, dedupe_key: str) -> int:
         "select count(*) from notifications where message -> 'metadata' ->> 'key' = $1", dedupe_key
     )
     return found
+
+
+async def batch_of(gateway: httpx.AsyncClient, items: list[Any], **fields: object) -> list[dict[str, Any]]:
+    """Send a batch and return the results of its notifications."""
+    answer = await gateway.post("/v1/notifications/batch", json={"notifications": items, **fields})
+    assert answer.status_code == 202, answer.text
+    return answer.json()["items"]
 
 
 @pytest.fixture
@@ -221,7 +228,7 @@ async def test_attachments_of_deduplicated_request(
 
 
 async def test_business_keys_in_a_batch(gateway: httpx.AsyncClient, keyed: NewBody) -> None:
-    """Notifications with the same business key become one, and each refers to it."""
+    """Notifications to one recipient with the same business key become one, and each refers to it."""
     items = [keyed() for _ in range(3)]
     answer = await gateway.post(
         "/v1/notifications/batch", json={"defaults": {"dedupe_seconds": 60}, "notifications": items}
@@ -230,6 +237,65 @@ async def test_business_keys_in_a_batch(gateway: httpx.AsyncClient, keyed: NewBo
     assert answer.json()["accepted"] == 3
     assert len({item["id"] for item in told}) == 1
     assert [item.get("deduplicated", False) for item in told].count(False) == 1
+
+
+@pytest.mark.parametrize(("together", "people"), [(False, 30), (True, 3)])
+async def test_each_recipient_of_a_batch_holds_the_key(
+    gateway: httpx.AsyncClient, keyed: NewBody, admin: asyncpg.Connection, *, together: bool, people: int
+) -> None:
+    """Each gets one notification. A later request gets that person's id, or the first id and a warning."""
+    addresses = [fresh_address() for _ in range(people)]
+    items = [keyed(user_id=None, to=to) for to in addresses * 2]
+    told = await batch_of(gateway, items, all_or_nothing=together)
+    ids = [item["id"] for item in told[:people]]
+    assert [item["id"] for item in told[people:]] == ids
+    assert len(set(ids)) == await count_of(admin, items[0]["dedupe_key"]) == people
+    assert not any("warnings" in item for item in told)
+
+    later = await batch_of(gateway, [keyed(user_id=None, to=to) for to in (*addresses, fresh_address())])
+    assert all(item["deduplicated"] for item in later)
+    assert [item["id"] for item in later[:-1]] == ids
+    assert ["warnings" in item for item in later] == [False] * people + [True]
+    for to, expected in zip(addresses[:3], ids, strict=False):
+        dry = await gateway.post("/v1/notifications?dry_run=true", json=keyed(user_id=None, to=to))
+        single = await gateway.post("/v1/notifications", json=keyed(user_id=None, to=to))
+        assert dry.json()["replay_of"] == single.json()["id"] == expected
+
+
+async def test_repeated_batch_reaches_recipients_that_were_rejected(
+    gateway: httpx.AsyncClient, keyed: NewBody
+) -> None:
+    """A batch with the same idempotency keys is the same batch, also in its dry run."""
+    items = [keyed(user_id=None, to=fresh_address()) for _ in range(2)]
+    first = await batch_of(gateway, [items[0], items[1] | {"variables": {}}])
+    dry = await gateway.post("/v1/notifications/batch?dry_run=true", json={"notifications": items})
+    again = await batch_of(gateway, items)
+    assert (first[1]["problem"]["code"], again[0]["replayed"]) == ("missing_variable", True)
+    assert dry.json()["items"][1]["replay_of"] is None
+    assert again[1].keys() == {"index", "id", "request_id", "status", "accepted_at"}
+
+
+async def test_recipients_hold_the_key_only_for_its_time(
+    gateway: httpx.AsyncClient, keyed: NewBody, admin: asyncpg.Connection
+) -> None:
+    """After that, each of them gets a new notification."""
+    addresses = [fresh_address() for _ in range(2)]
+    items = [keyed(user_id=None, to=to) for to in addresses]
+    await batch_of(gateway, items)
+    await admin.execute("update dedupe_keys set expires_at = now() where key = $1", items[0]["dedupe_key"])
+    await batch_of(gateway, [keyed(user_id=None, to=to) for to in addresses])
+    assert await count_of(admin, items[0]["dedupe_key"]) == 4
+
+
+async def test_warning_if_another_recipient_has_the_key(gateway: httpx.AsyncClient, keyed: NewBody) -> None:
+    """The request is deduplicated. Its dry run, its response and its repetition have the same warning."""
+    first = (await gateway.post("/v1/notifications", json=keyed())).json()
+    body = keyed(user_id=None, to=fresh_address())
+    dry = (await gateway.post("/v1/notifications?dry_run=true", json=body)).json()
+    second, again = [(await gateway.post("/v1/notifications", json=body)).json() for _ in range(2)]
+    assert (second["id"], second["deduplicated"]) == (first["id"], True)
+    assert [one["code"] for one in second["warnings"]] == ["deduplicated_for_other_recipient"]
+    assert (again, dry["warnings"]) == (second, second["warnings"])
 
 
 async def test_deduplicated_request_is_refunded(

@@ -12,9 +12,10 @@ from structlog.contextvars import bind_contextvars, get_contextvars
 
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
-from tidings.contracts.unsubscribe_tag import tag_warnings
-from tidings.gateway.accept.fingerprints import fingerprint_of
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.accept.fingerprints import fingerprint_as_written, fingerprint_of
 from tidings.gateway.accept.resolver import RequestResolver, sibling_id
+from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.limits.usage import CountedNotifications, RateLimitUsage, count_together
 from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.store import AcceptReceipt, Dispatch, NewRow, OutboxStore, ResolvedRequest
@@ -34,13 +35,19 @@ Outcome = tuple[Accepted, bool] | Exception
 
 @dataclass(slots=True, eq=False)
 class Submission:
-    """A request on its way to a receipt or an error. `log_ids` are added to log lines about it."""
+    """A request on its way to a receipt or an error.
+
+    `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and `body`
+    is the JSON of a plain request.
+    """
 
     request: NewNotification
     idempotency_key: str | None
     caller: Principal
     usage: RateLimitUsage
     log_ids: dict[str, Any] = field(default_factory=get_contextvars)
+    batch_keys: frozenset[str] = frozenset()
+    body: bytes | None = None
     key: str = ""
     fingerprint: bytes = b""
     counted: CountedNotifications | None = None
@@ -117,7 +124,7 @@ class Acceptance:
             for one in submissions:
                 if one.counted is not None and (one.receipt is None or not one.receipt.made):
                     one.counted.refund()
-        return [self._outcome(one) for one in submissions]
+        return [await self._outcome(one) for one in submissions]
 
     async def _count(self, submissions: Sequence[Submission]) -> None:
         """Count requests, and the notifications to known recipients."""
@@ -133,7 +140,9 @@ class Acceptance:
     async def _resolve(self, one: Submission) -> None:
         bind_contextvars(**one.log_ids)
         try:
-            one.resolved = await self._resolver.resolve(one.request, one.key, one.fingerprint, one.caller)
+            one.resolved = await self._resolver.resolve(
+                one.request, one.key, one.fingerprint, one.caller, batch_keys=one.batch_keys
+            )
         except Exception as error:  # noqa: BLE001 - it belongs to this request alone
             one.error = error
 
@@ -151,13 +160,24 @@ class Acceptance:
             submissions, [self._store.receipt(one.caller.owner, one.key) for one in submissions]
         )
 
-    def _outcome(self, one: Submission) -> Outcome:
+    async def _outcome(self, one: Submission) -> Outcome:
         if one.receipt is None:
             return one.error or AssertionError("A request has neither a receipt nor an error")
         one.log_ids["notification_id"] = str(one.receipt.notification_id)
-        if one.receipt.fingerprint != one.fingerprint:
+        if one.receipt.fingerprint != one.fingerprint and not (
+            one.body and one.receipt.fingerprint == fingerprint_as_written(one.body, one.key)
+        ):
             return reused_key(one.key, one.receipt, self._store.lifetime)
-        return response_to(one.request, one.receipt)
+        return await self.response_to(one.request, one.receipt, one.resolved)
+
+    async def response_to(
+        self, request: NewNotification, receipt: AcceptReceipt, resolved: ResolvedRequest | None
+    ) -> tuple[Accepted, bool]:
+        """The response to a committed request, and whether an earlier request had committed it."""
+        if not receipt.fresh:
+            REPLAYED.inc()
+        warnings = resolved.warnings if resolved else await self._resolver.warnings_again(request)
+        return _response(request, receipt, warnings), not receipt.fresh
 
     def hand_over(self, rows: Sequence[NewRow]) -> None:
         """Publish committed notifications soon. Later ones are published when they are due."""
@@ -227,14 +247,9 @@ def reused_key(key: str, receipt: AcceptReceipt, lifetime: timedelta) -> Unproce
     )
 
 
-def response_to(request: NewNotification, receipt: AcceptReceipt) -> tuple[Accepted, bool]:
-    """The response to a committed request, and whether an earlier request had committed it."""
-    if not receipt.fresh:
-        REPLAYED.inc()
-    return _response(request, receipt), not receipt.fresh
-
-
-def _response(request: NewNotification, receipt: AcceptReceipt) -> Accepted:
+def _response(
+    request: NewNotification, receipt: AcceptReceipt, warnings: Sequence[RequestWarning]
+) -> Accepted:
     status = Status.SCHEDULED if receipt.scheduled else Status.ACCEPTED
     others = [
         AcceptedBeside(id=sibling_id(receipt.notification_id, number), channel=channel, status=status)
@@ -250,5 +265,5 @@ def _response(request: NewNotification, receipt: AcceptReceipt) -> Accepted:
         # A request with a used business key has become the notification of another request.
         others=[] if receipt.deduplicated else others,
         deduplicated=receipt.deduplicated,
-        warnings=list(tag_warnings(request.content)) if request.content else [],
+        warnings=[OTHER_RECIPIENT, *warnings] if receipt.other_recipient else list(warnings),
     )

@@ -16,6 +16,7 @@ from tidings.gateway.accept.acceptance import key_of
 from tidings.gateway.accept.client import ChannelServices
 from tidings.gateway.accept.fingerprints import fingerprint_of
 from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.explain.explanation import INLINE, step_of
 from tidings.gateway.explain.store import ExplainingStore
 from tidings.gateway.limits.usage import RateLimitUsage
@@ -76,9 +77,14 @@ class DryRuns:
         self._services = services
 
     async def run(
-        self, request: NewNotification, idempotency_key: str | None, caller: Principal, usage: RateLimitUsage
+        self,
+        request: NewNotification,
+        idempotency_key: str | None,
+        caller: Principal,
+        usage: RateLimitUsage,
+        batch_keys: frozenset[str] = frozenset(),
     ) -> DryRun:
-        """The outcome that the request would have now.
+        """The outcome that the request would have now. `batch_keys` are the idempotency keys of its batch.
 
         Raises:
             TooManyRequests: the caller sends too many requests.
@@ -86,7 +92,9 @@ class DryRuns:
         """
         steps: list[ExplainedStep] = []
         try:
-            return await self._run(request, key_of(request, idempotency_key), caller, usage, steps)
+            return await self._run(
+                request, key_of(request, idempotency_key), caller, usage, steps, batch_keys=batch_keys
+            )
         except (Unprocessable, ContentTooLarge, Forbidden) as error:
             return refused(steps, error)
 
@@ -97,6 +105,8 @@ class DryRuns:
         caller: Principal,
         usage: RateLimitUsage,
         steps: list[ExplainedStep],
+        *,
+        batch_keys: frozenset[str],
     ) -> DryRun:
         """The outcome after the steps of `Acceptance`, in the same order."""
         fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
@@ -109,7 +119,9 @@ class DryRuns:
         elif limited := await _limited(in_one_form(request.user_id), request, usage, steps):
             return limited
         try:
-            resolved = await self._resolver.resolve(request, key, fingerprint, caller, dry_run=True)
+            resolved = await self._resolver.resolve(
+                request, key, fingerprint, caller, batch_keys=batch_keys, dry_run=True
+            )
         except Unavailable as error:
             return _stopped(steps, Step.REQUEST, error.detail, code=error.code, verdict=Verdict.UNKNOWN)
         if resolved.contact is not None:
@@ -122,19 +134,20 @@ class DryRuns:
         steps += [ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED), _template(resolved.first)]
         if due := resolved.rows[0].send_at:
             steps.append(ExplainedStep(step=Step.SCHEDULE, verdict=Verdict.WAITS, until=due))
-        duplicate = await self._duplicate(caller.owner, request.dedupe_key, steps)
-        return duplicate or taken(steps, await self._outlooks(resolved))
+        outcome = await self._duplicate(resolved, steps) or taken(steps, await self._outlooks(resolved))
+        return msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
 
-    async def _duplicate(
-        self, owner: str, dedupe_key: str | None, steps: list[ExplainedStep]
-    ) -> DryRun | None:
+    async def _duplicate(self, resolved: ResolvedRequest, steps: list[ExplainedStep]) -> DryRun | None:
         """The response if a notification has the business key; otherwise the step is added to `steps`."""
-        if dedupe_key is None:
+        if resolved.dedupe is None:
             return None
-        holder = await self._store.holder(owner, dedupe_key, now())
+        holder = await self._keys.holder(resolved.dedupe)
         if holder is not None:
-            message = f"An earlier notification has this `dedupe_key`: {holder}"
-            return _stopped(steps, Step.DEDUPE, message, replay_of=holder)
+            message = f"An earlier notification has this `dedupe_key`: {holder.notification_id}"
+            stopped = _stopped(steps, Step.DEDUPE, message, replay_of=holder.notification_id)
+            return msgspec.structs.replace(
+                stopped, warnings=[OTHER_RECIPIENT] if holder.other_recipient else []
+            )
         steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
         return None
 

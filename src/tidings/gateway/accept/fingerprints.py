@@ -69,6 +69,14 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     return sha256(encoded).digest()
 
 
+def fingerprint_as_written(body: bytes, key: str) -> bytes | None:
+    """The fingerprint that earlier releases gave a plain request: they kept the extensions of its locale."""
+    try:
+        return fingerprint_of(msgspec.json.decode(body, type=NewNotification), key)
+    except (ValueError, RecursionError):
+        return None
+
+
 def storable(request: msgspec.Struct) -> bytes:
     """The JSON of a request or message, which can be stored.
 

@@ -17,14 +17,16 @@ from litestar.types import HTTPScope
 from tidings.client.internal.templates import TemplatesClient
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.notifications import Accepted, NewNotification
+from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.gateway.accept.acceptance import Acceptance, Submission
 from tidings.gateway.limits.middleware import headers_of
 from tidings.gateway.limits.usage import CallerLimits, RateLimitUsage
 from tidings.kit.auth import Authenticator, Principal
 from tidings.kit.errors import ProblemError
-from tidings.kit.http.json_bodies import is_read_quickly
+from tidings.kit.http.json_bodies import decode_json
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, respond_surely
+from tidings.kit.http.spellings import respelled
 from tidings.kit.ids import in_one_form
 from tidings.kit.telemetry import continue_logging
 
@@ -34,7 +36,6 @@ MOST_BYTES: Final = 64 * 1024
 
 _UNUSUAL = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
 _HOST = re.compile(rb"[\w.:\[\]-]+")
-_decode = msgspec.json.Decoder(NewNotification).decode
 
 
 class PlainAccepts:
@@ -80,26 +81,35 @@ class PlainAccepts:
                 continue
             one.scope["path_template"] = PATH
             submission = Submission(
-                notification, None, caller, RateLimitUsage(self._limits, caller), one.log_ids
+                notification, None, caller, RateLimitUsage(self._limits, caller), one.log_ids, body=one.body
             )
-            if self._is_known(submission):
+            if await self._is_known(submission):
                 together.append((one, submission))
             else:
                 self._start(self._accept([(one, submission)]))
         await self._accept(together, known=True)
 
-    def _is_known(self, one: Submission) -> bool:
+    async def _is_known(self, one: Submission) -> bool:
         """Whether a request can be accepted without waiting for other services."""
         request = one.request
         return (
             request.user_id is not None
             and self._users.knows(in_one_form(request.user_id))
-            and (request.template_id is None or self._templates.knows_newest(request.template_id))
             and request.email is None
             and request.send_at_local is None
             and not one.caller.senders
             and None not in request.variables.values()
+            and await self._category(request) in self._users.categories
         )
+
+    async def _category(self, request: NewNotification) -> str | None:
+        """The category of a request; None if only the template service knows it."""
+        if request.template_id is None:
+            return request.category or DEFAULT_CATEGORY
+        if not self._templates.knows_newest(request.template_id):
+            return None
+        template = await self._templates.newest(request.template_id)
+        return template.category if template else None
 
     async def _callers(self, credentials: Iterable[str]) -> dict[str, Principal | None]:
         """The callers by credential. Those that the framework has to reject are None."""
@@ -170,10 +180,8 @@ def _credential(request: PlainRequest) -> str:
 
 
 def _read(body: bytes) -> NewNotification | None:
-    """The request, if nothing about it is unusual."""
-    if not is_read_quickly(body):
-        return None
+    """The request, read by the same functions as in the framework; None if it is not valid."""
     try:
-        return _decode(body)
+        return msgspec.convert(respelled(decode_json(body), NewNotification), NewNotification)
     except (ValueError, RecursionError):  # what msgspec raises is a ValueError
         return None

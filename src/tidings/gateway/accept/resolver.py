@@ -16,12 +16,14 @@ from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import ADDRESS_FIELDS
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.email_options import Enclosed, enclosed, parts_for
 from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content, content_for
 from tidings.gateway.accept.recipients import RecipientFinder, zone_in
 from tidings.gateway.accept.senders import SenderChecks
 from tidings.gateway.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.accept.timing import Timing, check_expiry, timing_of
+from tidings.gateway.accept.warnings import content_warnings
 from tidings.gateway.outbox.business_keys import BusinessKeyClaim
 from tidings.gateway.outbox.store import NewRow, ResolvedRequest
 from tidings.kit.auth import Principal
@@ -74,11 +76,13 @@ class RequestResolver:
         *,
         schedule_id: UUID | None = None,
         shared: Enclosed | None = None,
+        batch_keys: frozenset[str] = frozenset(),
         dry_run: bool = False,
     ) -> ResolvedRequest:
         """The notifications of a request. A new recipient in `to` is stored, except in a `dry_run`.
 
         `shared` are the request's email options, if several requests share them and they were checked before.
+        `batch_keys` are the idempotency keys of its batch.
 
         Raises:
             Unprocessable: the request could never be delivered.
@@ -102,9 +106,22 @@ class RequestResolver:
             fingerprint=fingerprint,
             rows=_rows(request, messages, timing, owner=caller.owner, schedule_id=schedule_id),
             files=content.email.files,
-            dedupe=_business_key(request, messages[0], key, caller),
+            dedupe=_business_key(request, messages[0], key, caller, batch_keys),
             contact=contact,
+            # A request with a `user_id` should not have to wait for the user service.
+            warnings=await self._warnings(request, content.template.category, cached=request.to is None),
         )
+
+    async def warnings_again(self, request: NewNotification) -> list[RequestWarning]:
+        """The warnings for a repeated request, which is not resolved again."""
+        template = await self.templates.newest(request.template_id) if request.template_id else None
+        return await self._warnings(request, template.category if template else request.category, cached=True)
+
+    async def _warnings(
+        self, request: NewNotification, category: str | None, *, cached: bool
+    ) -> list[RequestWarning]:
+        lacks = category and await self.senders.lacks_category(category, cached=cached)
+        return content_warnings(request, category if lacks else None)
 
     async def prototype(self, request: NewNotification, caller: Principal) -> tuple[DeliveryMessage, str]:
         """The common message for all recipients of a broadcast, and its category.
@@ -323,10 +340,16 @@ def sibling_id(first: UUID, number: int) -> UUID:
 
 
 def _business_key(
-    request: NewNotification, message: DeliveryMessage, key: str, caller: Principal
+    request: NewNotification,
+    message: DeliveryMessage,
+    key: str,
+    caller: Principal,
+    batch_keys: frozenset[str],
 ) -> BusinessKeyClaim | None:
     if request.dedupe_key is None:
         return None
     seconds = DEDUPE_SECONDS if request.dedupe_seconds is None else request.dedupe_seconds
     until = message.accepted_at + timedelta(seconds=seconds)
-    return BusinessKeyClaim(caller.owner, request.dedupe_key, key, message.notification_id, until)
+    return BusinessKeyClaim(
+        caller.owner, request.dedupe_key, key, message.notification_id, until, message.user_id, batch_keys
+    )

@@ -10,6 +10,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
+from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.kit.errors import Forbidden, invalid_field
 
 SENDER_NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
@@ -19,7 +20,7 @@ log = structlog.get_logger(__name__)
 
 
 class SenderChecks:
-    """Checks senders. If the user service is not responding, the worker checks them."""
+    """Checks senders and their categories. Without the user service, the worker checks them."""
 
     def __init__(self, users: UsersClient) -> None:
         self._users = users
@@ -61,6 +62,15 @@ class SenderChecks:
         # The chosen one is the first, so it stays the sender if nothing else names one.
         limited = msgspec.structs.replace(first, key_senders=list(dict.fromkeys([chosen, *both])))
         return msgspec.structs.replace(message, email=limited)
+
+    async def lacks_category(self, category_id: str, *, cached: bool) -> bool:
+        """Whether a category surely does not exist. With `cached`, one that was seen last time exists."""
+        if category_id == DEFAULT_CATEGORY or (cached and category_id in self._users.categories):
+            return False
+        try:
+            return await self._users.category(category_id) is None
+        except (RemoteUnavailable, RemoteProblem):
+            return False
 
     async def _sender_of(self, category_id: str) -> str | None:
         try:

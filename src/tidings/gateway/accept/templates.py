@@ -104,11 +104,15 @@ class TemplateChecks:
 
     async def secrets_now(self, template_id: str, variables: Mapping[str, Any]) -> list[list[str]]:
         """The paths of the values that a template marks as secret; all paths if the template is not known."""
-        try:
-            template = await self._template(template_id, None, surely=False)
-        except (RemoteUnavailable, RemoteProblem):
-            template = None
+        template = await self.newest(template_id)
         return all_paths(variables) if template is None else secret_paths(template.schema, variables)
+
+    async def newest(self, template_id: str) -> CompiledTemplate | None:
+        """The newest version of a template; None if there is none, or if the service is not responding."""
+        try:
+            return await self._templates.newest(template_id)
+        except (RemoteUnavailable, RemoteProblem):
+            return None
 
     async def _template(
         self, template_id: str, version: int | None, *, surely: bool

@@ -7,7 +7,7 @@ from typing import Any
 from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem, NewBatch
 from tidings.contracts.notifications import Accepted
 from tidings.gateway.accept.acceptance import Acceptance, Outcome, Submission
-from tidings.gateway.batches.rules import key_within, read_item, shared_members
+from tidings.gateway.batches.rules import key_within, keys_of, read_item, shared_members
 from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.kit.auth import Principal
 from tidings.kit.errors import ProblemError, Unavailable
@@ -41,7 +41,7 @@ async def take_batch(
         TooManyRequests: the caller sends too many requests. Nothing was accepted.
         Unavailable: the database is not responding, and no notification is known to be accepted.
     """
-    shared = shared_members(batch)
+    shared, keys = shared_members(batch), keys_of(batch, idempotency_key)
     # Counted here, so that the limit on requests refuses the batch and not its first notification.
     await usage.count_request()
 
@@ -57,7 +57,9 @@ async def take_batch(
             request = read_item(item, shared)
         except ProblemError as problem:
             return problem
-        return Submission(request, key_within(idempotency_key, index, request), caller, usage)
+        return Submission(
+            request, key_within(idempotency_key, index, request), caller, usage, batch_keys=keys
+        )
 
     items = batch.notifications
     if size <= PART_BYTES:

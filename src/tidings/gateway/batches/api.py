@@ -87,6 +87,8 @@ async def send_batch(
 ) -> Response[BatchAnswer] | Response[DryBatch]:
     """Accepts or rejects each notification separately, as if you had sent it alone.
 
+    A `dedupe_key` that several notifications of the batch share applies to each recipient.
+
     With `all_or_nothing`, either all are accepted, or the response is the error of the first one that is not.
 
     If you send the batch again, notifications that were accepted are `replayed`, and the others are tried

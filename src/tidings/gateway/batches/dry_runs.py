@@ -8,7 +8,7 @@ import msgspec
 from tidings.contracts.batches import DryBatch, DryBatchItem, NewBatch
 from tidings.contracts.explaining import DryRun, Would
 from tidings.gateway.accept.dry_runs import DryRuns, refused
-from tidings.gateway.batches.rules import key_within, read_item, shared_members
+from tidings.gateway.batches.rules import key_within, keys_of, read_item, shared_members
 from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable
@@ -34,7 +34,7 @@ class DryBatches:
             TooManyRequests: the caller sends too many requests.
             Unavailable: the database is not responding.
         """
-        shared = shared_members(batch)
+        shared, keys = shared_members(batch), keys_of(batch, idempotency_key)
         await usage.count_request()
 
         async def look(item: object, index: int) -> DryRun:
@@ -43,7 +43,7 @@ class DryBatches:
             except Unprocessable as error:
                 return refused([], error)
             key = key_within(idempotency_key, index, request)
-            return await self._dry_runs.run(request, key, caller, usage)
+            return await self._dry_runs.run(request, key, caller, usage, keys)
 
         items: dict[int, DryBatchItem] = {}
         waiting = iter(enumerate(batch.notifications))

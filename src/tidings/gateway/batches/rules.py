@@ -68,6 +68,16 @@ def key_within(idempotency_key: str | None, index: int, request: NewNotification
     return f"{idempotency_key}/{index}"
 
 
+def keys_of(batch: NewBatch, idempotency_key: str | None) -> frozenset[str]:
+    """The idempotency keys of all notifications in a batch, which need not be valid."""
+    keys = (
+        item.get("request_id") or (idempotency_key and f"{idempotency_key}/{index}")
+        for index, item in enumerate(batch.notifications)
+        if isinstance(item, dict)
+    )
+    return frozenset(key for key in keys if isinstance(key, str))
+
+
 def _merged(item: object, shared: Mapping[str, Any]) -> object:
     if not shared or not isinstance(item, dict):
         return item

@@ -11,12 +11,12 @@ import msgspec
 from tidings.contracts.batches import MAX_TOGETHER, BatchAnswer, BatchDefaults, NewBatch
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import NewNotification
-from tidings.gateway.accept.acceptance import Acceptance, key_of, response_to, reused_key
+from tidings.gateway.accept.acceptance import Acceptance, key_of, reused_key
 from tidings.gateway.accept.email_options import Enclosed, enclosed
 from tidings.gateway.accept.fingerprints import fingerprint_of, with_digests
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.batches.acceptance import PART_BYTES, accepted_item
-from tidings.gateway.batches.rules import key_within, read_item
+from tidings.gateway.batches.rules import key_within, keys_of, read_item
 from tidings.gateway.limits.usage import CountedNotifications, RateLimitUsage
 from tidings.gateway.outbox.store import AcceptReceipt, KeyTaken, OutboxStore, ResolvedRequest
 from tidings.kit.auth import Principal
@@ -34,6 +34,7 @@ class _Item:
     request: NewNotification
     key: str
     fingerprint: bytes
+    batch_keys: frozenset[str]
 
 
 class JointAcceptance:
@@ -67,10 +68,14 @@ class JointAcceptance:
             receipts = await self._receipts(items, caller)
             new = [number for number, receipt in enumerate(receipts) if receipt is None]
             made = await self._commit({number: items[number] for number in new}, email, caller, usage)
-        answered = [
-            response_to(item.request, receipt or made[number])
-            for number, (item, receipt) in enumerate(zip(items, receipts, strict=True))
-        ]
+        answered = await asyncio.gather(
+            *(
+                self._acceptance.response_to(
+                    item.request, *(made[number] if receipt is None else (receipt, None))
+                )
+                for number, (item, receipt) in enumerate(zip(items, receipts, strict=True))
+            )
+        )
         results = [accepted_item(number, *one) for number, one in enumerate(answered)]
         return BatchAnswer(accepted=len(results), refused=0, items=results)
 
@@ -87,7 +92,7 @@ class JointAcceptance:
 
     async def _commit(
         self, items: dict[int, _Item], email: EmailOptions | None, caller: Principal, usage: RateLimitUsage
-    ) -> dict[int, AcceptReceipt]:
+    ) -> dict[int, tuple[AcceptReceipt, ResolvedRequest]]:
         if not items:
             return {}
         sharing = [item.request.channels for item in items.values() if item.request.email is email]
@@ -111,7 +116,7 @@ class JointAcceptance:
         for one, receipt in zip(resolved, receipts, strict=True):
             if receipt.made:
                 self._acceptance.hand_over(one.rows)
-        return dict(zip(items, receipts, strict=True))
+        return dict(zip(items, zip(receipts, resolved, strict=True), strict=True))
 
     async def _resolve(
         self, item: _Item, email: EmailOptions | None, shared: Enclosed | None, caller: Principal
@@ -122,6 +127,7 @@ class JointAcceptance:
             item.fingerprint,
             caller,
             shared=shared if item.request.email is email else None,
+            batch_keys=item.batch_keys,
         )
 
 
@@ -143,6 +149,7 @@ def _read(batch: NewBatch, idempotency_key: str | None, email: EmailOptions | No
     digests = None if email is None else with_digests(email)
     items: list[_Item] = []
     keys: set[str] = set()
+    batch_keys = keys_of(batch, idempotency_key)
     for number, item in enumerate(batch.notifications):
         try:
             request = read_item(item, shared)
@@ -150,7 +157,7 @@ def _read(batch: NewBatch, idempotency_key: str | None, email: EmailOptions | No
                 request = msgspec.structs.replace(request, email=email)
             key = key_of(request, key_within(idempotency_key, number, request))
             own = digests if request.email is email else None
-            items.append(_Item(request, key, fingerprint_of(request, key, own)))
+            items.append(_Item(request, key, fingerprint_of(request, key, own), batch_keys))
         except ProblemError as problem:
             raise _within(number, problem) from problem
         if key in keys:

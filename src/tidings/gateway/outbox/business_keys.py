@@ -1,10 +1,17 @@
-"""SQL for business keys: only the first request with a `dedupe_key` creates a notification."""
+"""SQL for business keys: only the first request with a `dedupe_key` creates a notification.
 
-from collections.abc import Sequence
+If that request is part of a batch, each recipient of the batch gets one notification and holds the key.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import NamedTuple
 from uuid import UUID
 
+import asyncpg
+
+from tidings.gateway.outbox.id_spans import span_of
 from tidings.kit.database import Connection
 from tidings.kit.ids import now
 
@@ -12,7 +19,8 @@ from tidings.kit.ids import now
 class BusinessKeyClaim(NamedTuple):
     """The claim of a notification to be the only one with its owner's `dedupe_key` `until` a time.
 
-    `request_key` is the idempotency key of its request.
+    `request_key` is the idempotency key of its request, and `batch_keys` are those of its whole batch. They
+    stay the same if the batch is sent again.
     """
 
     owner: str
@@ -20,6 +28,33 @@ class BusinessKeyClaim(NamedTuple):
     request_key: str
     notification_id: UUID
     until: datetime
+    user_id: str
+    batch_keys: frozenset[str]
+
+
+class Holder(NamedTuple):
+    """The notification that is sent instead of a later one, and whether it is for another recipient."""
+
+    notification_id: UUID
+    other_recipient: bool
+
+
+@dataclass(slots=True)
+class _HeldKey:
+    """A business key in use. `by_user` contains the first notification, unless that was deleted."""
+
+    first_id: UUID
+    request_key: str | None
+    until: datetime
+    by_user: dict[str, UUID] = field(default_factory=dict)
+
+    def holder_for(self, claim: BusinessKeyClaim) -> Holder | None:
+        """The notification that replaces that of a claim; None if the claim's own is sent."""
+        if claim.user_id in self.by_user:
+            return Holder(self.by_user[claim.user_id], other_recipient=False)
+        if self.request_key in claim.batch_keys:
+            return None
+        return Holder(self.first_id, other_recipient=self.first_id in self.by_user.values())
 
 
 async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> dict[UUID, UUID]:
@@ -31,53 +66,99 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
     first: dict[tuple[str, str], BusinessKeyClaim] = {}
     for one in claims:
         first.setdefault((one.owner, one.dedupe_key), one)
-    ordered = sorted(first.values())
-    rows = await connection.fetch(
-        _CLAIM,
-        [one.owner for one in ordered],
-        [one.dedupe_key for one in ordered],
-        [one.notification_id for one in ordered],
-        [one.until for one in ordered],
-        now(),
-    )
-    holders: dict[tuple[str, str], UUID] = {
-        (row["owner"], row["key"]): row["notification_id"] for row in rows
-    }
-    late = [one for one in claims if holders[one.owner, one.dedupe_key] != one.notification_id]
-    folded = {one.notification_id: holders[one.owner, one.dedupe_key] for one in late}
+    wanted = [one[:5] for one in sorted(first.values())]
+    held = await _held(connection, await connection.fetch(_CLAIM, *_columns(wanted), now()), claims)
+    late: list[tuple[BusinessKeyClaim, Holder]] = []
+    joined = []
+    for one in claims:
+        key = held[one.owner, one.dedupe_key]
+        holder = key.holder_for(one)
+        if holder is None:
+            key.by_user[one.user_id] = one.notification_id
+            joined.append((key.first_id, one.user_id, one.notification_id, key.until))
+        elif holder.notification_id != one.notification_id:
+            late.append((one, holder))
+    if joined:
+        await connection.execute(_JOIN, *_columns(joined))
     if late:
-        await connection.execute(
-            _REDIRECT,
-            [one.owner for one in late],
-            [one.request_key for one in late],
-            [folded[one.notification_id] for one in late],
-        )
-    return folded
+        await connection.execute(_REDIRECT, *_columns((one.owner, one.request_key, *by) for one, by in late))
+    return {one.notification_id: holder.notification_id for one, holder in late}
+
+
+async def find_holder(connection: Connection, claim: BusinessKeyClaim) -> Holder | None:
+    """The notification that would be sent instead of that of a claim. Nothing is claimed."""
+    rows = await connection.fetch(_READ, claim.owner, claim.dedupe_key, now())
+    key = (await _held(connection, rows, [claim])).get((claim.owner, claim.dedupe_key))
+    return None if key is None else key.holder_for(claim)
 
 
 async def drop_expired(connection: Connection, *, limit: int) -> int:
-    """Delete expired business keys; returns how many."""
-    return len(await connection.fetch(_DROP_EXPIRED, now(), limit))
+    """Delete up to `limit` expired rows of each table; returns the largest number."""
+    return max([len(await connection.fetch(statement, now(), limit)) for statement in _DROP_EXPIRED])
 
 
-# A key in use is written unchanged, so that the statement locks and returns it.
+async def _held(
+    connection: Connection, rows: Sequence[asyncpg.Record], claims: Sequence[BusinessKeyClaim]
+) -> dict[tuple[str, str], _HeldKey]:
+    """The keys in these rows by owner and name, with the notifications for the recipients of the claims."""
+    held = {(row["owner"], row["key"]): _HeldKey(*row[2:]) for row in rows}
+    earlier = {key.first_id: key for key in held.values()}
+    for one in claims:
+        if key := earlier.pop(one.notification_id, None):
+            key.by_user[one.user_id] = one.notification_id
+    if earlier:
+        users = [one.user_id for one in claims]
+        for row in await connection.fetch(_READ_RECIPIENTS, *span_of(earlier), users):
+            earlier[row["first_id"]].by_user[row["user_id"]] = row["notification_id"]
+    return held
+
+
+def _columns(rows: Iterable[Sequence[object]]) -> Iterable[Sequence[object]]:
+    return zip(*rows, strict=True)
+
+
+# A key in use is written unchanged, so that the statement locks and returns it. The lock also covers its rows
+# in `dedupe_recipients`.
 _CLAIM = """
-insert into dedupe_keys as held (owner, key, notification_id, expires_at)
-select * from unnest($1::text[], $2::text[], $3::uuid[], $4::timestamptz[])
+insert into dedupe_keys as held (owner, key, request_key, notification_id, expires_at)
+select * from unnest($1::text[], $2::text[], $3::text[], $4::uuid[], $5::timestamptz[])
 on conflict (owner, key) do update set
+    request_key = case when held.expires_at <= $6 then excluded.request_key else held.request_key end,
     notification_id =
-        case when held.expires_at <= $5 then excluded.notification_id else held.notification_id end,
-    expires_at = case when held.expires_at <= $5 then excluded.expires_at else held.expires_at end
-returning owner, key, notification_id
+        case when held.expires_at <= $6 then excluded.notification_id else held.notification_id end,
+    expires_at = case when held.expires_at <= $6 then excluded.expires_at else held.expires_at end
+returning owner, key, notification_id, request_key, expires_at
+"""
+_READ = """
+select owner, key, notification_id, request_key, expires_at from dedupe_keys
+where owner = $1 and key = $2 and expires_at > $3
+"""
+_READ_RECIPIENTS = """
+select id as first_id, user_id, id as notification_id from notifications
+where id = any($1::uuid[]) and id between $2 and $3
+union all
+select first_id, user_id, notification_id from dedupe_recipients
+where first_id = any($1::uuid[]) and user_id = any($4::text[])
+"""
+_JOIN = """
+insert into dedupe_recipients (first_id, user_id, notification_id, expires_at)
+select * from unnest($1::uuid[], $2::text[], $3::uuid[], $4::timestamptz[])
 """
 _REDIRECT = """
-update idempotency_keys k set notification_id = late.holder, deduplicated = true
-from unnest($1::text[], $2::text[], $3::uuid[]) as late (owner, key, holder)
-where k.owner = late.owner and k.key = late.key
+with redirected as (
+    update idempotency_keys k set notification_id = late.holder, deduplicated = true
+    from unnest($1::text[], $2::text[], $3::uuid[], $4::boolean[]) as late (owner, key, holder, warns)
+    where k.owner = late.owner and k.key = late.key
+    returning k.owner, k.key, k.expires_at, late.warns
+)
+insert into dedupe_warnings select owner, key, expires_at from redirected where warns
 """
 # Keys that are being claimed again are skipped, because waiting for them could deadlock.
-_DROP_EXPIRED = """
-delete from dedupe_keys where ctid = any(array(
-    select ctid from dedupe_keys where expires_at <= $1 limit $2 for update skip locked
-)) returning 1
-"""
+_DROP_EXPIRED = [
+    f"""
+    delete from {table} where ctid = any(array(
+        select ctid from {table} where expires_at <= $1 limit $2 for update skip locked
+    )) returning 1
+    """  # noqa: S608 - constants of ours
+    for table in ("dedupe_keys", "dedupe_recipients", "dedupe_warnings")
+]

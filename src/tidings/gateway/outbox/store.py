@@ -14,8 +14,9 @@ from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.queues import work_queue
 from tidings.contracts.users import Contact
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.outbox.attachments import KeptFile, add_files
-from tidings.gateway.outbox.business_keys import BusinessKeyClaim, drop_expired, fold
+from tidings.gateway.outbox.business_keys import BusinessKeyClaim, Holder, drop_expired, find_holder, fold
 from tidings.gateway.outbox.id_spans import span_of
 from tidings.kit.batching import Batcher
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
@@ -72,6 +73,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
     files: tuple[KeptFile, ...] = ()
     dedupe: BusinessKeyClaim | None = None
     contact: Contact | None = None
+    warnings: Sequence[RequestWarning] = ()
 
     @property
     def first(self) -> DeliveryMessage:
@@ -89,7 +91,7 @@ class AcceptReceipt:
     """The notification that an idempotency key belongs to: a new one, or that of an earlier request.
 
     `fresh`: no earlier request had the key. `deduplicated`: the notification belongs to another request,
-    which had the business key.
+    which had the business key, and `other_recipient`: that request was for another recipient.
     """
 
     notification_id: UUID
@@ -99,6 +101,7 @@ class AcceptReceipt:
     fresh: bool
     scheduled: bool = False
     deduplicated: bool = False
+    other_recipient: bool = False
 
     @property
     def made(self) -> bool:
@@ -177,6 +180,11 @@ class OutboxStore:
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
         """The receipt of the request that used a key within `lifetime`, if there is one."""
         return self._look_ups.add((owner, key))
+
+    async def holder(self, claim: BusinessKeyClaim) -> Holder | None:
+        """The notification that would be sent instead of a new one, because it has the business key."""
+        async with self._database.connection() as connection:
+            return await find_holder(connection, claim)
 
     async def _commit(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt]:
         # Two requests with one key may meet in a batch: the first is committed, the others repeat it.
@@ -319,6 +327,7 @@ def _earlier_receipt(row: asyncpg.Record) -> AcceptReceipt:
         fresh=False,
         scheduled=row["scheduled"],
         deduplicated=row["deduplicated"],
+        other_recipient=row["other_recipient"],
     )
 
 
@@ -393,7 +402,9 @@ _CLAIM_KEYS = _CLAIM.format(*(f"${number}" for number in range(1, 8)))
 _READ_KEYS = """
 select k.*, exists (
     select 1 from notifications n where n.id = k.notification_id and n.send_at is not null
-) as scheduled
+) as scheduled, k.deduplicated and exists (
+    select 1 from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
+) as other_recipient
 from idempotency_keys k join unnest($1::text[], $2::text[]) as wanted (owner, key) using (owner, key)
 """
 _INSERT_NOTIFICATIONS = """
