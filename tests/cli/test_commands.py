@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from click import Group
 
+from client.remote import Reply, running_server
 from support.commands import run_command, run_process
 from support.ports import free_port
 from support.stack import Stack
@@ -17,7 +18,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.explaining import Would
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.senders import NewSender
-from tidings.kit.ids import now
+from tidings.kit.ids import new_id, now
 from tidings.push.providers.webpush.keys import base64url, public_point, read_private_key
 
 pytestmark = pytest.mark.journey
@@ -66,6 +67,31 @@ async def test_send_without_a_template(stack: Stack) -> None:
     assert (code, "sent" in shown) == (0, True), shown
     code, shown = await run_command(*command)
     assert (code, "Add the content" in shown) == (2, True)
+
+
+@pytest.mark.parametrize("more", [(), ("--wait",), ("--dry-run",), ("--fill-unsubscribe-url",)], ids=str)
+async def test_send_prints_warnings(stack: Stack, more: tuple[str, ...]) -> None:
+    """Warnings are printed, also before waiting and in a dry run. A tag that is filled in causes none."""
+    command = ("send", "--home", str(stack.home), "--user", stack.ready["user_id"], "--category", "securty")
+    code, shown = await run_command(*command, "--subject", "News", "--text", "{{ unsubscribe_url }}", *more)
+    assert (code, "Warning: There is no category securty" in shown) == (0, True), shown
+    assert ("unfilled_unsubscribe_url" in shown) is ("--fill-unsubscribe-url" not in more)
+
+
+async def test_wait_prints_the_cause_of_a_delay() -> None:
+    """The cause is printed once, while the notification is still waiting."""
+    at = "2026-01-31T12:00:00Z"
+    accepted = {"id": str(new_id()), "request_id": "a", "status": "accepted", "accepted_at": at}
+    known = {"channel": "email", "user_id": "a", "template_id": "a", "priority": "normal", "updated_at": at}
+    step = {"status": "parked", "at": at, "detail": "535 Wrong password [/auth]"}
+    parked = accepted | known | {"status": "parked", "settled": False, "timeline": [step]}
+    sent = accepted | known | {"status": "sent", "settled": True}
+    async with running_server() as server:
+        remote = server.fresh()
+        remote.replies(*map(Reply, (accepted, parked, parked, sent)))
+        command = ("send", "--url", remote.url, "--api-key", "tdg_live_x", "--user", "a", "--template", "a")
+        code, shown = await run_command(*command, "--wait")
+    assert (code, shown.count("parked: 535 Wrong password [/auth]")) == (0, 1), shown
 
 
 async def test_send_that_fails(stack: Stack) -> None:

@@ -43,6 +43,18 @@ async def test_sending(ask: Both, remote: Remote) -> None:
     }
 
 
+async def test_results_show_duplicates_and_warnings(ask: Both, remote: Remote) -> None:
+    """The result of a single notification and the items of a batch have both fields."""
+    warning = {"code": "unknown_category", "field": "$.category", "message": "There is no category"}
+    result = {"id": str(USER), "request_id": "a", "status": "accepted", "accepted_at": "2026-01-31T12:00:00Z"}
+    result |= {"deduplicated": True, "warnings": [warning]}
+    remote.replies(Reply(result), Reply({"accepted": 1, "refused": 0, "items": [{"index": 0} | result]}))
+    single = await ask("send", USER, "welcome")
+    (item,) = (await ask("send_many", [{"to": USER}], template="welcome")).items
+    for one in (single, item):
+        assert (one.deduplicated, [found.code for found in one.warnings]) == (True, ["unknown_category"])
+
+
 async def test_token_for_an_inbox(ask: Both, remote: Remote) -> None:
     """The response is complete, so that an endpoint can return it to the browser."""
     token = {"access_token": "eyJ", "token_type": "Bearer", "expires_in": 900, "scope": "inbox"}

@@ -24,6 +24,7 @@ from tidings.contracts.notifications import (
     Variables,
 )
 from tidings.contracts.users import TimeZone
+from tidings.contracts.warnings import RequestWarning
 
 RecurrenceRule = Annotated[
     str,
@@ -111,7 +112,8 @@ class Schedule(Outgoing, frozen=True, kw_only=True):
 
     `made` counts the occurrences that were sent, each on all its channels. `skipped` counts the others, which
     were rejected, or missed because no gateway was running in time. `last_problem` explains the last
-    rejection. `paused_because` is a text for people.
+    rejection. `paused_because` is a text for people. Only the response to creating a schedule has
+    `warnings`.
     """
 
     id: UUID
@@ -129,6 +131,7 @@ class Schedule(Outgoing, frozen=True, kw_only=True):
     sandbox: bool = False
     created_at: datetime
     updated_at: datetime
+    warnings: list[RequestWarning] = []
 
 
 class Schedules(Outgoing, frozen=True, kw_only=True):

@@ -4,6 +4,7 @@ import httpx
 import pytest
 
 from gateway.conftest import NewBody
+from gateway.schedules.conftest import wall
 from support.world import World, fresh_address
 from tidings.kit.ids import new_id
 
@@ -42,6 +43,14 @@ async def test_every_way_has_the_same_warnings(
             results.append(answer.json().get("items", [answer.json()])[0])
     found = [[(one["code"], one["field"]) for one in result.get("warnings", [])] for result in results]
     assert found == [expected] * 9
+
+
+async def test_new_schedule_has_warnings(gateway: httpx.AsyncClient, user_id: str) -> None:
+    """Their fields are within its notification."""
+    notification = {"channel": "email", "user_id": user_id, **content(TAG)}
+    schedule = {"rrule": "FREQ=DAILY", "start_at_local": wall(days=1), "notification": notification}
+    (warning,) = (await gateway.post("/v1/schedules", json=schedule)).json()["warnings"]
+    assert warning["field"] == "$.notification.content.email.html"
 
 
 async def test_template_with_an_unknown_category(

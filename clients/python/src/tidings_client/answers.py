@@ -9,13 +9,26 @@ import msgspec
 from tidings_client.errors import Problem
 
 
+class RequestWarning(msgspec.Struct, frozen=True, kw_only=True):
+    """Something in a request that works but is probably a mistake. `field` is a JSONPath into the request."""
+
+    code: str
+    field: str
+    message: str
+
+
 class Accepted(msgspec.Struct, frozen=True, kw_only=True):
-    """A notification that was taken: it is committed, and will not be lost."""
+    """An accepted notification: it is committed, and will not be lost.
+
+    If it is `deduplicated`, nothing new is sent, and `id` is the earlier notification with its `dedupe_key`.
+    """
 
     id: UUID
     request_id: str
     status: str
     accepted_at: datetime
+    deduplicated: bool = False
+    warnings: list[RequestWarning] = []
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True):
@@ -52,6 +65,8 @@ class Sent(msgspec.Struct, frozen=True, kw_only=True):
     id: UUID | None = None
     request_id: str | None = None
     status: str | None = None
+    deduplicated: bool = False
+    warnings: list[RequestWarning] = []
     problem: Problem | None = None
 
 
@@ -85,6 +100,7 @@ class Broadcast(msgspec.Struct, frozen=True, kw_only=True):
     status: str
     status_because: str | None = None
     progress: BroadcastProgress
+    warnings: list[RequestWarning] = []
 
 
 class User(msgspec.Struct, frozen=True, kw_only=True):

@@ -5,6 +5,7 @@ from time import monotonic
 from uuid import UUID
 
 from rich.console import Console
+from rich.text import Text
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications import tables
@@ -17,6 +18,7 @@ from tidings.contracts.notifications import NewNotification, NewRepeat, Notifica
 
 ASK_EVERY = 0.1
 SUCCEEDED = {Status.SENT, Status.DELIVERED}
+DELAYED = {Status.PARKED, Status.RETRYING}
 
 
 async def send(
@@ -36,6 +38,7 @@ async def send(
         if wait is None:
             answer(accepted, tables.show_accepted, as_json=as_json)
             return True
+        tables.show_remarks(accepted)
         settled = await _follow(tidings, accepted.id, wait)
     answer(settled, tables.show_notification, as_json=as_json)
     return settled.status in SUCCEEDED
@@ -104,8 +107,9 @@ async def explain(target: Target, notification_id: UUID, *, as_json: bool) -> No
 
 
 async def _follow(tidings: Tidings, notification_id: UUID, seconds: float) -> Notification:
-    console = Console(stderr=True)
-    started = monotonic()
+    """The finished notification. The cause of a delay is printed immediately, also without a terminal."""
+    console = Console(stderr=True, soft_wrap=True)
+    started, printed = monotonic(), ""
     with console.status("accepted") as line:
         while True:
             found = await tidings.notifications.read(notification_id)
@@ -116,5 +120,8 @@ async def _follow(tidings: Tidings, notification_id: UUID, seconds: float) -> No
                     f"{notification_id} is not finished after {seconds:.0f} s. Its state is "
                     f"{tables.state(found)}\nSee it later with: tidings status {notification_id}"
                 )
-            line.update(tables.state(found))
+            state = tables.state(found)
+            if found.status in DELAYED and state != printed:
+                console.print(Text(printed := state))
+            line.update(Text(state))
             await asyncio.sleep(ASK_EVERY)

@@ -6,6 +6,7 @@ from datetime import datetime
 from typing import Any
 
 import click
+import msgspec
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE, inline_content
@@ -84,12 +85,15 @@ def _content(
     priority: str,
     also: tuple[str, ...],
     sender: str | None,
+    fill_unsubscribe_url: bool,
     **rest: Any,  # noqa: ANN401 - members that are options as they are, and the terms of a fallback
 ) -> dict[str, Any]:
     channels = {Channel(one) for one in (channel, *also, rest["fallback"]) if one is not None}
     content = inline_content(channels, **{name: rest.pop(name) for name in OF_INLINE})
     if content is None and rest["template_id"] is None:
         raise click.UsageError("Add the content: --template, or --subject and --text, or --title.")
+    if content is not None and fill_unsubscribe_url:
+        content = msgspec.structs.replace(content, fill_unsubscribe_url=True)
     if (rest["to"] is None) == (rest["user_id"] is None):
         raise click.UsageError("Add the recipient: either --to ada@example.com or --user ID.")
     fallback = _fallback(*(rest.pop(name) for name in ("fallback", "fallback_after", "fallback_unless")))
@@ -170,6 +174,11 @@ _CONTENT = [
     ),
     *INLINE_OPTIONS,
     click.option(
+        "--fill-unsubscribe-url",
+        is_flag=True,
+        help="Replace {{ unsubscribe_url }} in that content with the recipient's link.",
+    ),
+    click.option(
         "--confidential",
         is_flag=True,
         default=None,
@@ -205,6 +214,7 @@ _CONTENT = [
 _OF_CONTENT = (
     *("channel", "to", "user_id", "template_id", "variables", "sender", "locale", "priority", "also"),
     *("fallback", "fallback_after", "fallback_unless", "category", "confidential", *OF_INLINE),
+    "fill_unsubscribe_url",
 )
 _ONCE = [
     click.option(

@@ -9,6 +9,7 @@ from tidings.cli.output import moment, out, table
 from tidings.contracts.codes import Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Explanation, Would
 from tidings.contracts.notifications import Accepted, Notification, TimelineEvent
+from tidings.contracts.warnings import RequestWarning
 
 _WOULD = {
     Would.SEND: "would be sent",
@@ -24,12 +25,24 @@ VERDICT_WIDTH = max(map(len, Verdict))
 
 
 def show_accepted(accepted: Accepted) -> None:
-    """Print the id. Ids on other channels, and a note about a duplicate, go to stderr."""
+    """Print the id. Ids on other channels and the remarks go to stderr."""
     out(str(accepted.id))
     for one in accepted.others:
         click.echo(f"{one.id}  {one.channel}  {one.status}", err=True)
+    show_remarks(accepted)
+
+
+def show_remarks(accepted: Accepted) -> None:
+    """Print a note about a duplicate, and the warnings, to stderr."""
     if accepted.deduplicated:
         click.echo("Nothing new is sent. An earlier notification has the same --dedupe-key.", err=True)
+    show_warnings(accepted.warnings)
+
+
+def show_warnings(warnings: Sequence[RequestWarning]) -> None:
+    """Print warnings to stderr, where scripts do not take them for the result."""
+    for one in warnings:
+        click.secho(f"Warning: {one.message} ({one.code})", fg="yellow", err=True)
 
 
 def show_notification(notification: Notification) -> None:
@@ -70,6 +83,7 @@ def show_dry_run(outlook: DryRun) -> None:
         fallback = ", as fallback" if one.fallback else ""
         out(f"\n{one.channel}{fallback}: {_outlook(one)}")
         _show_decisions(one.steps)
+    show_warnings(outlook.warnings)
 
 
 def _event(event: TimelineEvent) -> tuple[str, ...]:

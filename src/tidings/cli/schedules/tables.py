@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.output import moment, out, table
 from tidings.contracts.contents import INLINE_ID
 from tidings.contracts.schedules import RecurringNotification, Schedule
@@ -30,6 +31,7 @@ def show_schedule(one: Schedule) -> None:
         "last problem": problem and f"{moment(problem.at)}  {problem.detail} ({problem.code})",
     }
     table([(f"  {name}", message) for name, message in lines.items() if message])
+    show_warnings(one.warnings)
 
 
 def _row(one: Schedule) -> tuple[str, ...]:

@@ -4,6 +4,7 @@ import asyncio
 from http import HTTPStatus
 from typing import Annotated
 
+import msgspec
 from litestar import Request, Response, delete, get, post
 from litestar.datastructures import State
 from litestar.di import NamedDependency
@@ -80,12 +81,12 @@ async def add_schedule(
     data: JSONBody[NewSchedule], request: Asking, schedules: Keeping, planner: Planning
 ) -> Response[Schedule]:
     """Sends a notification at each occurrence of a rule, in the schedule's time zone."""
-    new, zone, first = await planner.begin(respelled_schedule(data), request.user)
+    new, zone, first, warnings = await planner.begin(respelled_schedule(data), request.user)
     added = await schedules.add(request.user, new, zone.key, first)
     if added is None:
         message = f"This API key has {MOST_SCHEDULES:,} schedules, which is the limit. End one first"
         raise Conflict(message, code="too_many_schedules")
-    schedule = await planner.shown(added)
+    schedule = msgspec.structs.replace(await planner.shown(added), warnings=warnings)
     return Response(schedule, headers={"Location": f"{PATH}/{schedule.id}"})
 
 

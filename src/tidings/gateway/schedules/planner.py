@@ -8,6 +8,7 @@ import msgspec
 from tidings.contracts.contents import INLINE, InlineContent
 from tidings.contracts.schedules import NewSchedule, Schedule
 from tidings.contracts.secrets import HIDDEN, hidden_variables
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.timing import LONGEST_AHEAD, too_far_ahead
@@ -31,8 +32,10 @@ class Planner:
     def __init__(self, resolver: RequestResolver) -> None:
         self._resolver = resolver
 
-    async def begin(self, new: NewSchedule, caller: Principal) -> tuple[NewSchedule, ZoneInfo, Occurrence]:
-        """A new schedule with the `user_id` of its recipient, its time zone and its first occurrence.
+    async def begin(
+        self, new: NewSchedule, caller: Principal
+    ) -> tuple[NewSchedule, ZoneInfo, Occurrence, list[RequestWarning]]:
+        """A new schedule with the `user_id` of its recipient, its time zone, first occurrence and warnings.
 
         Raises:
             Unprocessable: the rule is not valid or has no occurrence, or its notifications could never be
@@ -57,7 +60,11 @@ class Planner:
             new, notification=msgspec.structs.replace(notification, user_id=user_id, to=None)
         )
         zone = await self._zone(new.time_zone, user_id)
-        return new, zone, _first(Recurrence(rule, new.start_at_local), zone)
+        warnings = [
+            msgspec.structs.replace(one, field=one.field.replace("$", "$.notification", 1))
+            for one in resolved.warnings
+        ]
+        return new, zone, _first(Recurrence(rule, new.start_at_local), zone), warnings
 
     async def next_of(self, kept: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
         """The time zone of a stored schedule, and its next occurrence.
