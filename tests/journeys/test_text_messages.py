@@ -235,3 +235,35 @@ async def test_sign_ups_with_numbers_of_one_prefix(stack, sign_ups):
     assert ends[None] <= 100
     assert ends["country_limit"] >= sign_ups - 100
     assert await neighbours() - before > 20
+
+
+async def with_password(stack, text, password):
+    """Send a secret password to a new number; returns the number and the settled notification."""
+    name, phone = f"password-{secrets.token_hex(4)}", british()
+    template = {
+        "id": name,
+        "content": {"en": {"sms": {"text": text}}},
+        "schema": {"type": "object", "properties": {"password": {"type": "string", "writeOnly": True}}},
+        "sample": {"password": "x"},
+    }
+    (await stack.http.post(f"{stack.gateway}/v1/templates", json=template)).raise_for_status()
+    request = {"request_id": name, "channel": "sms", "to": phone, "template_id": name}
+    answer = await stack.http.post(
+        f"{stack.gateway}/v1/notifications", json=request | {"variables": {"password": password}}
+    )
+    return phone, await stack.wait_settled(answer.raise_for_status().json()["id"])
+
+
+@pytest.mark.parametrize("password", ["k7`Qm2x", "k7\u2019Qm\u20132x"], ids=["backtick", "typographic"])
+async def test_secret_arrives_unchanged(stack, password):
+    """No character of a secret is replaced to make the text cheaper."""
+    phone, _ = await with_password(stack, "Password: {{ password }}", password)
+    assert [one["text"] for one in await texts_to(stack, phone)] == [f"Password: {password}"]
+
+
+async def test_too_long_text_shows_no_letter_of_a_secret(stack):
+    """The error names the cause, but no character of a variable."""
+    _, end = await with_password(stack, "x" * 200 + " {{ password }}", "\u0436\u0443\u043a42")
+    assert end["reason"] == "render_failed"
+    assert "A variable contains characters outside the GSM alphabet" in str(end)
+    assert not set("\u0436\u0443\u043a") & set(str(end))

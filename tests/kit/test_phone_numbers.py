@@ -14,6 +14,11 @@ from tidings.kit.phone_numbers import SANDBOX_PREFIX, country_of, normal_phone
         ("0044 7900 900123", None, "+447900900123"),
         ("+49 1511 2345678", "GB", "+4915112345678"),
         ("٠٧٩٠٠٩٠٠١٢٣", "GB", "+447900900123"),
+        ("+54 11 4345 6789", None, "+5491143456789"),
+        ("+54 9 11 4345 6789", None, "+5491143456789"),
+        ("0351 15 234 5678", "AR", "+5493512345678"),
+        ("+52 1 55 1234 5678", None, "+525512345678"),
+        ("+55 11 8765 4321", None, "+5511987654321"),
         (f"{SANDBOX_PREFIX}6", None, "+15005550006"),
     ],
 )
@@ -27,6 +32,9 @@ def test_normal_form_of_phone_number(text, country, stored):
     [
         ("07900 900123", "The number has no country code"),
         ("+49 30 123456", "This is a landline"),
+        ("+55 11 3765 4321", "This is a landline"),
+        ("+54 800 123 4567", "This is a free service number"),
+        ("+52 1 55 1234 5678 ext. 5", "There is no such phone number"),
         ("+44 7900", "There is no such phone number"),
         ("+44 7900 900123 ext. 5", "There is no such phone number"),
         ("+44" + "9" * 1_000_000, "This is not a phone number"),

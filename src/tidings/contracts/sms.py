@@ -88,7 +88,11 @@ class SmsForm(Outgoing, frozen=True, kw_only=True):
             UnfitText: it has more parts than allowed.
         """
         rendered = _rendered(texts["text"], self.manner)
-        if fault := _too_long(rendered):
+        # Characters that only variables contain are not named, because variables can be secret.
+        own = "".join(one for one in rendered.costly_characters if one in self.text)
+        if fault := _too_long(structs.replace(rendered, costly_characters=own)):
+            if rendered.costly_characters and not own:
+                fault += ". A variable contains characters outside the GSM alphabet, which make parts shorter"
             raise UnfitText("text", fault)
         return rendered
 

@@ -141,7 +141,10 @@ class GroupDelivery(Generic[Content, Target]):
             return None
         (key, outbound), *others = prepared.outbound_messages.items()
         own = None if others else self._router.route_in_group(route, outbound)
-        return None if own is None else GroupSend(member, prepared, key, outbound, own)
+        if own is None:
+            return None
+        await self._pipeline.starting(message)
+        return GroupSend(member, prepared, key, outbound, own)
 
     async def _send(self, sends: Sequence[GroupSend[Content, Target]], route: Route[Content, Target]) -> None:
         permit = route.breaker.enter() if route.places() == inf else None

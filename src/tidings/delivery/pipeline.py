@@ -30,6 +30,7 @@ from tidings.delivery.outcome import (
 )
 from tidings.delivery.places import Places
 from tidings.delivery.preparation import Preparation, Prepared
+from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.routing.failover import FailoverRouter
 from tidings.delivery.verdicts import combine, outcome_of, parked
 from tidings.kit.ids import now
@@ -61,11 +62,14 @@ class Pipeline(Generic[Content, Target]):
         router: FailoverRouter[Content, Target],
         ledger: Ledger,
         at_once: Mapping[Priority, int],
+        *,
+        quotes: QuotedSecrets,
     ) -> None:
         self._channel = channel
         self._preparation = preparation
         self._router = router
         self._ledger = ledger
+        self._quotes = quotes
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
         self._sending = {lane: Places(most) for lane, most in at_once.items()}
@@ -102,8 +106,13 @@ class Pipeline(Generic[Content, Target]):
         prepared = await self._preparation.prepare(message, trace, at=now())
         if not isinstance(prepared, Prepared):
             return Attempt(prepared)
+        await self.starting(message)
         outcomes = await self._send_all(prepared, trace, history, attempt=attempt, first=first)
         return await self.finished(prepared, outcomes)
+
+    async def starting(self, message: DeliveryMessage) -> None:
+        """Take note of a message that is about to go to a provider."""
+        await self._quotes.remember(message)
 
     async def finished(self, prepared: Prepared[Content, Target], outcomes: Mapping[str, Outcome]) -> Attempt:
         """The result of an attempt, from the outcomes of its messages."""

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from typing import Final
 
 import phonenumbers
-from phonenumbers import NumberParseException, PhoneNumberFormat, PhoneNumberType
+from phonenumbers import NumberParseException, PhoneNumber, PhoneNumberFormat, PhoneNumberType
 
 LONGEST: Final = 50
 """More characters than people write in a number."""
@@ -24,6 +24,16 @@ _SILENT: Final = {
     PhoneNumberType.VOICEMAIL: "a voicemail number",
 }
 """Numbers that cannot receive text messages."""
+_RESPELT: Final = {
+    52: (re.compile(r"1(\d{10})"), r"\1"),  # Mexico has dropped the 1 before mobile numbers.
+    54: (re.compile(r"([1-3]\d{9})"), r"9\1"),  # In Argentina, only the optional 9 marks a mobile number.
+    55: (re.compile(r"(\d\d)([6-9]\d{7})"), r"\g<1>9\2"),  # Brazil has added a ninth digit.
+}
+"""Other common spellings of mobile numbers, by calling code, and how they become the stored one."""
+_MAINLANDS: Final = {
+    **dict.fromkeys(("PR", "GU", "VI", "AS", "MP"), "US"),
+    **dict.fromkeys(("JE", "GG", "IM"), "GB"),
+}
 
 
 def normal_phone(text: str, country: str | None = None) -> str:
@@ -43,11 +53,27 @@ def normal_phone(text: str, country: str | None = None) -> str:
         if error.error_type == NumberParseException.INVALID_COUNTRY_CODE and not text.strip().startswith("+"):
             raise ValueError("The number has no country code. Write it like this: +447900900123") from error
         raise ValueError("This is not a phone number. An example is +447900900123") from error
-    if len(text) > LONGEST or number.extension or not phonenumbers.is_valid_number(number):
+    has_extension, number = bool(number.extension), _respelt(number)
+    if len(text) > LONGEST or has_extension or not phonenumbers.is_valid_number(number):
         raise ValueError("There is no such phone number. An example is +447900900123")
     if kind := _SILENT.get(phonenumbers.number_type(number)):
         raise ValueError(f"This is {kind}, which cannot receive text messages")
     return phonenumbers.format_number(number, PhoneNumberFormat.E164)
+
+
+def _respelt(number: PhoneNumber) -> PhoneNumber:
+    """The mobile number that another spelling means, or the same number."""
+    pattern, replacement = _RESPELT.get(number.country_code or 0, (None, ""))
+    found = pattern and pattern.fullmatch(phonenumbers.national_significant_number(number))
+    if not found or phonenumbers.number_type(number) == PhoneNumberType.MOBILE:
+        return number
+    meant = PhoneNumber(number.country_code, int(found.expand(replacement)))
+    return meant if phonenumbers.is_valid_number(meant) else number
+
+
+def mainland_of(country: str) -> str:
+    """The country whose numbers and rules for senders a territory shares; otherwise the country itself."""
+    return _MAINLANDS.get(country, country)
 
 
 def country_of(phone: str) -> str | None:

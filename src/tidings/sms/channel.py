@@ -11,7 +11,7 @@ from tidings.contracts.allowances import NewForecast
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.secrets import without_secret_characters
+from tidings.contracts.secrets import HIDDEN, secret_texts, without_secret_characters
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.sms import RenderedSms
 from tidings.contracts.templates import CompiledTemplate
@@ -20,6 +20,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Suppressed, is_unsent
+from tidings.kit.gsm import without_typography
 from tidings.rendering.bounded import BoundedRenderer
 from tidings.sms.composed_sms import ComposedSms, OutboundSms, SmsProvider
 from tidings.sms.limits import SmsGuard
@@ -65,6 +66,8 @@ class SmsChannel:
         sender_id = sender_of(message, self._users.categories.get(template.category)).id
         if message.content is None:
             locales = (message.locale, contact.locale)
+            if any(one != HIDDEN and without_typography(one) != one for one in secret_texts(message)):
+                template = _keeping_characters(template)
             sms = await self._renderer.render(RenderedSms, template, message.variables, locales, provided)
         else:
             sms = message.content.sms
@@ -131,3 +134,13 @@ class SmsChannel:
                 source=f"{refused.provider}: {refused.detail}",
                 notification_id=outbound.message.notification_id,
             )
+
+
+def _keeping_characters(template: CompiledTemplate) -> CompiledTemplate:
+    """The template without replacement of typographic characters, which would change a password."""
+    forms = dict(template.forms)
+    for locale, local in forms.items():
+        if local.sms is not None:
+            manner = structs.replace(local.sms.manner, replace_characters=False)
+            forms[locale] = structs.replace(local, sms=structs.replace(local.sms, manner=manner))
+    return structs.replace(template, forms=forms)

@@ -184,3 +184,21 @@ async def test_address_in_request_is_accepted():
     called = parse_qs(urlsplit(target).query)["dlr-url"][0].replace("%d", "1").replace("%A", "")
     [event] = await read(webhook_of("kannel"), urlsplit(called).query)
     assert event.notification_id == one.message.notification_id
+
+
+async def test_smpp_receipt_loses_its_quote():
+    """The beginning of the message, with which an SMPP receipt ends, is left out."""
+    reason = "id:77 sub:001 dlvrd:000 stat:UNDELIV err:001 Text:Your new code is 835"
+    query = f"{query_for(uuid4())}&{urlencode({'status': 2, 'reason': reason})}"
+    [event] = await read(webhook_of("kannel"), query)
+    assert event.detail == "2 id:77 sub:001 dlvrd:000 stat:UNDELIV err:001"
+
+
+@pytest.mark.parametrize(("ours", "scope"), [("447700900100", "+447700900100"), ("447700900000", "")])
+async def test_reply_to_a_sender_of_advertising(ours, scope):
+    """A reply to a number in `advertising_from` is only about that number, also without the plus sign."""
+    config = msgspec.structs.replace(GATEWAYS["vonage"], advertising_from=["+447700900100"])
+    [webhook] = open_webhooks({"vonage": config}, resources()).values()
+    body = urlencode({"msisdn": VONAGE["msisdn"], "to": ours, "text": "STOP"}).encode()
+    [change] = await read(webhook, urlencode({"token": config.reports.secret}), body)
+    assert (change.address, change.scope) == (PHONE, scope)

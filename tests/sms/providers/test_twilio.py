@@ -1,5 +1,6 @@
 """Twilio's requests, status callbacks, and replies from phones."""
 
+from dataclasses import replace
 from datetime import timedelta
 from urllib.parse import parse_qsl, urlencode
 from uuid import uuid4
@@ -77,9 +78,9 @@ def test_mistakes_in_settings(fields, message):
         msgspec.convert(given, TwilioConfig)
 
 
-async def read(fields, query="", *, url=URL, token=SECRET):
+async def read(fields, query="", *, url=URL, token=SECRET, config=TWILIO):
     """The events in a request that Twilio has signed for this address."""
-    [webhook] = open_webhooks({"twilio": TWILIO}, resources()).values()
+    [webhook] = open_webhooks({"twilio": config}, resources()).values()
     body = urlencode(fields)
     called = f"{url}?{query}" if query else url
     shown = signature(token.encode(), called, parse_qsl(body, keep_blank_values=True)).decode()
@@ -114,7 +115,7 @@ def test_signature_matches_published_example():
         (status("queued"), ReceiptKind.ACCEPTED, True),
         (status("sent"), ReceiptKind.ACCEPTED, True),
         (status("undelivered", 30003), ReceiptKind.SOFT_BOUNCE, False),
-        (status("undelivered", 30005), ReceiptKind.HARD_BOUNCE, True),
+        (status("undelivered", 30005), ReceiptKind.SOFT_BOUNCE, False),
         (status("undelivered", 30006), ReceiptKind.HARD_BOUNCE, True),
         # A short code may only be unable to reach the network
         (status("undelivered", 30006, From="12345"), ReceiptKind.SOFT_BOUNCE, False),
@@ -154,6 +155,8 @@ async def test_blocked_by_messaging_service():
     [
         ({"Body": "Stop"}, False),
         ({"Body": "START"}, True),
+        ({"Body": "Yes"}, True),
+        ({"Body": "Yes, at five"}, None),
         ({"Body": "Hello"}, None),
         ({"Body": ""}, None),
         # https://www.twilio.com/docs/messaging/tutorials/advanced-opt-out
@@ -166,6 +169,34 @@ async def test_replies_from_phones(fields, wanted):
     """STOP and START change the opt-out of the phone; HELP is left to Twilio."""
     [event] = await read({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", **fields})
     assert (event and (event.address, event.wanted)) == (None if wanted is None else (PHONE, wanted))
+
+
+@pytest.mark.parametrize(
+    ("fields", "scope"),
+    [
+        ({"Body": "STOP", "To": "+15005550100"}, "+15005550100"),
+        ({"Body": "START", "To": "+15005550101", "MessagingServiceSid": SERVICE}, SERVICE),
+        ({"Body": "STOP", "To": "+15005550006"}, ""),
+        (status("failed", 21610, From="+15005550100"), "+15005550100"),
+    ],
+    ids=["number", "service", "other", "report"],
+)
+async def test_replies_to_senders_of_advertising(fields, scope):
+    """A reply to a number or service in `advertising_from` is only about that sender."""
+    config = msgspec.structs.replace(TWILIO, advertising_from=["+15005550100", SERVICE])
+    *_, change = await read({"From": PHONE, **fields}, f"notification={uuid4()}", config=config)
+    assert (change.address, change.scope) == (PHONE, scope)
+
+
+@pytest.mark.parametrize(
+    ("phone", "sender"),
+    [("+17872345678", "+15005550006"), ("+16713001234", "Guam"), ("+15062345678", "Shop")],
+)
+async def test_territories_get_the_sender_of_their_mainland(phone, sender):
+    """Puerto Rico gets the number for the US. A territory's own sender comes first, and Canada is not one."""
+    one = replace(outbound(), target=phone)
+    form, _ = await sent(one, from_={"US": "+15005550006", "GU": "Guam", "default": "Shop"})
+    assert form["From"] == sender
 
 
 async def test_signature_with_port():

@@ -27,7 +27,8 @@ class SuppressionRules:
 
     `address` is the field of a contact with the address. `opt_out` is the reason if a recipient has told the
     provider to stop. `has_subscriptions`: this is about one of several subscriptions, so opting in again only
-    ends opt-outs from the same one. `soft_bounces_count`: several soft bounces mean that an address does not
+    ends opt-outs from the same one. On any channel, a change with a `scope` is about such a subscription.
+    `soft_bounces_count`: several soft bounces mean that an address does not
     exist.
     """
 
@@ -67,7 +68,8 @@ class AddressNotes:
             return
         address, about = change.address, change.notification_id
         whose, reason, source = self._whose(address), self._rules.opt_out, ""
-        if self._rules.has_subscriptions:
+        if self._rules.has_subscriptions or change.scope:
+            reason = SuppressionReason.UNSUBSCRIBE
             source = f'{change.provider}: unsubscribed from "{change.scope}"'
         try:
             if change.wanted:

@@ -1,10 +1,13 @@
 """The fields that every provider of text messages has, and the choice of the sender that phones show."""
 
+from typing import Annotated
+
 import msgspec
+from msgspec import Meta
 
 from tidings.contracts.senders import SmsOrigin, SmsOrigins
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.kit.phone_numbers import country_of
+from tidings.kit.phone_numbers import country_of, mainland_of
 from tidings.sms.composed_sms import OutboundSms
 
 DEFAULT = "default"
@@ -15,10 +18,12 @@ class SmsProviderFields(ProviderConfig, frozen=True, kw_only=True):
     """The fields of `[providers.NAME]` that every kind has.
 
     `from` is what phones show as the sender: `"+15551234567"`, or one for each country, as in
-    `{US = "+15551234567", default = "Example"}`.
+    `{US = "+15551234567", default = "Example"}`. `advertising_from` lists your numbers that never send
+    required categories, so that a STOP to one of them does not stop one-time codes.
     """
 
     from_: SmsOrigin | SmsOrigins = msgspec.field(default_factory=dict, name="from")
+    advertising_from: list[Annotated[str, Meta(pattern=r"^(\+?[0-9]{3,15}|MG[0-9a-fA-F]{32})$")]] = []
 
     @property
     def origins(self) -> SmsOrigins:
@@ -29,10 +34,10 @@ class SmsProviderFields(ProviderConfig, frozen=True, kw_only=True):
 def origin_of(outbound: OutboundSms, config: SmsProviderFields) -> str | None:
     """The sender that the phone shows: the named sender's, or else the provider's; None if neither has one.
 
-    Within each, the recipient's country comes first, then the default.
+    Within each, the recipient's country comes first, then its mainland, then the default.
     """
     country = country_of(outbound.target) or DEFAULT
     for origins in (outbound.content.origins, config.origins):
-        if found := origins.get(country) or origins.get(DEFAULT):
+        if found := origins.get(country) or origins.get(mainland_of(country)) or origins.get(DEFAULT):
             return found
     return None

@@ -4,7 +4,7 @@ Sources: https://docs.aws.amazon.com/sms-voice/latest/userguide/configuration-se
 https://docs.aws.amazon.com/sms-voice/latest/userguide/two-way-sms-payload.html
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 from uuid import UUID
 
@@ -14,7 +14,7 @@ from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
 from tidings.delivery.receipts.sns import SnsMessage, SnsVerifier
 from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, moment, words
 from tidings.kit.ids import now
-from tidings.sms.answers import subscription_change
+from tidings.sms.answers import scope_of, subscription_change
 from tidings.sms.providers.aws.provider import NOTIFICATION, AwsSmsConfig
 from tidings.sms.providers.resources import SmsResources
 
@@ -48,6 +48,7 @@ class _Event(msgspec.Struct, frozen=True, rename="camel"):
     total_message_price: float | None = None
     context: dict[str, str] = {}
     origination_number: str | None = None
+    destination_number: str | None = None
     message_body: str = ""
     inbound_message_id: str = ""
 
@@ -55,9 +56,10 @@ class _Event(msgspec.Struct, frozen=True, rename="camel"):
 class AwsSmsWebhook:
     """Reads the topic's messages, and confirms the subscription when Amazon asks for it."""
 
-    def __init__(self, name: str, verifier: SnsVerifier) -> None:
+    def __init__(self, name: str, verifier: SnsVerifier, advertising_from: Collection[str]) -> None:
         self._name = name
         self._verifier = verifier
+        self._advertising_from = advertising_from
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
         """Verify the SNS message, then read its event."""
@@ -93,6 +95,7 @@ class AwsSmsWebhook:
             at=now(),
             provider=self._name,
             phone=event.origination_number or "",
+            scope=scope_of(self._advertising_from, event.destination_number),
         )
 
 
@@ -104,7 +107,7 @@ def open_webhook(name: str, config: AwsSmsConfig, resources: SmsResources) -> Aw
     if config.topic_arn is None:
         return None
     verifier = SnsVerifier(config.topic_arn, resources.outbound, config.certificate_url_prefix)
-    return AwsSmsWebhook(name, verifier)
+    return AwsSmsWebhook(name, verifier, config.advertising_from)
 
 
 def _kind(event: _Event) -> ReceiptKind | None:

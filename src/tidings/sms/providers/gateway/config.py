@@ -43,10 +43,14 @@ class Rejections(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
 
 
 class Replies(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """The fields of a text message from a phone to your number, so that STOP becomes an opt-out."""
+    """The fields of a text message from a phone to your number, so that STOP becomes an opt-out.
+
+    `to` contains your number, which `advertising_from` needs.
+    """
 
     from_: Path = msgspec.field(name="from")
     text: Path
+    to: Path | None = None
 
 
 class Reports(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -1,8 +1,9 @@
 """Delivery reports of a gateway, and replies from phones, with the fields that the providers file names."""
 
 import hmac
+import re
 from base64 import b64encode
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 from urllib.parse import parse_qsl
 from uuid import UUID
@@ -11,6 +12,7 @@ import msgspec
 
 from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
 from tidings.delivery.receipts.webhook import (
+    DETAIL_CHARS,
     Forged,
     WebhookEvent,
     WebhookRequest,
@@ -20,21 +22,25 @@ from tidings.delivery.receipts.webhook import (
 from tidings.kit.errors import Malformed
 from tidings.kit.ids import now
 from tidings.kit.phone_numbers import normal_phone
-from tidings.sms.answers import subscription_change
+from tidings.sms.answers import scope_of, subscription_change
 from tidings.sms.providers.gateway.conditions import as_text, listed, texts_at
-from tidings.sms.providers.gateway.config import GatewayConfig, Reports
+from tidings.sms.providers.gateway.config import GatewayConfig, Replies, Reports
 from tidings.sms.providers.gateway.reports import NOTIFICATION, TOKEN, token_for
 from tidings.sms.providers.resources import SmsResources
 
 Report = Mapping[str, Any]
 
+_SMPP_TEXT = re.compile(r"(\bstat:.*?)\s*\btext:.*", re.IGNORECASE | re.DOTALL)
+"""An SMPP receipt ends with the first 20 characters of the message, which may cut a secret anywhere."""
+
 
 class GatewayWebhook:
     """Reads reports from the query, a form or JSON. Gateways send them as GET or POST."""
 
-    def __init__(self, name: str, reports: Reports) -> None:
+    def __init__(self, name: str, reports: Reports, advertising_from: Collection[str]) -> None:
         self._name = name
         self._reports = reports
+        self._advertising_from = advertising_from
         self.response = WebhookResponse(reports.response)
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
@@ -66,7 +72,7 @@ class GatewayWebhook:
         reports, replies = self._reports, self._reports.replies
         status = _first(report, reports.status)
         if replies is not None and status is None:
-            return self._answer(_first(report, replies.from_), _first(report, replies.text) or "")
+            return self._answer(report, replies)
         notification_id = certain or _uuid(_first(report, reports.id))
         if notification_id is None or status is None:
             return None
@@ -78,15 +84,18 @@ class GatewayWebhook:
             at=now(),
             provider=self._name,
             address=_phone(_first(report, reports.to)),
-            detail=words(*details),
+            detail=words(*(_SMPP_TEXT.sub(r"\1", one[:DETAIL_CHARS]) for one in details if one)),
         )
 
-    def _answer(self, phone: str | None, text: str) -> SubscriptionChange | None:
-        number, at = _phone(phone), now()
+    def _answer(self, report: Report, replies: Replies) -> SubscriptionChange | None:
+        number, text, at = _phone(_first(report, replies.from_)), _first(report, replies.text) or "", now()
         if number is None:
             return None
         event_id = f"{number}:{text}:{at:%Y%m%dT%H%M}"  # a gateway that gets no response repeats the request
-        return subscription_change(text, event_id=event_id, at=at, provider=self._name, phone=number)
+        scope = scope_of(self._advertising_from, _first(report, replies.to))
+        return subscription_change(
+            text, event_id=event_id, at=at, provider=self._name, phone=number, scope=scope
+        )
 
     def _kind(self, status: str) -> ReceiptKind:
         """The kind of a report. Any other state still shows that the gateway has the text message."""
@@ -149,4 +158,4 @@ def _uuid(text: str | None) -> UUID | None:
 
 def open_webhook(name: str, config: GatewayConfig, _resources: SmsResources) -> GatewayWebhook | None:
     """The webhook, if the gateway sends reports."""
-    return GatewayWebhook(name, config.reports) if config.reports else None
+    return GatewayWebhook(name, config.reports, config.advertising_from) if config.reports else None

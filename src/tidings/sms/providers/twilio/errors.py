@@ -47,7 +47,7 @@ _REPORTED: Final = {
     30002: "the account is suspended",
     30003: "the phone is switched off or out of reach",
     30004: "the recipient or their network blocks the text message",
-    30005: "the number is unknown",
+    30005: "the network does not know the phone, which may be switched off",
     30006: "the number is a landline, or its network cannot be reached",
     30007: "Twilio or the network filtered the text message",
     30008: "the network gave no reason",

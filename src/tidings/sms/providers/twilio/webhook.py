@@ -20,7 +20,7 @@ from tidings.delivery.receipts.webhook import (
     words,
 )
 from tidings.kit.ids import now
-from tidings.sms.answers import subscription_change
+from tidings.sms.answers import keyword_of, scope_of, subscription_change
 from tidings.sms.providers.resources import SmsResources
 from tidings.sms.providers.twilio.errors import OPTED_OUT, WRONG_NUMBERS, explained
 from tidings.sms.providers.twilio.provider import NOTIFICATION, TwilioConfig
@@ -32,7 +32,6 @@ _KINDS: Final = {
     # These are the last states if a phone is off, or if its network does not report deliveries.
     **dict.fromkeys(("accepted", "queued", "sending", "sent"), ReceiptKind.ACCEPTED),
 }
-_UNKNOWN_NUMBER: Final = 30005
 _LANDLINE: Final = 30006
 _PORTS: Final = {"https": 443, "http": 80}
 
@@ -49,6 +48,7 @@ class TwilioWebhook:
     def __init__(self, name: str, config: TwilioConfig, resources: SmsResources) -> None:
         self._name = name
         self._token = config.auth_token.encode()
+        self._advertising_from = config.advertising_from
         self._url = resources.webhook_url(name)
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
@@ -91,17 +91,26 @@ class TwilioWebhook:
         )
         if code == OPTED_OUT and phone:
             # A messaging service accepts a text message before it looks at its opt-outs.
-            change = self._change("STOP", f"{sid}:{code}", phone)
+            change = self._change("STOP", f"{sid}:{code}", fields, theirs="To", ours="From")
             if change is not None:
                 yield change
 
     def _answer(self, fields: Mapping[str, str]) -> SubscriptionChange | None:
         """The opt-out in an answer. A messaging service names its type, even for your own keywords."""
         text = fields.get("OptOutType") or fields.get("Body", "")
-        return self._change(text, fields.get("MessageSid", ""), fields.get("From", ""))
+        if keyword_of(text) == "yes":  # Twilio ends its own block after this word, too.
+            text = "START"
+        return self._change(text, fields.get("MessageSid", ""), fields, theirs="From", ours="To")
 
-    def _change(self, text: str, event_id: str, phone: str) -> SubscriptionChange | None:
-        return subscription_change(text, event_id=event_id, at=now(), provider=self._name, phone=phone)
+    def _change(
+        self, text: str, event_id: str, fields: Mapping[str, str], *, theirs: str, ours: str
+    ) -> SubscriptionChange | None:
+        """The change for the phone in the field `theirs`. The field `ours` contains our number."""
+        scope = scope_of(self._advertising_from, fields.get(ours), fields.get("MessagingServiceSid"))
+        phone = fields.get(theirs, "")
+        return subscription_change(
+            text, event_id=event_id, at=now(), provider=self._name, phone=phone, scope=scope
+        )
 
 
 def signature(token: bytes, url: str, fields: Sequence[tuple[str, str]]) -> bytes:
@@ -111,9 +120,9 @@ def signature(token: bytes, url: str, fields: Sequence[tuple[str, str]]) -> byte
 
 
 def _failure(code: int | None, sender: str) -> ReceiptKind:
-    """A hard bounce if the number does not exist."""
+    """A hard bounce if the number does not exist. An unknown handset (30005) may only be switched off."""
     # A landline has the same code as a network that a short code or a name cannot reach.
-    gone = code == _UNKNOWN_NUMBER or code in WRONG_NUMBERS or (code == _LANDLINE and sender.startswith("+"))
+    gone = code in WRONG_NUMBERS or (code == _LANDLINE and sender.startswith("+"))
     return ReceiptKind.HARD_BOUNCE if gone else ReceiptKind.SOFT_BOUNCE
 
 
