@@ -29,7 +29,8 @@ async def test_managing_a_broadcast(stack: Stack) -> None:
 
     news = ["--audience", "readers", "--name", "The news", "--subject", "News", "--text", "All is well."]
     code, shown = await ask("start", *news, "--dry-run")
-    assert (code, shown.strip()) == (0, "1 user would get it, 1 would not (1 no_address)")
+    assert (code, "1 user would get it, 1 would not (1 no_address)" in shown) == (0, True)
+    assert "Warning: The text has no visible link to unsubscribe" in shown
     code, shown = await ask("start", *news, "--send-at-local", "2027-01-31T09:00:00")
     assert (code, "--late" in shown) == (2, True)
 

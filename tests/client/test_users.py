@@ -46,13 +46,6 @@ async def test_many_look_ups_are_split_into_requests(users: UsersClient, remote:
     assert max(sizes) <= 500
 
 
-async def test_contacts_are_cached_in_large_groups(users: UsersClient, remote: Remote) -> None:
-    """The contacts of a broadcast are requested together, up to 500 at a time."""
-    remote.replies(Reply({"contacts": {}}))
-    await users.cache_contacts([str(number) for number in range(1_000)])
-    assert [len(asked.body["user_ids"]) for asked in remote.asked] == [500, 500]
-
-
 async def test_look_up_during_an_outage(users: UsersClient, remote: Remote) -> None:
     """Callers do not notice a short outage. In a longer one, every caller gets the error."""
     remote.replies(problem(503, "database_unavailable"), Reply({"contacts": {}}))

@@ -149,6 +149,10 @@ async def test_preview_is_in_the_language_of_its_reader(stack, page):
     await page.get_by_role("button", name="Continue").click()
     await page.get_by_text("Liebe Marta").wait_for()
     await page.get_by_text("People without a name will not get this").wait_for()
+    await page.get_by_role("button", name="Continue").click()
+    await page.get_by_role("button", name="Check before sending").click()
+    await page.get_by_text("has no visible link to unsubscribe").wait_for()
+    await page.get_by_text("The broadcast is in the default category").wait_for()
 
 
 async def test_confirmation_says_for_whom_the_time_has_passed(page, audience):

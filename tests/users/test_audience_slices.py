@@ -54,6 +54,32 @@ async def test_slices_contain_each_user_once(users: httpx.AsyncClient, ids: list
     assert (first["up_to"], late in found) == (ids[-1], False)
 
 
+async def test_slices_keep_the_filters_of_the_first(users: httpx.AsyncClient, ids: list[str]) -> None:
+    """A filter that changes between two slices has no effect. A deleted list cannot be read to its end."""
+    on_list = {"field": "audience", "is": "kept-list"}
+    await users.put("/audiences/kept-list", json={"name": "List"})
+    await users.post("/audiences/kept-list/members", json={"add": ids[:4]})
+    await users.put("/audiences/kept", json={"name": "Kept", "filter": on_list})
+    first = await read(users, "kept", limit=2)
+    await users.put("/audiences/kept", json={"name": "Kept", "filter": {"all": []}})
+    query = {"after": first["next"], "up_to": first["up_to"], "definitions": first["definitions"]}
+    assert [one["user_id"] for one in (await read(users, "kept", **query))["people"]] == ids[2:4]
+    assert (await users.delete("/audiences/kept-list")).is_success
+    gone = await users.post("/audience-slices/kept", json={"channel": "email", **query})
+    assert (gone.status_code, gone.json()["code"]) == (404, "unknown_audience")
+
+
+async def test_everyone_is_built_in(users: httpx.AsyncClient) -> None:
+    """The audience `everyone` can be renamed, but neither filtered nor deleted."""
+    some = {"name": "Some", "filter": {"field": "attributes.plan", "is": "pro"}}
+    for answer in (
+        await users.put("/audiences/everyone", json=some),
+        await users.delete("/audiences/everyone"),
+    ):
+        assert (answer.status_code, answer.json()["code"]) == (409, "built_in_audience")
+    assert (await users.put("/audiences/everyone", json={"name": "All", "filter": {"all": []}})).is_success
+
+
 async def test_address_keys(users: httpx.AsyncClient, ids: list[str]) -> None:
     """Users who share a mailbox have the same key, in upper or lower case. Without an address, it is null."""
     silent = (await users.post("/users", json={"name": "Ada"})).json()["id"]
@@ -133,6 +159,17 @@ async def test_reach_of_an_audience(users: httpx.AsyncClient) -> None:
     assert await reach("marketing") == [1, 1, 1, 2]
     assert await reach("general") == [2, 1, 1, 1]
     assert await reach("security") == [3, 1, 1, 0]
+
+
+async def test_reach_by_country(users: httpx.AsyncClient) -> None:
+    """On a channel that reaches phones, a dry run also counts the recipients in each country."""
+    for phone in ("+447900900123", "+447900900124", "+4915123456781"):
+        await users.post("/users", json={"phone": phone, "attributes": {"abroad": True}})
+    await users.put(
+        "/audiences/abroad", json={"name": "A", "filter": {"field": "attributes.abroad", "is": True}}
+    )
+    answer = await users.post("/audience-reach/abroad", json={"channel": "sms", "category": "security"})
+    assert answer.json()["countries"] == {"GB": 2, "DE": 1}
 
 
 async def test_unknown_audiences_and_callers(users: httpx.AsyncClient) -> None:

@@ -107,10 +107,18 @@ class FilterPreview(Outgoing, frozen=True, kw_only=True):
     sample: list[User]
 
 
+class AudienceDefinition(Outgoing, frozen=True, kw_only=True):
+    """An audience as it was at some time: its filter, or the `number` under which a list has its members."""
+
+    number: int
+    filter: dict[str, Any] | None = None
+
+
 class AudienceSliceQuery(Incoming, frozen=True, kw_only=True):
     """A request for the next users of an audience: those after the id `after`, up to the id `up_to`.
 
-    With `details`, the response also contains what templates can print about each user.
+    With `details`, the response also contains what templates can print about each user. `definitions` are
+    those of the first slice, so that a change of a filter does not affect the others.
     """
 
     after: UUID | None = None
@@ -118,14 +126,14 @@ class AudienceSliceQuery(Incoming, frozen=True, kw_only=True):
     limit: Annotated[int, Meta(ge=1, le=MAX_SLICE)] = MAX_SLICE
     channel: Channel
     details: bool = False
+    definitions: dict[str, AudienceDefinition] | None = None
 
 
 class AudienceMember(Outgoing, frozen=True, kw_only=True):
     """A user in an audience. `address_key` is null if the user has no address on the channel.
 
     Users with the same mailbox have the same key, which never changes. For push notifications, it is the
-    user's id. `details` are the user's attributes, with `name`, `locale` and
-    `external_id`.
+    user's id. `details` are the user's attributes, with `name`, `locale` and `external_id`.
     """
 
     user_id: UUID
@@ -138,12 +146,33 @@ class AudienceSlice(Outgoing, frozen=True, kw_only=True):
     """The next users of an audience, by id. `people` can be empty although more follow.
 
     To continue, send `next` as `after`. It is null at the end. `up_to` is the requested id, or by default the
-    greatest id of any user at this time.
+    greatest id of any user at this time. A first slice that others follow has the `definitions` of the
+    audience and of all audiences that its filter names.
     """
 
     people: list[AudienceMember]
     next: UUID | None = None
     up_to: UUID
+    definitions: dict[str, AudienceDefinition] | None = None
+
+
+class ReachableQuery(Incoming, frozen=True, kw_only=True):
+    """A request for those of these users who can get a notification now.
+
+    `sender` is the one that the notification names, and `key_senders` are those of its API key.
+    """
+
+    user_ids: Annotated[list[UUID], Meta(max_length=MAX_SLICE)]
+    channel: Channel
+    category: str
+    sender: str | None = None
+    key_senders: list[str] = []
+
+
+class Reachable(Outgoing, frozen=True, kw_only=True):
+    """The users who can get a notification, each with the `address_key` of an `AudienceMember`."""
+
+    address_keys: dict[UUID, str]
 
 
 class AudienceReachQuery(Incoming, frozen=True, kw_only=True):
@@ -163,9 +192,11 @@ class AudienceReach(Outgoing, frozen=True, kw_only=True):
     """How many users of an audience can get a notification, and why the others cannot.
 
     Each user counts once. To continue, send `next` as `after`, and add up the numbers. It is null at the end.
+    On a channel that reaches phones, `countries` splits the `reachable` users by country.
     """
 
     reachable: int = 0
+    countries: dict[str, int] = {}
     no_address: int = 0
     suppressed: int = 0
     opted_out: int = 0

@@ -24,6 +24,7 @@ from tidings.contracts.notifications import (
     UserId,
     Variables,
 )
+from tidings.contracts.warnings import RequestWarning
 
 MOST_PER_SECOND: Final = 10_000
 
@@ -108,7 +109,7 @@ class BroadcastNotification(Incoming, frozen=True, kw_only=True):
     """The notification that everyone gets. Its priority is always `bulk`.
 
     If the template uses the variable `person`, it contains each recipient's `attributes`, `name`, `locale`
-    and `external_id`.
+    and `external_id`. In `content`, exactly `{{ unsubscribe_url }}` becomes the recipient's link.
     """
 
     shown_first: ClassVar = MAIN_FIELDS
@@ -164,7 +165,7 @@ class NewBroadcast(Incoming, frozen=True, kw_only=True):
             ge=0,
             le=1,
             description="The broadcast is paused if more than this share of the first 1,000 notifications "
-            "bounce, are rejected or are reported as spam. 1 turns this off",
+            "bounce, are rejected, cannot be rendered or are reported as spam. 1 turns this off",
         ),
     ] = 0.05
     confirm_required: Annotated[
@@ -196,6 +197,7 @@ class BroadcastPlan(Outgoing, frozen=True, kw_only=True):
     recipients: int
     skipped: dict[str, int]
     exact: bool
+    warnings: list[RequestWarning] = []
 
 
 class BroadcastCount(Outgoing, frozen=True, kw_only=True):
@@ -210,8 +212,8 @@ class BroadcastProgress(Outgoing, frozen=True, kw_only=True):
     """The number of users in the audience, by outcome.
 
     Until it is `complete`, the audience is still being read, and `people` grows. `per_second` is the speed
-    since the start, without pauses, and `ends_at` is the expected end at this speed. `reasons` splits the
-    numbers of `on_hold`, `failed` and `skipped`.
+    since the start, without pauses, and `ends_at` is the expected end at this speed, unless the broadcast is
+    held up. `reasons` splits the numbers of `on_hold`, `failed` and `skipped`.
     """
 
     people: int = 0
@@ -228,15 +230,22 @@ class BroadcastProgress(Outgoing, frozen=True, kw_only=True):
 
 
 class Broadcast(Outgoing, frozen=True, kw_only=True):
-    """A broadcast with its progress. `status_because` says why it was paused or stopped."""
+    """A broadcast with its progress. `status_because` says why it was paused or stopped.
+
+    If an outage or a used-up budget holds up a running broadcast, `waiting_because` names it, and Tidings
+    tries again by `next_try_at`. `template_version` is the version that the broadcast sends.
+    """
 
     id: UUID
     request_id: str
     name: str | None = None
     audience: str
     notification: BroadcastNotification
+    template_version: int | None = None
     status: BroadcastStatus
     status_because: str | None = None
+    waiting_because: str | None = None
+    next_try_at: datetime | None = None
     send_at: datetime | None = None
     send_at_local: SendAtLocal | None = None
     late: LateRecipients | None = None
@@ -248,6 +257,7 @@ class Broadcast(Outgoing, frozen=True, kw_only=True):
     created_at: datetime
     started_at: datetime | None = None
     finished_at: datetime | None = None
+    warnings: list[RequestWarning] = []
 
 
 class Broadcasts(Outgoing, frozen=True, kw_only=True):

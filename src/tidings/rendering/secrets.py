@@ -33,6 +33,11 @@ def secret_paths(schema: Mapping[str, Any] | None, variables: Mapping[str, Any])
     return [list(path) for path in found]
 
 
+def may_be_secret(schema: Mapping[str, Any] | None, name: str) -> bool:
+    """Whether a variable whose value is not known yet may contain a secret. If in doubt, it may."""
+    return _MARK in msgspec.json.encode(schema) and _may_be_marked(schema or {}, name)
+
+
 def all_paths(variables: Mapping[str, Any]) -> list[list[str]]:
     """The paths if all variables are secret."""
     return [[name] for name, value in variables.items() if value is not None]

@@ -25,6 +25,9 @@ PROVIDED = PREFERENCE_LINKS | {"recipient_time_zone"}
 The time zone is null if it is not known.
 """
 
+BODIES = ("html", "text")
+"""The fields of an email that must show a link to unsubscribe."""
+
 _NEVER_RIGHT = frozenset(
     {"SyntaxError", "UnknownFilter", "UnknownTest", "UnknownFunction", "TemplateNotFound"}
 )
@@ -114,6 +117,15 @@ class TemplateReader:
         asked = [field.source for field in self._fields] if source is None else [source]
         partials = self._partials.values() if source is None or uses_partials(source) else ()
         return {use.path[0] for each in (*asked, *partials) for use in self._uses(each)}
+
+    def without_unsubscribe_link(self, form: Form) -> list[str]:
+        """The fields of a form that need a link to unsubscribe or to the preferences, but have none."""
+        fields = form.fields().items() if form.unsubscribes_by_link else ()
+        return [
+            name
+            for name, source in fields
+            if name in BODIES and not PREFERENCE_LINKS & self.used_variables(source)
+        ]
 
     def sample(self, given: Mapping[str, Any], lacking: Iterable[str] = ()) -> dict[str, Any]:
         """The `given` values, with examples for the others that the template uses, and for the `lacking`."""

@@ -40,6 +40,16 @@ LATER = datetime.now(UTC) + timedelta(hours=1)
             "invalid_request",
             "$.notification.email.attachments[0].content",
         ),
+        (
+            {"notification": {"email": {"cc": ["boss@example.com"]}}},
+            "invalid_request",
+            "$.notification.email.cc",
+        ),
+        (
+            {"notification": {"email": {"bcc": ["boss@example.com"]}}},
+            "invalid_request",
+            "$.notification.email.bcc",
+        ),
         ({"notification": {"email": {"sender": "nobody"}}}, "unknown_sender", "$.notification.email.sender"),
         ({"send_at": "2027-01-01T00:00:00"}, "naive_time", "$.send_at"),
         ({"send_at": (LATER + timedelta(days=400)).isoformat()}, "too_far_ahead", "$.send_at"),
@@ -75,6 +85,56 @@ async def test_required_category(caster: Caster, audience: Audience, world: Worl
     await caster.wait_for(confirmed.json()["id"], "finished", people=0)
 
 
+async def test_unknown_category(caster: Caster, audience: Audience, world: World):
+    """A broadcast, its dry run and its test reject an unknown category alike, until it is added."""
+    await world.templates.add(
+        "/templates", {"id": audience.id, "category": audience.id, "content": {"en": NEWS}}
+    )
+    for field, content in (
+        ("category", {"content": NEWS, "category": audience.id}),
+        ("template_id", {"content": None, "template_id": audience.id}),
+    ):
+        test = {"to": f"{audience.id}@example.com", "notification": {"channel": "email", **content}}
+        for answer in (
+            await caster.post(audience, notification=content),
+            await caster.post(audience, notification=content, dry_run=True),
+            await caster.http.post("/v1/broadcasts/test", json=test),
+        ):
+            assert (answer.status_code, answer.json()["code"]) == (422, "unknown_category")
+            assert answer.json()["errors"][0]["field"] == f"$.notification.{field}"
+    assert (await world.users.http.put(f"/categories/{audience.id}", json={"name": "News"})).is_success
+    await caster.send(audience, notification={"category": audience.id})
+
+
+@pytest.mark.parametrize(
+    "schema",
+    [
+        {"properties": {"person": {"properties": {"pin": {"writeOnly": True}}}}},
+        {"properties": {"person": {"writeOnly": True}}},
+        {
+            "properties": {"person": {"$ref": "#/$defs/person"}},
+            "$defs": {"person": {"properties": {"pin": {"writeOnly": True}}}},
+        },
+    ],
+)
+async def test_secret_attributes(caster: Caster, audience: Audience, world: World, schema: dict[str, Any]):
+    """A template that marks an attribute of the recipient as secret is rejected, also in a test."""
+    content = {"en": {"email": {"subject": "Your PIN", "text": "{{ person.pin | default(0) }}"}}}
+    await world.templates.add("/templates", {"id": audience.id, "content": content, "schema": schema})
+    test = {
+        "to": f"{audience.id}@example.com",
+        "notification": {"channel": "email", "template_id": audience.id},
+    }
+    for answer in (
+        await caster.post(audience, notification={"content": None, "template_id": audience.id}),
+        await caster.http.post("/v1/broadcasts/test", json=test),
+    ):
+        assert (answer.status_code, answer.json()["errors"][0]["field"]) == (
+            422,
+            "$.notification.template_id",
+        )
+
+
 async def test_dry_run(caster: Caster, audience: Audience, world: World):
     """A dry run counts who would get the broadcast and why the others would not, and sends nothing."""
     _, opted_out, *_ = await audience.join(*people(3), {})
@@ -82,7 +142,12 @@ async def test_dry_run(caster: Caster, audience: Audience, world: World):
     assert (await world.users.http.put(f"/users/{opted_out}/preferences", json=off)).is_success
     answer = await caster.post(audience, request_id=None, dry_run=True)
     assert answer.status_code == httpx.codes.OK, answer.text
-    assert answer.json() == {"recipients": 2, "skipped": {"no_address": 1, "opted_out": 1}, "exact": True}
+    plan = answer.json()
+    assert (plan["recipients"], plan["skipped"], plan["exact"]) == (
+        2,
+        {"no_address": 1, "opted_out": 1},
+        True,
+    )
 
 
 async def test_test_to_yourself(caster: Caster, audience: Audience, world: World):

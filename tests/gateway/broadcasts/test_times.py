@@ -61,6 +61,25 @@ async def test_recipients_who_are_late(caster: Caster, audience: Audience):
     assert found["progress"]["ends_at"] > datetime.now(UTC).isoformat()
 
 
+async def test_pause_before_the_start_makes_no_recipient_late(
+    caster: Caster, audience: Audience, admin: asyncpg.Connection
+):
+    """A broadcast that is paused before its start, and resumed after the local time, skips no recipient."""
+    await audience.join(*people(1, time_zone=BERLIN))
+    broadcast_id = await caster.send(audience, send_at_local=wall(BERLIN, days=2), late="skip")
+    await caster.change(broadcast_id, "pause")
+    three_days_pass = """
+        update broadcasts
+        set starts_at = starts_at - interval '3 days', listing_at = listing_at - interval '3 days',
+            request = jsonb_set(request, '{send_at_local}', to_jsonb($2::text))
+        where id = $1
+        """
+    await admin.execute(three_days_pass, UUID(broadcast_id), wall(BERLIN, days=-1))
+    await caster.change(broadcast_id, "resume")
+    await caster.report(await caster.created(broadcast_id, 1))
+    await caster.wait_for(broadcast_id, "finished", sent=1, skipped=0)
+
+
 @pytest.mark.parametrize(
     ("wall_time", "started_at", "due_at"),
     [

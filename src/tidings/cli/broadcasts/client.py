@@ -7,7 +7,7 @@ from uuid import UUID
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from tidings.cli.broadcasts.tables import plan_words, show_broadcast, show_list, show_plan
+from tidings.cli.broadcasts.tables import plan_words, show_broadcast, show_list, show_plan, show_warnings
 from tidings.cli.output import answer
 from tidings.cli.target import Target
 from tidings.client.api.broadcasts import BroadcastsClient
@@ -24,9 +24,11 @@ async def plan(target: Target, wanted: NewBroadcast, *, as_json: bool) -> None:
 
 
 async def count(target: Target, wanted: NewBroadcast) -> str:
-    """The number of users who would get a broadcast, for the confirmation."""
+    """The number of users who would get a broadcast, for the confirmation. Prints the warnings."""
     async with target.open() as tidings:
-        return plan_words(await tidings.broadcasts.plan(wanted))
+        planned = await tidings.broadcasts.plan(wanted)
+    show_warnings(planned.warnings)
+    return plan_words(planned)
 
 
 async def start(target: Target, wanted: NewBroadcast, *, as_json: bool) -> None:

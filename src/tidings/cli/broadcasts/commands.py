@@ -33,7 +33,7 @@ def broadcasts() -> None:
 def start(*, wanted: "NewBroadcast", dry_run: bool, yes: bool, as_json: bool, target: "Target") -> None:
     """Send a notification to everyone in an audience.
 
-    The command first shows how many users would get it, and asks for confirmation. Each user gets it once.
+    The command first shows how many users would get it and any warnings, and asks for confirmation.
     """
     from tidings.cli.broadcasts import client
 

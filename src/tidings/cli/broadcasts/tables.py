@@ -2,13 +2,23 @@
 
 from collections.abc import Sequence
 
+import click
+
 from tidings.cli.output import counted, moment, out, table
 from tidings.contracts.broadcasts import Broadcast, BroadcastOutcome, BroadcastPlan
 from tidings.contracts.contents import INLINE_ID
+from tidings.contracts.warnings import RequestWarning
 
 
 def show_plan(plan: BroadcastPlan) -> None:
     out(plan_words(plan))
+    show_warnings(plan.warnings)
+
+
+def show_warnings(warnings: Sequence[RequestWarning]) -> None:
+    """Print warnings to the standard error, where scripts do not take them for the result."""
+    for one in warnings:
+        click.secho(f"Warning: {one.message} ({one.code})", fg="yellow", err=True)
 
 
 def plan_words(plan: BroadcastPlan) -> str:
@@ -31,16 +41,19 @@ def show_broadcast(one: Broadcast) -> None:
     out(f"{one.id}  {one.status}" + (f" ({one.status_because})" if one.status_because else ""))
     progress, sent = one.progress, one.notification
     local = one.send_at_local and f"{one.send_at_local.isoformat()} in each user's time zone"
+    version = f" (version {one.template_version})" if one.template_version else ""
     lines = {
         "name": one.name,
-        "sends": f"{sent.template_id or INLINE_ID} by {sent.channel} to {one.audience}",
+        "sends": f"{sent.template_id or INLINE_ID}{version} by {sent.channel} to {one.audience}",
         "start": local or (one.send_at and moment(one.send_at)),
         "people": f"{progress.people:,}" + ("" if progress.complete else " so far"),
         **{outcome.replace("_", " "): _count(one, outcome) for outcome in BroadcastOutcome},
         "speed": progress.per_second and f"{progress.per_second:,} a second",
+        "delayed": one.waiting_because and f"because {one.waiting_because}",
         "ends": progress.ends_at and f"about {moment(progress.ends_at)}",
     }
     table([(f"  {name}", words) for name, words in lines.items() if words])
+    show_warnings(one.warnings)
 
 
 def _count(one: Broadcast, outcome: BroadcastOutcome) -> str | None:

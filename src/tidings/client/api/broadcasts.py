@@ -31,7 +31,7 @@ class BroadcastsClient:
         self._http = http
 
     async def send(self, broadcast: NewBroadcast) -> Broadcast:
-        """Send a notification to everyone in an audience, each recipient once.
+        """Send a notification to everyone in an audience.
 
         With a `request_id`, you can repeat the call at any time, even after a crash. Without one, it is only
         retried while the gateway is not responding.

@@ -17,6 +17,8 @@ from tidings.contracts.audiences import (
     AudienceReachQuery,
     AudienceSlice,
     AudienceSliceQuery,
+    Reachable,
+    ReachableQuery,
 )
 from tidings.contracts.base import is_slug
 from tidings.contracts.kept_contacts import contact_key, kept_contact
@@ -128,16 +130,6 @@ class UsersClient:
             self._existing[user_id] = True
         return found
 
-    async def cache_contacts(self, user_ids: Sequence[str]) -> None:
-        """Let the user service cache contacts that workers will need within a minute.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
-        for start in range(0, len(user_ids), MAX_IDS):
-            query = ContactQuery(user_ids=list(user_ids[start : start + MAX_IDS]))
-            await self._http.call("POST", "/contacts", body=query)
-
     async def category(self, category_id: str) -> Category | None:
         """A category; None if there is no such category. Changes are seen within about two seconds.
 
@@ -148,8 +140,18 @@ class UsersClient:
         """
         await self._refresh()
         known = self.categories.get(category_id)
-        if known is not None or category_id in self._unknown_categories or not is_slug(category_id):
+        if known is not None or category_id in self._unknown_categories:
             return known
+        return await self.stored_category(category_id)
+
+    async def stored_category(self, category_id: str) -> Category | None:
+        """A category as the user service has it at this moment; None if there is no such category.
+
+        Raises:
+            RemoteUnavailable: the user service is not responding.
+        """
+        if not is_slug(category_id):
+            return None
         try:
             found = await self._http.read(Category, f"/categories/{category_id}")
         except RemoteProblem as refused:
@@ -298,6 +300,15 @@ class UsersClient:
         """
         path = f"/audience-reach/{quote(audience_id, safe='')}"
         return (await self._http.call("POST", path, body=query, attempts=3)).read(AudienceReach)
+
+    async def reachable(self, query: ReachableQuery) -> Reachable:
+        """The users who can get a notification now. The service caches their contacts for a minute.
+
+        Raises:
+            RemoteProblem: `unknown_category` or `unknown_sender`, or a 404 of an earlier release.
+            RemoteUnavailable: the user service is not responding.
+        """
+        return (await self._http.call("POST", "/reachable-users", body=query)).read(Reachable)
 
     async def _look_up(self, user_ids: Sequence[str]) -> Sequence[Contact | None]:
         wanted = dict.fromkeys(user_ids)

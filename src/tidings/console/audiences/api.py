@@ -122,7 +122,7 @@ async def change_members(
 
 @post("/audiences/{audience_id:str}/delete", status_code=200)
 async def delete_audience(audience_id: FromPath[str], context: Visitor, pages: Pager) -> Response[Any]:
-    """Delete an audience, unless the filter of another one uses it."""
+    """Delete an audience, unless a broadcast or the filter of another audience uses it."""
     try:
         await context.tidings.audiences.delete(audience_id)
     except RemoteProblem as refused:

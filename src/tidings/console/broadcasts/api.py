@@ -13,7 +13,16 @@ from litestar.types import ControllerRouterHandler
 
 from tidings.client.http import RemoteProblem
 from tidings.console.broadcasts.new import NEW_BROADCAST_ROUTES
-from tidings.console.broadcasts.words import OUTCOMES, STATES, counts_of, done_of, title_of, wall_clock, why
+from tidings.console.broadcasts.words import (
+    OUTCOMES,
+    STATES,
+    counts_of,
+    done_of,
+    held_words,
+    title_of,
+    wall_clock,
+    why,
+)
 from tidings.console.layout.pages import Pages, address_of
 from tidings.console.layout.people import names_of
 from tidings.console.layout.request_context import RequestContext
@@ -66,6 +75,7 @@ async def show_broadcast(
         **_shown(broadcast),
         path_of=path,
         counts=counts_of(broadcast.progress),
+        on_hold=held_words(broadcast.progress),
         local=wall_clock(broadcast.send_at_local),
         outcome=wanted,
         reason=reason,

@@ -83,6 +83,12 @@ def done_of(progress: BroadcastProgress) -> int:
     return progress.people - progress.waiting - progress.on_hold
 
 
+def held_words(progress: BroadcastProgress) -> str:
+    """Why notifications are on hold, with their numbers."""
+    held = (one for one in progress.reasons if one.outcome is BroadcastOutcome.ON_HOLD)
+    return joined(f"{one.count:,} {why(one.reason)}" for one in held)
+
+
 def skipped_words(skipped: Mapping[str, int]) -> str:
     """Why other people get nothing: "118 opted out, 12 no address or device"."""
     return joined(f"{count:,} {why(reason)}" for reason, count in skipped.items())

@@ -28,13 +28,16 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.accept.acceptance import Acceptance
 from tidings.gateway.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.broadcasts import examples
+from tidings.gateway.broadcasts.conditions import with_newer_template, with_outages
 from tidings.gateway.broadcasts.planner import BroadcastPlanner, fingerprint_of
 from tidings.gateway.broadcasts.recipients import RecipientStore
 from tidings.gateway.broadcasts.store import BroadcastStore, StoredBroadcast
 from tidings.gateway.broadcasts.worker import BroadcastWorkers
 from tidings.gateway.credentials.reach import owner_for
+from tidings.gateway.explain.outages import OutageFinder
 from tidings.gateway.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
 from tidings.gateway.limits.middleware import usage_of
+from tidings.gateway.providers.client import ProviderReader
 from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.examples import example_of
@@ -54,7 +57,7 @@ DOWN = "`database_unavailable`"
 AWAY = "`database_unavailable`, `users_unavailable` or `templates_unavailable`: Retry after `Retry-After`"
 CONTENT = (
     "`invalid_request`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, `archived_template`, "
-    "`missing_variable`, `invalid_variables`"
+    "`missing_variable`, `invalid_variables`, `unknown_category`"
 )
 INVALID = (
     f"{CONTENT}, `missing_request_id`, `idempotency_key_reused`, `unknown_audience`, `required_category`, "
@@ -66,6 +69,7 @@ Caller = Request[Principal, None, State]
 Keeping = NamedDependency[BroadcastStore]
 Planning = NamedDependency[BroadcastPlanner]
 Working = NamedDependency[BroadcastWorkers]
+Outages = NamedDependency[OutageFinder]
 Key = Annotated[
     str | None,
     HeaderParameter(
@@ -114,9 +118,10 @@ async def send_broadcast(
     broadcasts: Keeping,
     broadcast_planner: Planning,
     broadcast_workers: Working,
+    provider_reader: NamedDependency[ProviderReader],
     idempotency_key: Key = None,
 ) -> Response[Broadcast | BroadcastPlan]:
-    """Sends a notification to everyone in an audience, each recipient once, with the priority `bulk`.
+    """Sends a notification to everyone in an audience, with the priority `bulk`.
 
     You can safely send the same request again, even after weeks: the response is the same broadcast, and
     nothing is sent twice. Users who join the audience after the start do not get it.
@@ -124,7 +129,7 @@ async def send_broadcast(
     key = data.request_id if idempotency_key is None else read_key(idempotency_key)
     if data.dry_run:
         planned = await broadcast_planner.plan(data, key or "dry-run", request.user)
-        return Response(await broadcast_planner.count(planned), status_code=200)
+        return Response(await broadcast_planner.count(planned, provider_reader), status_code=200)
     if key is None:
         message = (
             "Add a `request_id`, such as `terms-2027`, or an Idempotency-Key header. It makes the request "
@@ -166,9 +171,9 @@ async def test_broadcast(
     acceptance: NamedDependency[Acceptance],
 ) -> Accepted:
     """Sends the notification of a broadcast to one recipient, immediately."""
-    wanted = await broadcast_planner.test(data, request.user)
+    wanted, warnings = await broadcast_planner.test(data, request.user)
     accepted, _ = await acceptance.accept(wanted, None, request.user, usage_of(request))
-    return accepted
+    return msgspec.structs.replace(accepted, warnings=warnings)
 
 
 @get(
@@ -180,8 +185,10 @@ async def test_broadcast(
     responses=refusals({400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`", 503: DOWN}),
 )
 async def list_broadcasts(
+    *,
     request: Caller,
     broadcasts: Keeping,
+    outage_finder: Outages,
     status: InState = None,
     cursor: Cursor = None,
     limit: PageSize = 50,
@@ -191,7 +198,7 @@ async def list_broadcasts(
         owner_for(request.user), status=status, before=position_of(cursor), limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
-    return Broadcasts(broadcasts=page, next_cursor=next_cursor)
+    return Broadcasts(broadcasts=await with_outages(page, outage_finder), next_cursor=next_cursor)
 
 
 @get(
@@ -202,9 +209,16 @@ async def list_broadcasts(
     operation_class=example_of(answer=examples.BROADCAST),
     responses=refusals({404: UNKNOWN, 503: DOWN}),
 )
-async def read_broadcast(broadcast_id: FromPath[str], request: Caller, broadcasts: Keeping) -> Broadcast:
+async def read_broadcast(
+    broadcast_id: FromPath[str],
+    request: Caller,
+    broadcasts: Keeping,
+    broadcast_planner: Planning,
+    outage_finder: Outages,
+) -> Broadcast:
     """Returns a broadcast with its progress: the number of recipients by outcome."""
-    return await _found(broadcasts, broadcast_id, request.user)
+    (found,) = await with_outages([await _found(broadcasts, broadcast_id, request.user)], outage_finder)
+    return await with_newer_template(found, broadcast_planner.templates)
 
 
 @get(
@@ -271,13 +285,19 @@ async def pause_broadcast(
     tags=TAGS,
     summary="Resume a broadcast",
     operation_class=example_of(answer=examples.BROADCAST),
-    responses=refusals({404: UNKNOWN, 409: ENDED, 503: DOWN}),
+    responses=refusals({403: SENDER_NOT_ALLOWED, 404: UNKNOWN, 409: ENDED, 503: AWAY}),
 )
 async def resume_broadcast(
-    broadcast_id: FromPath[str], request: Caller, broadcasts: Keeping, broadcast_workers: Working
+    broadcast_id: FromPath[str],
+    request: Caller,
+    broadcasts: Keeping,
+    broadcast_planner: Planning,
+    broadcast_workers: Working,
 ) -> Broadcast:
     """Continues with the recipients who have not got the notification yet."""
     found = await _found(broadcasts, broadcast_id, request.user)
+    if request.user.senders and (message := await broadcasts.message(found.id)):
+        await broadcast_planner.check_sender(message, request.user)
     if await broadcasts.resume(found.id, actor=request.user.owner):
         broadcast_workers.wake()
     return await _going_on(broadcasts, broadcast_id, request.user)

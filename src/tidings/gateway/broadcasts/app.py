@@ -7,6 +7,7 @@ from typing import Final
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.accept.acceptance import Acceptance
 from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.broadcasts.checks import RunningChecks
 from tidings.gateway.broadcasts.counts import CountStore
 from tidings.gateway.broadcasts.halting import BroadcastHalter
 from tidings.gateway.broadcasts.listing import AudienceLister
@@ -39,7 +40,7 @@ async def open_broadcasts(
     workers = BroadcastWorkers(
         database,
         AudienceLister(database, users, outbox),
-        BroadcastSender(database, acceptance, users, outbox),
+        BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), outbox),
         BroadcastHalter(database, canceller, outbox),
     )
     async with background(

@@ -7,7 +7,7 @@ once. Any gateway can read the next part of the audience. If it is killed, anoth
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import datetime
 from typing import Any, Final
 from uuid import UUID
 
@@ -16,21 +16,18 @@ import structlog
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.audiences import AudienceSlice, AudienceSliceQuery
-from tidings.contracts.broadcasts import PERSON, NewBroadcast, SkipReason
+from tidings.contracts.audiences import AudienceDefinition, AudienceSlice, AudienceSliceQuery
+from tidings.contracts.broadcasts import PERSON, NewBroadcast
 from tidings.gateway.broadcasts.counts import change_counts
 from tidings.gateway.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
-from tidings.gateway.broadcasts.store import pause
+from tidings.gateway.broadcasts.watching import pause_automatically
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.kit.database import Connection, Database
-from tidings.kit.ids import first_id_at
 
 BATCH_TIMEOUT: Final = 10.0
 LEASE_SECONDS: Final = 10.0
 """After this time, another gateway reads a part of an audience that was not stored."""
 UNKNOWN_AUDIENCE: Final = "unknown_audience"
-LONGEST_IMPORT: Final = timedelta(minutes=1)
-"""If a user was being added when the broadcast started, the id was created at most this long before."""
 
 log = structlog.get_logger(__name__)
 
@@ -42,9 +39,10 @@ class _Part:
     id: UUID
     request: dict[str, Any]
     message: dict[str, Any]
-    started_at: datetime
+    planned_start: datetime
     listed_after: UUID | None
     listed_up_to: UUID | None
+    definitions: dict[str, Any] | None
     looked_again: bool
 
 
@@ -67,12 +65,17 @@ class AudienceLister:
         if row is None:
             return False
         part = _Part(**row)
+        if part.looked_again and part.listed_up_to is not None:
+            # A gateway of an earlier release wants the newest users again, but they may have joined since.
+            await self._add(part, AudienceSlice(people=[], up_to=part.listed_up_to), [])
+            return True
         request = msgspec.convert(part.request, NewBroadcast)
         query = AudienceSliceQuery(
             after=part.listed_after,
             up_to=part.listed_up_to,
             channel=request.notification.channel,
             details=PERSON in part.message["variables"],
+            definitions=msgspec.convert(part.definitions, dict[str, AudienceDefinition] | None),
         )
         try:
             found = await self._users.audience_slice(request.audience, query)
@@ -80,24 +83,23 @@ class AudienceLister:
             if not isinstance(error, RemoteProblem) or error.code != UNKNOWN_AUDIENCE:
                 log.warning("audience_waits", broadcast_id=str(part.id), error=str(error))
                 return False
-            if part.listed_up_to is None or not part.looked_again:
-                await self._refuse(part.id, error)
-                return True
-            # The audience was deleted after all of it had been read.
-            found = AudienceSlice(people=[], next=None, up_to=part.listed_up_to)
-        lister = recipient_lister(request, part.started_at)
+            await self._refuse(part.id, error)
+            return True
+        lister = recipient_lister(request, part.planned_start)
         await self._add(part, found, [lister(one) for one in found.people])
         return True
 
     async def _refuse(self, broadcast_id: UUID, refused: RemoteProblem) -> None:
         because = f"Cannot read the audience: {refused.problem.detail}"
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            if await pause(connection, self._outbox, broadcast_id, because, actor="gateway"):
-                log.error("broadcast_paused", broadcast_id=str(broadcast_id), because=because)
+            await pause_automatically(connection, self._outbox, broadcast_id, because)
 
     async def _add(self, part: _Part, found: AudienceSlice, listed: Sequence[ListedRecipient]) -> None:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            moved = await connection.fetchval(_MOVE_ON, part.id, part.listed_after, found.next, found.up_to)
+            position = (part.listed_after, found.next, found.up_to)
+            moved = await connection.fetchval(
+                _MOVE_ON, part.id, *position, msgspec.to_builtins(found.definitions)
+            )
             if moved is not None:  # otherwise another gateway was faster, or the broadcast was stopped
                 await add_recipients(connection, part.id, listed)
 
@@ -116,24 +118,15 @@ async def add_recipients(
         [one.details for one in listed],
     )
     known = {row["user_id"] for row in added}
-    rest = [one.user_id for one in listed if one.user_id not in known]
+    rest = [(one.user_id, one.address, one.due_at, one.details) for one in listed if one.user_id not in known]
     if rest:
-        added += await connection.fetch(_SKIP, broadcast_id, rest, SkipReason.SAME_ADDRESS)
+        added += await connection.fetch(_SKIP, broadcast_id, *map(list, zip(*rest, strict=True)))
     counted = Counter((SKIPPED, row["skipped"]) if row["skipped"] else (PENDING, "") for row in added)
     await change_counts(connection, broadcast_id, counted)
 
 
-async def look_again(connection: Connection, broadcast_id: UUID, started_at: datetime) -> None:
-    """Request that the newest users of an audience are read again, in the transaction of `connection`.
-
-    If an import was running when the broadcast started, it may have added users with ids that were already
-    passed.
-    """
-    await connection.execute(_LOOK_AGAIN, broadcast_id, first_id_at(started_at - LONGEST_IMPORT))
-
-
 # This statement starts scheduled broadcasts. It also reads the audience of paused ones, which must be the
-# audience at the start.
+# audience at the start. Local times are compared with the planned start, which a pause does not delay.
 _CLAIM = """
 update broadcasts
 set listing_at = clock_timestamp() + make_interval(secs => $1),
@@ -147,26 +140,28 @@ where id = any(array(
         and (status in ('scheduled', 'running') or status = 'paused' and started_at is not null)
     order by listing_at limit 1 for update skip locked
 ))
-returning id, request, message, started_at, listed_after, listed_up_to, looked_again
+returning id, request, message, least(starts_at, started_at) as planned_start, listed_after, listed_up_to,
+    definitions, looked_again
 """
+# `looked_again` keeps gateways of earlier releases from reading the newest users again at the end.
 _MOVE_ON = """
 update broadcasts
 set listed_after = coalesce($3, listed_after), listed_up_to = $4,
-    listing_at = case when $3::uuid is null then null else clock_timestamp() end
+    listing_at = case when $3::uuid is null then null else clock_timestamp() end,
+    definitions = case when $3::uuid is not null then coalesce(definitions, $5) end,
+    looked_again = $3::uuid is null
 where id = $1 and listing_at is not null and listed_after is not distinct from $2
     and status in ('running', 'paused')
 returning id
 """
-# In the order of ids, so that the first of several users with the same address gets the notification.
+# In the order of ids, so that the first of several users with the same address holds it.
 _ADD = """
 insert into broadcast_recipients (broadcast_id, user_id, address, due_at, skipped, details)
 select $1, * from unnest($2::uuid[], $3::uuid[], $4::timestamptz[], $5::text[], $6::jsonb[])
 on conflict do nothing returning user_id, skipped
 """
 _SKIP = """
-insert into broadcast_recipients (broadcast_id, user_id, skipped) select $1, unnest($2::uuid[]), $3
+insert into broadcast_recipients (broadcast_id, skipped, user_id, shared_address, shared_due_at, details)
+select $1, 'same_address', * from unnest($2::uuid[], $3::uuid[], $4::timestamptz[], $5::jsonb[])
 on conflict (user_id, broadcast_id) do nothing returning user_id, skipped
-"""
-_LOOK_AGAIN = """
-update broadcasts set looked_again = true, listed_after = $2, listing_at = clock_timestamp() where id = $1
 """

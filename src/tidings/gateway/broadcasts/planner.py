@@ -1,10 +1,12 @@
 """Checks new broadcasts, once for all recipients, and counts the users who would get them."""
 
+import asyncio
+from collections import Counter
 from collections.abc import Awaitable
 from datetime import datetime, timedelta, timezone, tzinfo
 from hashlib import sha256
 from time import monotonic
-from typing import Any, Final, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
 
 import msgspec
@@ -22,13 +24,20 @@ from tidings.contracts.broadcasts import (
     NewBroadcastTest,
 )
 from tidings.contracts.codes import Priority
+from tidings.contracts.email import EmailOptions
+from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.senders import choose_sender
+from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Category
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.timing import timing_of
+from tidings.gateway.broadcasts.checks import SECRET_PERSON, has_secret_person
 from tidings.gateway.broadcasts.store import PlannedBroadcast
+from tidings.gateway.broadcasts.warnings import in_notification, warnings_about
+from tidings.gateway.providers.client import ProviderReader
 from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     ContentTooLarge,
@@ -53,12 +62,22 @@ LISTING_TIME: Final = timedelta(minutes=10)
 T = TypeVar("T")
 
 
+class _Checked(NamedTuple):
+    """The notification of a broadcast that passed the checks, without a recipient."""
+
+    request: NewNotification
+    message: DeliveryMessage
+    category: Category
+    warnings: list[RequestWarning]
+
+
 class BroadcastPlanner:
     """Checks broadcasts before they are stored."""
 
     def __init__(self, resolver: RequestResolver, users: UsersClient) -> None:
         self._resolver = resolver
         self._users = users
+        self.templates = resolver.templates
 
     async def plan(self, new: NewBroadcast, key: str, caller: Principal) -> PlannedBroadcast:
         """Check the content, the audience and the times of a broadcast.
@@ -71,24 +90,23 @@ class BroadcastPlanner:
         """
         starts_at = await _start(new)
         storable(new)
-        try:
-            request = await self._request(new.notification, key)
-            message, category_id = await self._resolver.prototype(request, caller)
-        except ProblemError as error:
-            error.errors = [_within(fault) for fault in error.errors]
-            raise
-        _check_message(msgspec.json.encode(message), message.secrets)
-        category = await self._asked(self._users.category(category_id))
+        _, message, category, warnings = await self._check(new.notification, key, caller)
         _check_category(new, category)
         wanted = AudienceSliceQuery(limit=1, channel=message.channel)
         await self._asked(self._users.audience_slice(new.audience, wanted))
         requested = message.email.sender if message.email else None
-        sender = choose_sender(requested, category.sender if category else None, caller.senders).id
         return PlannedBroadcast(
-            new, key, fingerprint_of(new), message, starts_at, category=category_id, sender=sender
+            request=new,
+            key=key,
+            fingerprint=fingerprint_of(new),
+            message=message,
+            starts_at=starts_at,
+            category=category.id,
+            sender=choose_sender(requested, category.sender, caller.senders).id,
+            warnings=warnings,
         )
 
-    async def count(self, planned: PlannedBroadcast) -> BroadcastPlan:
+    async def count(self, planned: PlannedBroadcast, providers: ProviderReader) -> BroadcastPlan:
         """Count the users who would get the broadcast now, and why others would not, for about 5 seconds.
 
         Raises:
@@ -98,32 +116,37 @@ class BroadcastPlanner:
         query = AudienceReachQuery(
             channel=planned.message.channel, category=planned.category, sender=planned.sender
         )
-        ends = monotonic() + COUNTING_SECONDS
+        countries, ends = Counter[str](), monotonic() + COUNTING_SECONDS
         while True:
             part = await self._asked(self._users.audience_reach(planned.request.audience, query))
             recipients += part.reachable
+            countries.update(part.countries)
             for reason in skipped:
                 skipped[reason] += getattr(part, reason)
             if part.next is None or monotonic() > ends:
                 break
             query = msgspec.structs.replace(query, after=part.next, up_to=part.up_to)
         found = {reason: count for reason, count in skipped.items() if count}
-        return BroadcastPlan(recipients=recipients, skipped=found, exact=part.next is None)
+        waits = await providers.waits_of(
+            planned.message, recipients=recipients, countries=countries, starts_at=planned.starts_at
+        )
+        return BroadcastPlan(
+            recipients=recipients, skipped=found, exact=part.next is None, warnings=planned.warnings + waits
+        )
 
-    async def test(self, wanted: NewBroadcastTest, caller: Principal) -> NewNotification:
-        """The request that sends the notification of a broadcast to one recipient.
+    async def test(
+        self, wanted: NewBroadcastTest, caller: Principal
+    ) -> tuple[NewNotification, list[RequestWarning]]:
+        """The request that sends the notification of a broadcast to one recipient, and its warnings.
 
         Raises:
-            Unprocessable: there is no such recipient.
+            Unprocessable: there is no such recipient, or the broadcast would be rejected.
+            ContentTooLarge: the content is too large for a broadcast.
             Forbidden: the caller may not store the recipient.
             Unavailable: the user service or the template service is not responding.
         """
-        try:
-            request = await self._request(wanted.notification, str(new_id()))
-            await self._resolver.prototype(request, caller)  # before a new recipient is stored
-        except ProblemError as error:
-            error.errors = [_within(fault) for fault in error.errors]
-            raise
+        # The checks come first, so that a rejected test stores no new recipient.
+        request, *_, warnings = await self._check(wanted.notification, str(new_id()), caller)
         named = msgspec.structs.replace(
             request, to=wanted.to, user_id=wanted.user_id, priority=Priority.NORMAL
         )
@@ -131,21 +154,52 @@ class BroadcastPlanner:
         variables = request.variables
         if PERSON in variables:
             variables = variables | {PERSON: await self._details(UUID(user_id), request)}
-        return msgspec.structs.replace(named, to=None, user_id=user_id, variables=variables)
+        return msgspec.structs.replace(named, to=None, user_id=user_id, variables=variables), warnings
+
+    async def check_sender(self, message: DeliveryMessage, caller: Principal) -> None:
+        """Check that a caller can use the sender of a stored broadcast.
+
+        Raises:
+            Forbidden: `sender_not_allowed`.
+            Unavailable: the user service or the template service is not responding.
+        """
+        category = message.content.category if message.content else None
+        if category is None:
+            template = await self.templates.compiled(message.template_id, message.template_version)
+            category = template.category if template else None
+        await self._resolver.senders.check_again(message, category, caller.senders)
+
+    async def _check(self, notification: BroadcastNotification, key: str, caller: Principal) -> _Checked:
+        """The checks that a broadcast, its dry run and its test share."""
+        try:
+            request = await self._request(notification, key)
+            message, category_id = await self._resolver.prototype(request, caller)
+            category = await self._asked(self._users.stored_category(category_id))
+            if category is None:
+                raise _unknown_category(category_id, request.template_id)
+        except ProblemError as error:
+            error.errors = [_within(fault) for fault in error.errors]
+            raise
+        template = None
+        if request.template_id is not None:
+            template = await self.templates.compiled(request.template_id, message.template_version)
+        _check_message(message, template)
+        warnings = await asyncio.to_thread(warnings_about, request, template, category)
+        return _Checked(request, message, category, warnings)
 
     async def _request(self, notification: BroadcastNotification, key: str) -> NewNotification:
         """The request for one recipient. If the template uses `person`, its details are still empty."""
         if PERSON in notification.variables:
             message = "Leave out `person`. Tidings fills it in for each recipient"
             raise invalid_field("$.variables.person", message)
-        for number, file in enumerate(notification.email.attachments if notification.email else []):
-            if file.content is not None:
-                message = "A broadcast cannot store files. Use attachments with a `url`, or link to them"
-                raise invalid_field(f"$.email.attachments[{number}].content", message)
+        if notification.email is not None:
+            _check_email(notification.email)
         variables = notification.variables
-        if notification.template_id and await self._resolver.templates.uses(notification.template_id, PERSON):
+        if notification.template_id and await self.templates.uses(notification.template_id, PERSON):
             variables = variables | {PERSON: {"name": None, "locale": None, "external_id": None}}
         fields = msgspec.structs.asdict(notification) | {"priority": Priority.BULK, "variables": variables}
+        if notification.content is not None and notification.content.fill_unsubscribe_url is None:
+            fields["content"] = msgspec.structs.replace(notification.content, fill_unsubscribe_url=True)
         return NewNotification(request_id=key, **fields)
 
     async def _details(self, user_id: UUID, request: NewNotification) -> dict[str, Any] | None:
@@ -191,7 +245,34 @@ async def _start(new: NewBroadcast) -> datetime:
     return send_at if new.send_at else max(now(), send_at - LISTING_TIME)
 
 
-def _check_message(encoded: bytes, secrets: list[list[str]]) -> None:
+def _check_email(options: EmailOptions) -> None:
+    for number, file in enumerate(options.attachments):
+        if file.content is not None:
+            message = "A broadcast cannot store files. Use attachments with a `url`, or link to them"
+            raise invalid_field(f"$.email.attachments[{number}].content", message)
+    for name in ("cc", "bcc"):
+        if getattr(options, name):
+            message = (
+                "A broadcast cannot have copies: each recipient's email would be copied, with that "
+                "recipient's link to unsubscribe. Add the address to the audience, or send it a test"
+            )
+            raise invalid_field(f"$.email.{name}", message)
+
+
+def _unknown_category(category_id: str, template_id: str | None) -> ProblemError:
+    missing = f"There is no category {category_id}"
+    if template_id is not None:
+        missing += f", which the template {template_id} names"
+    message = f"{missing}. Correct the name, or add the category with PUT /v1/categories/{category_id}"
+    return invalid_field("$.template_id" if template_id else "$.category", message, code="unknown_category")
+
+
+def _check_message(common: DeliveryMessage, template: CompiledTemplate | None) -> None:
+    encoded, secrets = msgspec.json.encode(common), common.secrets
+    if template is not None and has_secret_person(template, common):
+        raise invalid_field(
+            "$.notification.template_id", f"{SECRET_PERSON}. Send single notifications instead"
+        )
     if secrets:
         message = "A broadcast cannot contain values that the template marks as secret"
         raise invalid_fields(
@@ -205,8 +286,8 @@ def _check_message(encoded: bytes, secrets: list[list[str]]) -> None:
         )
 
 
-def _check_category(new: NewBroadcast, category: Category | None) -> None:
-    if category is not None and category.required and not new.confirm_required:
+def _check_category(new: NewBroadcast, category: Category) -> None:
+    if category.required and not new.confirm_required:
         raise Unprocessable(
             f"Recipients cannot turn off the category {category.id}. For news and offers, use another "
             "category. If everyone has to get this notification, set `confirm_required`",
@@ -215,4 +296,4 @@ def _check_category(new: NewBroadcast, category: Category | None) -> None:
 
 
 def _within(fault: FieldFault) -> FieldFault:
-    return FieldFault(field=f"$.notification{fault.field.removeprefix('$')}", message=fault.message)
+    return FieldFault(field=in_notification(fault.field), message=fault.message)

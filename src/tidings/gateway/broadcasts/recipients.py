@@ -14,6 +14,7 @@ from tidings.contracts.broadcasts import (
     SkipReason,
 )
 from tidings.contracts.codes import Status
+from tidings.gateway.broadcasts.addresses import pass_on
 from tidings.gateway.broadcasts.store import BY_KEY
 from tidings.kit.database import Connection, Database
 
@@ -54,12 +55,18 @@ class RecipientStore:
         return [_recipient(row) for row in rows]
 
 
+async def next_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
+    """The users whom `take_due` would take now."""
+    await connection.execute(BY_KEY)
+    return [row["user_id"] for row in await connection.fetch(_NEXT, broadcast_id, limit)]
+
+
 async def take_due(
     connection: Connection, broadcast_id: UUID, *, limit: int, round_number: int
 ) -> Sequence[asyncpg.Record]:
     """Take the next recipients who are due, in the transaction that creates their notifications.
 
-    `round_number` is the broadcast's `round`. Returns the `user_id` and the `details` of each recipient.
+    `round_number` is the broadcast's `round`. Returns each recipient's `user_id`, `address` and `details`.
     """
     await connection.execute(BY_KEY)
     rows: Sequence[asyncpg.Record] = await connection.fetch(_TAKE, broadcast_id, limit, round_number)
@@ -72,7 +79,8 @@ async def forget_recipient(connection: Connection, user_id: UUID) -> None:
     The user's rows stay without personal data, so that the numbers still add up. If there is no notification
     yet, the row counts as skipped. Rows that are locked now are left to the next search for the user's data.
     """
-    await connection.execute(_FORGET, user_id, SkipReason.ERASED)
+    for unused in await connection.fetch(_FORGET, user_id, SkipReason.ERASED):
+        await pass_on(connection, unused["broadcast_id"], [unused["address"]])
 
 
 def _recipient(row: asyncpg.Record) -> BroadcastRecipient:
@@ -122,12 +130,16 @@ union all (
 )
 order by position limit $4
 """
+_NEXT = """
+select user_id from broadcast_recipients where broadcast_id = $1 and due_at <= now()
+order by due_at, user_id limit $2
+"""
 # Rows that an erasure has locked are left out, because the erasure removes their users. All rows exist, so
 # nothing is inserted: `on conflict` always finds a row by its key. PostgreSQL has no statistics about a new
 # broadcast, so an `update` might compare all of its recipients with each one that is due.
 _TAKE = """
 with due as materialized (
-    select user_id, details from broadcast_recipients
+    select user_id, address, details from broadcast_recipients
     where broadcast_id = $1 and due_at <= now()
     order by due_at, user_id limit $2 for update skip locked
 ), taken as (
@@ -135,21 +147,23 @@ with due as materialized (
     on conflict (user_id, broadcast_id) do update
     set due_at = null, details = null, cancelled_by_pause = null, round = $3
 )
-select user_id, details from due
+select user_id, address, details from due
 """
 _FORGET = """
 with theirs as materialized (
-    select broadcast_id, coalesce(skipped, '') as reason,
+    select broadcast_id, address, coalesce(skipped, '') as reason,
         case when due_at is not null then 'pending' when skipped is not null then 'skipped' end as status
     from broadcast_recipients where user_id = $1 for update skip locked
 ), forgotten as (
     update broadcast_recipients r
     set user_id = gen_random_uuid(), address = null, details = null, due_at = null,
-        skipped = case when theirs.status is not null then $2 end
+        shared_address = null, shared_due_at = null, skipped = case when theirs.status is not null then $2 end
     from theirs where r.user_id = $1 and r.broadcast_id = theirs.broadcast_id
+), counted as (
+    insert into broadcast_changes (broadcast_id, status, reason, change)
+    select broadcast_id, status, reason, -1 from theirs where status is not null
+    union all
+    select broadcast_id, 'skipped', $2, 1 from theirs where status is not null
 )
-insert into broadcast_changes (broadcast_id, status, reason, change)
-select broadcast_id, status, reason, -1 from theirs where status is not null
-union all
-select broadcast_id, 'skipped', $2, 1 from theirs where status is not null
+select broadcast_id, address from theirs where status = 'pending' and address is not null
 """

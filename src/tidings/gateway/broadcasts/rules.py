@@ -67,7 +67,7 @@ def recipient_lister(
 ) -> Callable[[AudienceMember], ListedRecipient]:
     """Returns a function that decides when a user in the audience is due, or why the user is skipped.
 
-    A local time has only passed if it was before the start of the broadcast, however long sending takes.
+    A local time has only passed if it was before `started_at`, however long sending takes.
     """
     by_zone: dict[str | None, datetime | None] = {}
 
@@ -83,14 +83,14 @@ def recipient_lister(
         if due_at is None:
             return ListedRecipient(member.user_id, None, None, SkipReason.TOO_LATE)
         shared = request.once_per is OncePer.ADDRESS
-        address = _digest(member.address_key) if shared else None
+        address = digest_of(member.address_key) if shared else None
         return ListedRecipient(member.user_id, address, due_at, details=member.details)
 
     return listed
 
 
-def _digest(address_key: str) -> UUID:
-    # In an index with a million rows, 16 bytes take a third of the space that the key would take.
+def digest_of(address_key: str) -> UUID:
+    """The form in which an address is stored. It takes a third of the space that the key would take."""
     return UUID(bytes=sha256(address_key.encode()).digest()[:16])
 
 
@@ -177,7 +177,7 @@ def progress_of(
     rate = _total(found, _REACHED) / seconds if seconds > 0 else 0.0
     left = waiting + totals["on_hold"]
     ends_at = None
-    if rate and left and complete and status is BroadcastStatus.RUNNING:
+    if rate and complete and status is BroadcastStatus.RUNNING and _is_moving(counts):
         ends_at = max(now() + timedelta(seconds=left / rate), last_due_at or now())
     return BroadcastProgress(
         people=sum(totals.values()),
@@ -187,6 +187,12 @@ def progress_of(
         ends_at=ends_at,
         **totals,
     )
+
+
+def _is_moving(counts: Counts) -> bool:
+    """Whether recipients are left, and the speed so far says when they are done."""
+    parked = {reason for (status, reason), count in counts.items() if status == Status.PARKED and count}
+    return counts.get((PENDING, ""), 0) + untried(counts) > 0 and parked <= {Reason.QUIET_HOURS}
 
 
 def _total(

@@ -3,49 +3,56 @@
 This way, a pause, a stop and opt-outs take effect within seconds, and tables and queues stay small.
 """
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any, Final
+from uuid import UUID
 
 import asyncpg
 import msgspec
 import structlog
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.client.internal.users import UsersClient
-from tidings.contracts.broadcasts import PERSON, BroadcastStatus
+from tidings.contracts.broadcasts import PERSON, BroadcastStatus, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.accept.acceptance import Acceptance
+from tidings.gateway.broadcasts.addresses import settle_addresses
+from tidings.gateway.broadcasts.checks import RunningChecks, Unfit
 from tidings.gateway.broadcasts.counts import change_counts, read_counts
-from tidings.gateway.broadcasts.listing import look_again
-from tidings.gateway.broadcasts.recipients import take_due
+from tidings.gateway.broadcasts.recipients import next_due, take_due
 from tidings.gateway.broadcasts.rules import CREATED, PENDING, Counts, held, room_for, untried
 from tidings.gateway.broadcasts.store import finish
-from tidings.gateway.broadcasts.watching import WATCHED
+from tidings.gateway.broadcasts.watching import WATCHED, pause_automatically
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.outbox.store import NewRow, add_notifications
 from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
 
-BATCH_TIMEOUT: Final = 10.0
+BATCH_TIMEOUT: Final = 20.0
+"""The time for a step, including its requests to other services."""
 MOST_AT_ONCE: Final = 1_000
 SLICE_SECONDS: Final = 0.25
 FULL_SECONDS: Final = 0.2
 IDLE_SECONDS: Final = 0.5
+UNCHECKED_SECONDS: Final = 1.0
 
 log = structlog.get_logger(__name__)
+
+
+class _OthersAreDue(Exception):
+    """Rolls back a step, because the next recipients changed while they were checked."""
 
 
 class BroadcastSender:
     """Creates notifications for the recipients who are due."""
 
     def __init__(
-        self, database: Database, acceptance: Acceptance, users: UsersClient, outbox: CallbackOutbox
+        self, database: Database, acceptance: Acceptance, checks: RunningChecks, outbox: CallbackOutbox
     ) -> None:
         self._database = database
         self._outbox = outbox
-        self._users = users
+        self._checks = checks
         self._acceptance = acceptance
 
     async def work(self) -> bool:
@@ -54,44 +61,88 @@ class BroadcastSender:
         Raises:
             Unavailable: the database is not responding.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            # A pause and other gateways wait for this lock until the notifications are committed.
-            broadcast = await connection.fetchrow(_NEXT)
-            if broadcast is None:
-                return False
-            rows = await _step(connection, self._outbox, broadcast)
-        # Otherwise, workers would request the contacts in small groups, which costs five times as much.
-        with suppress(RemoteUnavailable, RemoteProblem):
-            await self._users.cache_contacts([row.message.user_id for row in rows])
-        self._acceptance.hand_over(rows)
+        with suppress(_OthersAreDue):
+            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+                broadcast = await connection.fetchrow(_NEXT)
+                if broadcast is None:
+                    return False
+                rows = await self._step(connection, broadcast)
+            self._acceptance.hand_over(rows)
         return True
 
+    async def _step(self, connection: Connection, broadcast: asyncpg.Record) -> Sequence[NewRow]:
+        broadcast_id, common = broadcast["id"], msgspec.convert(broadcast["message"], DeliveryMessage)
+        counts, size = await _counts(connection, broadcast_id), _size(broadcast)
+        # Wait until there is room for all of them. Many small steps would cost several times as much.
+        is_full = size > room_for(counts, asleep=await connection.fetchval(_ASLEEP, common.channel))
+        user_ids = [] if is_full else await next_due(connection, broadcast_id, limit=size)
+        try:
+            is_sending = user_ids or untried(counts) + held(counts)
+            present = await self._checks.addresses(common, user_ids) if is_sending else None
+        except Unavailable as error:
+            log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=error.detail)
+            await connection.execute(_POSTPONE, broadcast_id, UNCHECKED_SECONDS)
+            return []
+        # A pause waits for this lock until the notifications are committed, but not for the other services.
+        locked = await connection.fetchrow(_LOCK, broadcast_id, broadcast["round"])
+        if locked is None:
+            return []
+        if isinstance(present, Unfit):
+            await pause_automatically(connection, self._outbox, broadcast_id, present.because)
+        elif user_ids:
+            return await _create(connection, broadcast, common, user_ids, present)
+        elif locked["complete"] and not _open(counts := await _counts(connection, broadcast_id)):
+            await finish(connection, self._outbox, broadcast_id, BroadcastStatus.FINISHED)
+            log.info(
+                "broadcast_finished", broadcast_id=str(broadcast_id), created=counts.get((CREATED, ""), 0)
+            )
+        else:
+            await connection.execute(_POSTPONE, broadcast_id, FULL_SECONDS if is_full else IDLE_SECONDS)
+        return []
 
-async def _step(
-    connection: Connection, outbox: CallbackOutbox, broadcast: asyncpg.Record
+
+async def _create(
+    connection: Connection,
+    broadcast: asyncpg.Record,
+    common: DeliveryMessage,
+    user_ids: Sequence[UUID],
+    present: Mapping[UUID, UUID] | None,
 ) -> Sequence[NewRow]:
-    counts = (await read_counts(connection, [broadcast["id"]])).get(broadcast["id"], {})
-    rate = broadcast["request"].get("per_second")
-    size = MOST_AT_ONCE if rate is None else min(MOST_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
-    # Wait until there is room for all of them. Many small steps would cost several times as much.
-    if size > room_for(counts, asleep=await connection.fetchval(_ASLEEP, broadcast["channel"])):
-        await connection.execute(_POSTPONE, broadcast["id"], FULL_SECONDS)
+    """Create the notifications of these users. `present` are their addresses, if those are known."""
+    broadcast_id, request = broadcast["id"], broadcast["request"]
+    due = await take_due(connection, broadcast_id, limit=len(user_ids), round_number=broadcast["round"])
+    if {one["user_id"] for one in due}.difference(user_ids):
+        raise _OthersAreDue
+    if present is not None and request.get("once_per") != OncePer.PERSON:
+        due = await settle_addresses(connection, broadcast_id, due, present)
+    rows = _rows(broadcast, common, due)
+    if not rows:
         return []
-    due = await take_due(connection, broadcast["id"], limit=size, round_number=broadcast["round"])
-    if not due:
-        await _rest_or_finish(connection, outbox, broadcast, counts)
-        return []
-    rows = _rows(broadcast, due)
+    created = (await _counts(connection, broadcast_id)).get((CREATED, ""), 0)
     await add_notifications(connection, rows)
-    await change_counts(connection, broadcast["id"], {(PENDING, ""): -len(rows), (CREATED, ""): len(rows)})
-    watched = [row.message.notification_id for row in rows[: max(0, WATCHED - counts.get((CREATED, ""), 0))]]
+    await change_counts(connection, broadcast_id, {(PENDING, ""): -len(rows), (CREATED, ""): len(rows)})
+    watched = [row.message.notification_id for row in rows[: max(0, WATCHED - created)]]
     first, last = (watched[0], watched[-1]) if watched else (None, None)
-    await connection.execute(_MOVE_ON, broadcast["id"], len(rows) / rate if rate else 0.0, first, last)
+    rate = request.get("per_second")
+    await connection.execute(_MOVE_ON, broadcast_id, len(rows) / rate if rate else 0.0, first, last)
     return rows
 
 
-def _rows(broadcast: asyncpg.Record, due: Sequence[asyncpg.Record]) -> list[NewRow]:
-    common = msgspec.convert(broadcast["message"], DeliveryMessage)
+def _size(broadcast: asyncpg.Record) -> int:
+    """The number of notifications that one step creates."""
+    rate: int | None = broadcast["request"].get("per_second")
+    return MOST_AT_ONCE if rate is None else min(MOST_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
+
+
+async def _counts(connection: Connection, broadcast_id: UUID) -> Counts:
+    return (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+
+
+def _open(counts: Counts) -> int:
+    return counts.get((PENDING, ""), 0) + untried(counts) + held(counts)
+
+
+def _rows(broadcast: asyncpg.Record, common: DeliveryMessage, due: Sequence[asyncpg.Record]) -> list[NewRow]:
     accepted_at, headers = now(), trace_headers()
     rows = []
     for recipient in due:
@@ -117,33 +168,29 @@ def _variables(common: dict[str, Any], details: dict[str, Any] | None) -> dict[s
     return common if details is None else {**common, PERSON: details}
 
 
-async def _rest_or_finish(
-    connection: Connection, outbox: CallbackOutbox, broadcast: asyncpg.Record, counts: Counts
-) -> None:
-    open_ones = counts.get((PENDING, ""), 0) + untried(counts) + held(counts)
-    if open_ones or not broadcast["complete"]:
-        await connection.execute(_POSTPONE, broadcast["id"], IDLE_SECONDS)
-    elif not broadcast["looked_again"]:
-        await look_again(connection, broadcast["id"], broadcast["started_at"])
-    else:
-        await finish(connection, outbox, broadcast["id"], BroadcastStatus.FINISHED)
-        log.info(
-            "broadcast_finished", broadcast_id=str(broadcast["id"]), created=counts.get((CREATED, ""), 0)
-        )
-
-
+# The advisory lock gives the step to one gateway. `materialized` keeps it from locking more than one.
 _NEXT = """
-select id, owner, request, message, round, started_at, looked_again, listing_at is null as complete,
-    request #>> '{notification,channel}' as channel
-from broadcasts where status = 'running' and due_at <= clock_timestamp()
-order by due_at limit 1 for no key update skip locked
+with due as materialized (
+    select id from broadcasts where status = 'running' and due_at <= clock_timestamp() order by due_at
+)
+select id, owner, request, message, round from broadcasts
+where id = (
+    select id from due where pg_try_advisory_xact_lock(hashtext(current_schema), hashtext(id::text)) limit 1
+)
+"""
+_LOCK = """
+select listing_at is null as complete from broadcasts
+where id = $1 and status = 'running' and round = $2 and due_at <= clock_timestamp() for no key update
 """
 # All broadcasts on a channel share its waiting queues.
 _ASLEEP = """
 select coalesce(sum(count), 0)::bigint from broadcast_counts c join broadcasts b on b.id = c.broadcast_id
 where c.status = 'parked' and c.reason = 'quiet_hours' and b.request #>> '{notification,channel}' = $1
 """
-_POSTPONE = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"
+_POSTPONE = """
+update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2)
+where id = $1 and status = 'running'
+"""
 # With a maximum speed, the next notifications are due when these have used up their time. After a delay, at
 # most one second is caught up.
 _MOVE_ON = """

@@ -13,6 +13,7 @@ from tidings.contracts.base import given
 from tidings.contracts.broadcasts import Broadcast, BroadcastProgress, BroadcastStatus, NewBroadcast
 from tidings.contracts.callbacks import BroadcastNews
 from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.broadcasts.counts import read_counts
 from tidings.gateway.broadcasts.rules import progress_of
 from tidings.gateway.callbacks.outbox import CallbackOutbox
@@ -47,6 +48,7 @@ class PlannedBroadcast:
     starts_at: datetime
     category: str
     sender: str
+    warnings: list[RequestWarning]
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,14 +68,15 @@ class BroadcastStore:
 
     async def add(self, planned: PlannedBroadcast, caller: Principal) -> tuple[StoredBroadcast, bool]:
         """Store a new broadcast; the second value is False if an earlier request had the same key."""
-        # Leave out fields that were not given, because older gateways reject unknown fields.
+        # Older gateways reject unknown fields, so leave out those that were not given or are in the message.
         request = msgspec.to_builtins(given(planned.request))
+        request["notification"].get("content", {}).pop("fill_unsubscribe_url", None)
         message = msgspec.to_builtins(planned.message)
         async with self._database.transaction() as connection:
             row = await connection.fetchrow(
                 _INSERT,
                 *(new_id(), caller.owner, caller.sandbox, planned.key, planned.fingerprint, request, message),
-                *(planned.starts_at, now()),
+                *(planned.starts_at, now(), msgspec.to_builtins(planned.warnings)),
             )
             if row is not None:
                 detail = {"audience": planned.request.audience, "name": planned.request.name}
@@ -105,6 +108,11 @@ class BroadcastStore:
             row = await connection.fetchrow(_READ, broadcast_id, owner)
             return None if row is None else (await _with_progress(connection, [row]))[0]
 
+    async def message(self, broadcast_id: UUID) -> DeliveryMessage | None:
+        """The common parts of the notifications of a broadcast; None if it has ended."""
+        async with self._database.connection() as connection:
+            return msgspec.convert(await connection.fetchval(_MESSAGE, broadcast_id), DeliveryMessage | None)
+
     async def pause(self, broadcast_id: UUID, *, actor: str) -> bool:
         """Pause a broadcast; returns whether it was scheduled or running."""
         async with self._database.transaction() as connection:
@@ -130,6 +138,25 @@ class BroadcastStore:
         async with self._database.connection() as connection:
             (broadcast,) = await _with_progress(connection, [row])
         return StoredBroadcast(broadcast, row["fingerprint"])
+
+
+class BroadcastNeeds:
+    """Finds the live broadcasts that still need an audience or a sender."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def of_audience(self, audience_id: str) -> list[str]:
+        """The ids of up to ten broadcasts that have not read all of this audience yet."""
+        return await self._ids(_NEED_AUDIENCE, audience_id)
+
+    async def of_sender(self, sender_id: str) -> list[str]:
+        """The ids of up to ten broadcasts that name this sender and have not ended."""
+        return await self._ids(_NEED_SENDER, sender_id)
+
+    async def _ids(self, statement: str, needed: str) -> list[str]:
+        async with self._database.connection() as connection:
+            return [str(row["id"]) for row in await connection.fetch(statement, needed)]
 
 
 async def pause(
@@ -193,6 +220,7 @@ def _broadcast(row: asyncpg.Record, progress: BroadcastProgress) -> Broadcast:
         name=request.name,
         audience=request.audience,
         notification=request.notification,
+        template_version=row["template_version"] if request.notification.template_id else None,
         status=BroadcastStatus(row["status"]),
         status_because=row["status_because"],
         send_at=request.send_at,
@@ -206,12 +234,14 @@ def _broadcast(row: asyncpg.Record, progress: BroadcastProgress) -> Broadcast:
         created_at=row["created_at"],
         started_at=row["started_at"],
         finished_at=row["finished_at"],
+        warnings=msgspec.convert(row["warnings"], list[RequestWarning]),
     )
 
 
 # `seconds` is how long the broadcast has been running, without pauses. The speed is calculated from it.
 _SHOWN = """
 id, owner, key, fingerprint, sandbox, request, status, status_because, created_at, started_at, finished_at,
+warnings, (message ->> 'template_version')::integer as template_version,
 started_at is not null and (listing_at is null or looked_again) as complete,
 (active_seconds + coalesce(extract(epoch from clock_timestamp() - active_since), 0))::float8 as seconds,
 (select max(due_at) from broadcast_recipients r where r.broadcast_id = broadcasts.id and due_at is not null)
@@ -220,8 +250,8 @@ started_at is not null and (listing_at is null or looked_again) as complete,
 _INSERT = f"""
 insert into broadcasts
     (id, owner, sandbox, key, fingerprint, request, message, status, starts_at, listing_at,
-     created_at, updated_at)
-values ($1, $2, $3, $4, $5, $6, $7, 'scheduled', $8, $8, $9, $9)
+     created_at, updated_at, warnings)
+values ($1, $2, $3, $4, $5, $6, $7, 'scheduled', $8, $8, $9, $9, $10)
 on conflict (owner, key) do nothing
 returning {_SHOWN}
 """  # noqa: S608 - a constant of ours
@@ -234,9 +264,21 @@ select {_SHOWN} from broadcasts
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
 order by id desc limit $4
 """  # noqa: S608 - the same
+_MESSAGE = "select message from broadcasts where id = $1 and status in ('scheduled', 'running', 'paused')"
 _REST = """
 active_seconds = active_seconds + coalesce(extract(epoch from clock_timestamp() - active_since), 0),
 active_since = null
+"""
+_NEED_AUDIENCE = """
+select id from broadcasts
+where status in ('scheduled', 'running', 'paused') and not sandbox
+    and listing_at is not null and request ->> 'audience' = $1
+order by id limit 10
+"""
+_NEED_SENDER = """
+select id from broadcasts
+where status in ('scheduled', 'running', 'paused') and not sandbox and message #>> '{email,sender}' = $1
+order by id limit 10
 """
 _PAUSE = f"""
 update broadcasts
@@ -259,6 +301,7 @@ where id = $1 and status = 'paused' returning id
 """
 _STOP = f"""
 update broadcasts
-set status = 'stopped', status_because = null, due_at = clock_timestamp(), updated_at = $2, {_REST}
+set status = 'stopped', status_because = null, definitions = null, due_at = clock_timestamp(),
+    updated_at = $2, {_REST}
 where id = $1 and status in ('scheduled', 'running', 'paused') returning id
 """  # noqa: S608 - the same

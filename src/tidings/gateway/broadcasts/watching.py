@@ -1,22 +1,33 @@
-"""Pauses a broadcast if too many of its first notifications bounce, are rejected or are reported as spam."""
+"""Pauses a broadcast if too many of its first notifications fail or are reported as spam."""
 
 from typing import Final
+from uuid import UUID
 
 import msgspec
 import structlog
 from prometheus_client import Counter
 
 from tidings.contracts.broadcasts import NewBroadcast
+from tidings.contracts.codes import Reason
 from tidings.gateway.broadcasts.store import BY_KEY, pause
 from tidings.gateway.callbacks.outbox import CallbackOutbox
-from tidings.kit.database import Database
+from tidings.kit.database import Connection, Database
 
 BATCH_TIMEOUT: Final = 10.0
 WATCHED: Final = 1_000
 """The number of notifications that are watched, from the first one on."""
 ACTOR: Final = "gateway"
+REFUSALS: Final = (
+    Reason.RECIPIENT_REFUSED,
+    Reason.CONTENT_REFUSED,
+    Reason.ATTACHMENT_REFUSED,
+    Reason.RENDER_FAILED,
+    Reason.SENDER_NOT_ALLOWED,
+    Reason.UNKNOWN_SENDER,
+)
+"""The failures that count besides bounces and complaints. A block as spam is `content_refused`."""
 
-PAUSED = Counter("tidings_broadcasts_paused_total", "Broadcasts that were paused because of refusals")
+PAUSED = Counter("tidings_broadcasts_paused_total", "Broadcasts that Tidings paused automatically")
 
 log = structlog.get_logger(__name__)
 
@@ -35,20 +46,30 @@ class RefusalWatch:
                 return
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
-            rows = await connection.fetch(_REFUSED)
+            rows = await connection.fetch(_REFUSED, REFUSALS)
         for row in rows:
             if row["refused"] <= WATCHED * msgspec.convert(row["request"], NewBroadcast).stop_if_refused_over:
                 continue
             because = (
-                f"{row['refused']} of the first {WATCHED:,} notifications bounced, were rejected or were "
-                "reported as spam. Check the audience and the notification before you continue"
+                f"{row['refused']} of the first {WATCHED:,} notifications bounced, were rejected, could not "
+                "be rendered or were reported as spam. Check the audience and the notification before you "
+                "continue"
             )
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-                if await pause(connection, self._outbox, row["id"], because, actor=ACTOR):
+                if await pause_automatically(connection, self._outbox, row["id"], because):
                     # If a person resumes it, failures no longer pause it.
                     await connection.execute(_UNWATCH, row["id"])
-                    PAUSED.inc()
-                    log.warning("broadcast_paused", broadcast_id=str(row["id"]), because=because)
+
+
+async def pause_automatically(
+    connection: Connection, outbox: CallbackOutbox, broadcast_id: UUID, because: str
+) -> bool:
+    """Pause a broadcast so that operators are alerted; returns whether it was scheduled or running."""
+    is_paused = await pause(connection, outbox, broadcast_id, because, actor=ACTOR)
+    if is_paused:
+        PAUSED.inc()
+        log.warning("broadcast_paused", broadcast_id=str(broadcast_id), because=because)
+    return is_paused
 
 
 _UNWATCH = "update broadcasts set watched = false where id = $1"
@@ -67,7 +88,8 @@ from broadcasts b cross join lateral (
         limit 1
     ) as report on true
     where n.broadcast_id = b.id and n.id between b.first_notification and b.last_watched
-        and (n.status = 'bounced' or n.reason = 'recipient_refused' or complained)
+        and (n.status = 'bounced' or complained
+            or n.status in ('failed', 'dead_lettered') and n.reason = any($1::text[]))
 ) as found
 where b.status = 'running' and b.watched and b.first_notification is not null
     and found.refused > 0

@@ -46,3 +46,6 @@ create index notifications_by_broadcast on notifications (broadcast_id, status, 
 -- Recipients whose notification a pause has cancelled.
 create index broadcast_recipients_cancelled on broadcast_recipients (cancelled_by_pause)
     where cancelled_by_pause is not null;
+-- Users who are skipped because another recipient holds their address.
+create index broadcast_recipients_sharing on broadcast_recipients (broadcast_id, shared_address)
+    where shared_address is not null;

@@ -6,10 +6,8 @@ from typing import Any
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, Rendered, RenderWarning
 from tidings.contracts.templates import CompiledTemplate
-from tidings.rendering import PREFERENCE_LINKS, PROVIDED, TemplateReader
+from tidings.rendering import PROVIDED, TemplateReader
 from tidings.rendering.source import path_to
-
-_BODIES = ("html", "text")
 
 
 def render_warnings(
@@ -49,16 +47,15 @@ def _forms(
                 field=path_to(locale, channel, "text"),
                 message=f"the {channel} ({locale}) has no text, so it was generated from the html",
             )
-        for field, source in form.fields().items() if form.unsubscribes_by_link and not required else ():
-            if field in _BODIES and not PREFERENCE_LINKS & reader.used_variables(source):
-                yield RenderWarning(
-                    code="missing_unsubscribe_link",
-                    field=path_to(locale, channel, field),
-                    message=(
-                        f"the {field} ({locale}) has no unsubscribe link, but recipients can turn "
-                        f"its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"
-                    ),
-                )
+        for field in () if required else reader.without_unsubscribe_link(form):
+            yield RenderWarning(
+                code="missing_unsubscribe_link",
+                field=path_to(locale, channel, field),
+                message=(
+                    f"the {field} ({locale}) has no unsubscribe link, but recipients can turn "
+                    f"its category off. Link to {{ unsubscribe_url }} or {{ preferences_url }}"
+                ),
+            )
 
 
 def _messages(rendered: Rendered) -> Iterator[RenderWarning]:

@@ -89,7 +89,13 @@ async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: Pa
     request_max_body_size=MAX_FILTER_BYTES,
     responses={
         201: ResponseSpec(Audience, description="The audience was created"),
-        **refusals({409: "`too_many_audiences` or `other_kind_of_audience`", 413: TOO_LARGE, 422: INVALID}),
+        **refusals(
+            {
+                409: "`too_many_audiences`, `other_kind_of_audience` or `built_in_audience`",
+                413: TOO_LARGE,
+                422: INVALID,
+            }
+        ),
     },
 )
 async def put_audience(
@@ -126,7 +132,9 @@ async def read_audience(audience_id: FromPath[str], audience_store: Store) -> Au
     guards=WRITE,
     tags=TAGS,
     summary="Delete an audience",
-    responses=refusals({404: "`unknown_audience`: This is not a valid id", 409: "`audience_in_use`"}),
+    responses=refusals(
+        {404: "`unknown_audience`: This is not a valid id", 409: "`audience_in_use` or `built_in_audience`"}
+    ),
 )
 async def remove_audience(
     audience_id: FromPath[str], audience_store: Store, request: AuthenticatedRequest

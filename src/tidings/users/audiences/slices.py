@@ -17,21 +17,30 @@ from tidings.contracts.audiences import (
     AudienceReachQuery,
     AudienceSlice,
     AudienceSliceQuery,
+    Reachable,
+    ReachableQuery,
 )
-from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.codes import Channel
+from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
+from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
+from tidings.kit.phone_numbers import country_of
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
 from tidings.users.audiences.reach import fate_of
 from tidings.users.audiences.store import AudienceStore
-from tidings.users.audiences.walk import FIRST, Span, steps
+from tidings.users.audiences.walk import BY_KEY, FIRST, Span, steps
 from tidings.users.categories.api import CATEGORY
 from tidings.users.categories.store import CategoryStore
+from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.store import ContactStore
+from tidings.users.senders.api import SENDER
+from tidings.users.senders.store import SenderStore
 
 SLICE_SECONDS = 0.5
 """If few users match, a slice ends after this time and returns those it has found."""
 REACH_SECONDS = 1.0
+KEYS_TIMEOUT = 4.0
 
 _GREATEST = "select id from users order by id desc limit 1"
 _MEMBERS = """
@@ -44,6 +53,7 @@ _MEMBERS = """
         ) as person
     )
 """
+_KEYS = "select id, {key} from users where id = any($1::uuid[]) and {has_address}"
 # Only ASCII letters are converted to lower case, as in the digests of opt-outs.
 _DIGEST = """
     encode(sha256((select salt from address_salt) || convert_to(lower({address} collate "C"), 'UTF8')), 'hex')
@@ -75,9 +85,37 @@ class AudienceSlices:
         Raises:
             NotFound: there is no such audience.
         """
-        selection = await self._audiences.selection(audience_id)
+        snapshot = query.definitions or await self._audiences.snapshot(audience_id)
+        selection = await self._audiences.selection_in(audience_id, snapshot)
         span = Span(start=query.after or FIRST, end=query.up_to or await self._greatest())
-        return await self._read(selection, span, query)
+        found = await self._read(selection, span, query)
+        if found.next is None or query.definitions:
+            return found
+        return msgspec.structs.replace(found, definitions=snapshot)
+
+    async def reachable(
+        self, query: ReachableQuery, finder: ContactFinder, senders: SenderStore
+    ) -> Reachable:
+        """The users who can get a notification now, with the keys of their addresses.
+
+        Raises:
+            NotFound: there is no such category, or no such sender.
+        """
+        category = CATEGORY.found(await self._categories.find(query.category), query.category)
+        sender = choose_sender(query.sender, category.sender, query.key_senders).id
+        if sender != DEFAULT_SENDER:
+            SENDER.found(await senders.find(sender), sender)
+        contacts = await finder.find(query.user_ids)
+        ids = [
+            user_id
+            for user_id, contact in contacts.items()
+            if fate_of(contact, category, sender, query.channel) == "reachable"
+        ]
+        statement = _KEYS.format(key=_key(query.channel), has_address=has_address(query.channel))
+        async with self._database.transaction(limit=KEYS_TIMEOUT) as connection:
+            await connection.execute(BY_KEY)
+            rows = await connection.fetch(statement, ids)
+        return Reachable(address_keys={UUID(bytes=user_id.bytes): key for user_id, key in rows})
 
     async def reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
         """Count how many of the next users of an audience can get a notification, and why others cannot.
@@ -90,19 +128,23 @@ class AudienceSlices:
         sender = query.sender or category.sender or DEFAULT_SENDER
         end, after, until = query.up_to or await self._greatest(), query.after, monotonic() + REACH_SECONDS
         everyone, fates = AudienceSliceQuery(channel=query.channel), Counter[str]()
+        countries, by_phone = Counter[str](), ADDRESS_FIELDS[query.channel].address == "phone"
         while True:
             part = await self._read(selection, Span(start=after or FIRST, end=end), everyone)
             contacts = await self._contacts.contacts([person.user_id for person in part.people])
-            fates.update(fate_of(contact, category, sender, query.channel) for contact in contacts.values())
+            for contact in contacts.values():
+                fate = fate_of(contact, category, sender, query.channel)
+                fates[fate] += 1
+                if by_phone and contact.phone and fate == "reachable":
+                    countries[country_of(contact.phone) or ""] += 1
             after = part.next
             if after is None or monotonic() >= until:
-                return AudienceReach(**fates, next=after, up_to=end)
+                return AudienceReach(**fates, countries=dict(countries), next=after, up_to=end)
 
     async def _read(self, selection: Selection, span: Span, query: AudienceSliceQuery) -> AudienceSlice:
-        column = address_column(query.channel)
         members = _MEMBERS.format(
             has_address=has_address(query.channel),
-            key="users.id::text" if column is None else _DIGEST.format(address=column),
+            key=_key(query.channel),
             details=_DETAILS if query.details else "null",
         )
 
@@ -127,8 +169,15 @@ class AudienceSlices:
             return await connection.fetchval(_GREATEST) or FIRST
 
 
+def _key(channel: Channel) -> str:
+    """The SQL expression for the `address_key` of a user."""
+    column = address_column(channel)
+    return "users.id::text" if column is None else _DIGEST.format(address=column)
+
+
 @post(
     "/audience-slices/{audience_id:str}",
+    request_max_body_size=None,  # `definitions` can contain hundreds of filters
     guards=[requires("audiences:read"), only_services],
     status_code=200,
     include_in_schema=False,
@@ -153,4 +202,20 @@ async def read_reach(
     return await slices.reach(audience_id, data)
 
 
-ROUTES: list[ControllerRouterHandler] = [read_slice, read_reach]
+@post(
+    "/reachable-users",
+    guards=[requires("audiences:read"), only_services],
+    status_code=200,
+    include_in_schema=False,
+)
+async def read_reachable(
+    data: JSONBody[ReachableQuery],
+    slices: NamedDependency[AudienceSlices],
+    contact_finder: NamedDependency[ContactFinder],
+    sender_store: NamedDependency[SenderStore],
+) -> Reachable:
+    """Returns the users who can get a notification now, and caches their contacts. Broadcasts use this."""
+    return await slices.reachable(data, contact_finder, sender_store)
+
+
+ROUTES: list[ControllerRouterHandler] = [read_slice, read_reach, read_reachable]

@@ -1,14 +1,16 @@
 """SQL for audiences and their filters."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
+from typing import Any
 
 import asyncpg
 import msgspec
 
-from tidings.contracts.audiences import MAX_AUDIENCES, Audience, NewAudience
+from tidings.contracts.audiences import MAX_AUDIENCES, Audience, AudienceDefinition, NewAudience
+from tidings.contracts.broadcasts import EVERYONE
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
-from tidings.kit.errors import Conflict
+from tidings.kit.errors import Conflict, NotFound
 from tidings.kit.http.resources import Resource
 from tidings.users.audiences.filters.nodes import Condition, Field, Node, Operator, conditions_in
 from tidings.users.audiences.filters.reading import read_filter
@@ -17,10 +19,12 @@ from tidings.users.audiences.filters.sql import Definition, Selection, selection
 
 AUDIENCE = Resource("audience", code="unknown_audience")
 
+_ALL_USERS: dict[str, object] = {"all": []}
 _PAGE = "select id, name, filter from audiences where $1::text is null or id > $1 order by id limit $2"
 _READ = "select id, name, filter from audiences where id = $1"
 _READ_SOME = "select id, number, filter from audiences where id = any($1)"
 _READ_ALL = "select id, number, filter from audiences"
+_LISTS = "select number from audiences where number = any($1)"
 # Readers do not wait for this lock. A second writer waits, so that it sees the changes of the first one.
 _ONE_WRITER = "lock table audiences in share row exclusive mode"
 _PUT = """
@@ -28,7 +32,7 @@ _PUT = """
     on conflict (id) do update set name = excluded.name, filter = excluded.filter
     returning id, name, filter
 """
-_REMOVE = "delete from audiences where id = $1 returning number, filter is null as is_list"
+_REMOVE = "delete from audiences where id = $1 returning number, filter"
 _EMPTY_LATER = "insert into deleted_audiences (number) values ($1)"
 
 
@@ -56,24 +60,23 @@ class AudienceStore:
         """Add or replace an audience; returns whether it is new.
 
         Raises:
-            Conflict: `too_many_audiences`, or `other_kind_of_audience`.
+            Conflict: `too_many_audiences`, `other_kind_of_audience` or `built_in_audience`.
             Unprocessable: the filter is not valid.
         """
-        node = None if new.filter is None else read_filter(new.filter)
+        node = _node(new.filter)
+        if audience_id == EVERYONE and new.filter != _ALL_USERS:
+            raise _built_in()
         async with self._database.transaction() as connection:
             await connection.execute(_ONE_WRITER)
-            known = {row["id"]: _definition(row) for row in await connection.fetch(_READ_ALL)}
+            known = {row["id"]: _node(row["filter"]) for row in await connection.fetch(_READ_ALL)}
             is_new = audience_id not in known
             if is_new and len(known) >= MAX_AUDIENCES:
                 message = f"There are {MAX_AUDIENCES} audiences, which is the limit. Delete one first"
                 raise Conflict(message, code="too_many_audiences")
             if not is_new:
-                _refuse_other_kind(
-                    audience_id, was_list=known[audience_id].node is None, is_list=node is None
-                )
+                _refuse_other_kind(audience_id, was_list=known[audience_id] is None, is_list=node is None)
             if node is not None:
-                nodes = {name: definition.node for name, definition in known.items()}
-                check_references(audience_id, node, nodes)
+                check_references(audience_id, node, known)
             (row,) = await connection.fetch(_PUT, audience_id, new.name, new.filter)
             action = "audience.created" if is_new else "audience.replaced"
             # Only the fields, because the values in a filter may be about people.
@@ -85,14 +88,15 @@ class AudienceStore:
         """Delete an audience, if it exists. Its members are deleted in the background.
 
         Raises:
-            Conflict: `audience_in_use` by filters of other audiences, which the error names.
+            Conflict: `audience_in_use` by filters of other audiences, which the error names, or
+                `built_in_audience`.
         """
         async with self._database.transaction() as connection:
             await connection.execute(_ONE_WRITER)
             users = [
                 row["id"]
                 for row in await connection.fetch(_READ_ALL)
-                if row["id"] != audience_id and audience_id in _named_in(_definition(row).node)
+                if row["id"] != audience_id and audience_id in _named_in(_node(row["filter"]))
             ]
             if users:
                 message = (
@@ -102,7 +106,9 @@ class AudienceStore:
             row = await connection.fetchrow(_REMOVE, audience_id)
             if row is None:
                 return
-            if row["is_list"]:
+            if audience_id == EVERYONE and row["filter"] == _ALL_USERS:
+                raise _built_in()
+            if row["filter"] is None:
                 await connection.execute(_EMPTY_LATER, row["number"])
             await record(connection, actor, "audience.deleted", audience_id)
 
@@ -121,10 +127,31 @@ class AudienceStore:
         Raises:
             NotFound: there is no such audience.
         """
+        return _read(await self.snapshot(audience_id))
+
+    async def snapshot(self, audience_id: str) -> dict[str, AudienceDefinition]:
+        """The `definitions` of an audience, in a form that a caller can store.
+
+        Raises:
+            NotFound: there is no such audience.
+        """
         async with self._database.connection() as connection:
-            found = await _definitions(connection, {audience_id})
+            found = await _snapshot(connection, {audience_id})
         AUDIENCE.found(found.get(audience_id), audience_id)
         return found
+
+    async def selection_in(self, audience_id: str, snapshot: Mapping[str, AudienceDefinition]) -> Selection:
+        """The users in an audience, by the filters that it had in a `snapshot`.
+
+        Raises:
+            NotFound: one of its lists has been deleted since.
+        """
+        lists = {one.number: name for name, one in snapshot.items() if one.filter is None}
+        async with self._database.connection() as connection:
+            gone = lists.keys() - {row["number"] for row in await connection.fetch(_LISTS, list(lists))}
+        if gone:
+            raise NotFound(f"The list {lists[min(gone)]} has been deleted", code="unknown_audience")
+        return selection_of(member_of(audience_id), _read(snapshot))
 
     async def selected_by(self, node: Node) -> Selection:
         """The users who match a filter that is not stored.
@@ -133,7 +160,7 @@ class AudienceStore:
             Unprocessable: the filter names an audience that does not exist.
         """
         async with self._database.connection() as connection:
-            definitions = await _definitions(connection, _named_in(node))
+            definitions = _read(await _snapshot(connection, _named_in(node)))
         check_references(None, node, {name: definition.node for name, definition in definitions.items()})
         return selection_of(node, definitions)
 
@@ -143,15 +170,15 @@ def member_of(audience_id: str) -> Condition:
     return Condition(path="$", said={}, field=Field.AUDIENCE, operator=Operator.IS, value=[audience_id])
 
 
-async def _definitions(connection: Connection, names: Collection[str]) -> dict[str, Definition]:
+async def _snapshot(connection: Connection, names: Collection[str]) -> dict[str, AudienceDefinition]:
     """The audiences with these ids, and all audiences that their filters name."""
-    found: dict[str, Definition] = {}
+    found: dict[str, AudienceDefinition] = {}
     wanted = set(names)
     while wanted:
         rows = await connection.fetch(_READ_SOME, list(wanted))
-        new = {row["id"]: _definition(row) for row in rows}
+        new = {row["id"]: AudienceDefinition(number=row["number"], filter=row["filter"]) for row in rows}
         found |= new
-        wanted = {name for one in new.values() for name in _named_in(one.node)} - found.keys()
+        wanted = {name for one in _read(new).values() for name in _named_in(one.node)} - found.keys()
     return found
 
 
@@ -159,9 +186,17 @@ def _named_in(node: Node | None) -> set[str]:
     return {name for one in conditions_in(node) for name in one.audiences} if node else set()
 
 
-def _definition(row: asyncpg.Record) -> Definition:
-    said = row["filter"]
-    return Definition(row["number"], None if said is None else read_filter(said))
+def _read(snapshot: Mapping[str, AudienceDefinition]) -> dict[str, Definition]:
+    return {name: Definition(one.number, _node(one.filter)) for name, one in snapshot.items()}
+
+
+def _node(said: dict[str, Any] | None) -> Node | None:
+    return None if said is None else read_filter(said)
+
+
+def _built_in() -> Conflict:
+    message = f"The audience {EVERYONE} is built in and always contains all users. Add another audience"
+    return Conflict(message, code="built_in_audience")
 
 
 def _audience(row: asyncpg.Record) -> Audience:

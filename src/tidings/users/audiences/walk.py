@@ -25,7 +25,7 @@ STEP_LIMIT = 10.0
 
 # A step needs a few rows by their keys. PostgreSQL may read whole tables instead, if it does not know yet how
 # large they are. These settings end with the transaction.
-_BY_KEY = """
+BY_KEY = """
     select set_config(setting, 'off', true) from unnest(
         array['enable_seqscan', 'enable_bitmapscan', 'enable_hashjoin', 'enable_mergejoin', 'jit']
     ) as setting
@@ -142,7 +142,7 @@ class _Statement:
 
     async def run(self, database: Database) -> Step:
         async with database.transaction(limit=STEP_LIMIT) as connection:
-            await connection.execute(_BY_KEY)
+            await connection.execute(BY_KEY)
             (row,) = await connection.fetch(self._sql, *self._parameters.values)
         if row["fit"] == self._limit:
             reached = row["last_fit"]
