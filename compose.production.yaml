@@ -43,7 +43,8 @@ x-environment: &environment
   TIDINGS_TEMPLATES_URL: http://templates:8002
   TIDINGS_EMAIL_URL: http://email:8003
   TIDINGS_PUSH_URL: http://push:8004
-  TIDINGS_INBOX_URL: ${COMPOSE_PROFILES:+http://inbox:8007} # only if the profile is on
+  # The gateway accepts these two channels if their variable has any value. `--profile inbox` does not set it.
+  TIDINGS_INBOX_URL: ${COMPOSE_PROFILES:+http://inbox:8007}
   TIDINGS_SMS_URL: ${SMS_REPLICAS:+http://sms:8008}
 
 services:
@@ -55,6 +56,8 @@ services:
       TIDINGS_BROKER_URL_FILE: /run/secrets/broker_url
       TIDINGS_GATEWAY_DATABASE_URL_FILE: /run/secrets/gateway_database_url
       TIDINGS_GATEWAY_BOOTSTRAP_API_KEY_FILE: /run/secrets/gateway_bootstrap_api_key
+      TIDINGS_GATEWAY_CONSOLE_SERVICE_URL: http://console:8005
+      TIDINGS_INTAKE_URL: http://intake:8006
     secrets: [service_secret, metrics_token, cache_url, broker_url, gateway_database_url, gateway_bootstrap_api_key]
     ports: ["127.0.0.1:8000-8001:8000"] # one for each replica
     healthcheck:
@@ -143,7 +146,8 @@ services:
       resources: { limits: { cpus: "1", memory: 512M } }
 
   # Starts only with SMS_REPLICAS=2 in the file .env. It needs the file secrets/sms-providers.toml, and
-  # TIDINGS_SMS_COUNTRIES in tidings.env.
+  # TIDINGS_SMS_COUNTRIES in tidings.env. With SMS_REPLICAS=0, text messages are accepted and wait; to reject them,
+  # remove the line.
   sms:
     <<: *service
     command: [run, sms]

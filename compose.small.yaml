@@ -41,6 +41,8 @@ services:
       TIDINGS_TEMPLATES_DATABASE_URL_FILE: /run/secrets/templates_database_url
       TIDINGS_INBOX_DATABASE_URL_FILE: /run/secrets/inbox_database_url
       TIDINGS_INBOX_URL: http://127.0.0.1:8007
+      TIDINGS_INTAKE_URL: http://127.0.0.1:8006
+      TIDINGS_GATEWAY_CONSOLE_SERVICE_URL: http://127.0.0.1:8005
       TIDINGS_EMAIL_DKIM_KEY_FILE: /run/secrets/email_dkim_key
       TIDINGS_PUSH_VAPID_PRIVATE_KEY_FILE: /run/secrets/push_vapid_private_key
     ports: ["127.0.0.1:8000:8000", "127.0.0.1:8004:8004", "127.0.0.1:8005:8005", "587:2587", "465:2465"]

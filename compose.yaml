@@ -55,6 +55,8 @@ services:
       <<: *environment
       TIDINGS_GATEWAY_DATABASE_URL_FILE: /run/secrets/gateway_database_url
       TIDINGS_GATEWAY_BOOTSTRAP_API_KEY_FILE: /run/secrets/gateway_bootstrap_api_key
+      TIDINGS_GATEWAY_CONSOLE_SERVICE_URL: http://console:8005
+      TIDINGS_INTAKE_URL: http://intake:8006
     ports: ["127.0.0.1:8000:8000"]
     healthcheck:
       <<: *health

@@ -32,7 +32,7 @@ jobs:
         with:
           ref: ${{ inputs.tag }}
           persist-credentials: false
-      - run: gh release download "$TAG" --dir dist --pattern '*.whl' --pattern requirements.txt
+      - run: gh release download "$TAG" --dir dist --pattern 'tidings-*.whl' --pattern requirements.txt
         env:
           TAG: ${{ inputs.tag }}
           GH_TOKEN: ${{ github.token }}

@@ -69,9 +69,10 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Build what deploy/server/deploy brings to a server
+      - name: Build the files for deploy/server/deploy, and the client for applications
         run: |
           pipx run uv build --wheel --out-dir dist
+          pipx run uv build --wheel --out-dir dist clients/python
           pipx run uv export --frozen --no-dev --no-emit-project --output-file dist/requirements.txt
         env:
           BUILD_VERSION: ${{ needs.version.outputs.version }}

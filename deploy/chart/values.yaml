@@ -24,8 +24,8 @@ emailSender: ""
 settings: {}
 
 # Secrets are mounted as files. The key users_database_url becomes TIDINGS_USERS_DATABASE_URL_FILE of the users
-# service only; a key without the name of a service is for all services. Keys with a dot, such as ca.pem or apns.p8,
-# are files without a variable, at /run/secrets/tidings/<key> in every service.
+# service only; a key without the name of a service is for all services. Keys with a dot, such as ca.pem,
+# are files without a variable, at /run/secrets/tidings/<key>. Only the push service gets push_apns.p8.
 secrets:
   # The name of a Secret in this namespace, for example from
   #   kubectl create secret generic tidings --from-file=secrets/
@@ -119,9 +119,8 @@ bounces:
   serviceType: LoadBalancer
   annotations: {}
 
-# Ports 587 and 465, on which programs send emails over SMTP. For the certificate, add the keys smtp.crt and smtp.key to
-# `secrets`, and set TIDINGS_INTAKE_CERTIFICATE_FILE and TIDINGS_INTAKE_KEY_FILE to /run/secrets/tidings/smtp.crt and
-# /run/secrets/tidings/smtp.key.
+# Ports 587 and 465, on which programs send emails over SMTP. For the certificate, add the keys intake_certificate and
+# intake_key to `secrets`. Only the intake's pods get them.
 smtp:
   # ClusterIP: only programs in the cluster can send. LoadBalancer: others can, too
   serviceType: ClusterIP

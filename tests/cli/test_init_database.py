@@ -210,3 +210,20 @@ async def test_administrator_without_rights(database: str, tmp_path: Path) -> No
     assert code == 1
     assert "hidden" not in shown
     await run(database, "drop role nobody")
+
+
+async def test_address_of_rabbitmq_is_kept(database: str, tmp_path: Path) -> None:
+    """After a move to RabbitMQ, `--broker` creates no role from its login, and does not change the file."""
+    address = "amqp://rabbit:secret@mq:5672/tidings"
+    (tmp_path / "broker_url").write_text(address)
+    options = ("--folder", str(tmp_path), "--database", database, "--broker", "--new-passwords")
+    code, shown = await run_command("init", "database", *options)
+    assert (code, "leads to RabbitMQ" in shown, "role rabbit" in shown) == (0, True, False), shown
+    assert (tmp_path / "broker_url").read_text() == address
+
+
+async def test_missing_database(asking: str, tmp_path: Path) -> None:
+    """If the database does not exist, the error contains the statement that creates it."""
+    url = urlsplit(asking)._replace(path="/missing").geturl()
+    code, shown = await run_command("init", "database", "--folder", str(tmp_path), "--database", url)
+    assert (code, 'CREATE DATABASE "missing";' in shown) == (1, True), shown

@@ -93,6 +93,29 @@ def test_services_accept_their_settings(tmp_path):
         assert not [path.name for path in folder.iterdir() if path.name.split("_")[0] in others]
 
 
+def test_only_the_intake_gets_its_certificate():
+    """The keys that values.yaml recommends become the intake's settings, and no other pod mounts them."""
+    values = values_of("minimal")
+    values["secrets"]["values"] |= {"intake_certificate": "a certificate", "intake_key": "a key"}
+    pods = {
+        name: one["spec"]["template"]["spec"] for name, one in of_kind(render(values), "Deployment").items()
+    }
+    assert [name for name, pod in pods.items() if "intake_key" in str(pod)] == ["tidings-intake"]
+    variables = {one["name"] for one in pods["tidings-intake"]["containers"][0]["env"]}
+    assert {"TIDINGS_INTAKE_CERTIFICATE_FILE", "TIDINGS_INTAKE_KEY_FILE"} <= variables
+
+
+@pytest.mark.parametrize("replicas", [0, 1])
+def test_gateway_checks_console_and_intake(replicas):
+    """The gateway gets the addresses of the console and the intake only if they have pods."""
+    services = {name: {"replicas": replicas} for name in ("console", "intake")}
+    config = of_kind(render(values_of("minimal") | {"services": services}), "ConfigMap")["tidings"]["data"]
+    found = [config.get(f"TIDINGS_{name}_URL") for name in ("GATEWAY_CONSOLE_SERVICE", "INTAKE")]
+    assert found == (
+        ["http://tidings-console:8005", "http://tidings-intake:8006"] if replicas else [None] * 2
+    )
+
+
 def test_optional_channels(rendered):
     """An installation without the inbox and text messages gets neither the services nor their addresses."""
     resources = rendered["minimal"]

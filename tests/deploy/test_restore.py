@@ -19,7 +19,7 @@ from support.commands import folder_for_homes
 from support.polling import eventually
 from support.rabbitmq import rabbitmq_is_installed
 
-BACKUP, RESTORE, *_ = (block.text for block in blocks(ROOT / "docs" / "backup.md"))
+BACKUP, RESTORE, CHANGES, REQUEUE, *_ = (block.text for block in blocks(ROOT / "docs" / "backup.md"))
 BEFORE, AFTER = 200, 40
 """How many notifications are accepted before the backup begins and after it has ended, at least."""
 QUEUED = 90
@@ -119,10 +119,14 @@ async def test_nothing_is_lost_by_a_restore(folder: Path, simulator: Simulator) 
         shutil.copy(old_folder / name, new_folder)
 
     async with Installation(new_folder, simulator) as new:
-        shown = await new.run(RESTORE)
+        assert "0 broadcasts paused" in await new.run(RESTORE)
+        await new.start(*("users", "templates", "gateway", "email", "push"))
+        assert "(0 rows)" in await new.run(f'OLD_ADMIN="$ADMIN" BACKUP_TIME=now\n{CHANGES}')
+        shown = await new.run(
+            f"export TIDINGS_GATEWAY_DATABASE_URL_FILE=secrets/gateway_database_url\n{REQUEUE}"
+        )
         due = int(shown.splitlines()[-1].partition(" ")[0].replace(",", ""))
         assert due >= QUEUED, shown  # the pushes at least
-        await new.start(*("users", "templates", "gateway", "email", "push"))
         missing = [
             one for one in known if (await new.http.get(f"/v1/notifications/{one}")).status_code != 200
         ]

@@ -10,10 +10,14 @@
 {{- range $service, $port := include "tidings.ports" . | fromYaml }}
 {{- $_ := set $settings (printf "TIDINGS_%s_URL" (upper $service)) (printf "http://%s-%s:%v" $name $service $port) }}
 {{- end }}
-{{- /* This one is for people. */}}
+{{- /* The gateway checks the console and the intake, if they run. TIDINGS_CONSOLE_URL is for people. */}}
+{{- if .Values.services.console.replicas }}
+{{- $_ := set $settings "TIDINGS_GATEWAY_CONSOLE_SERVICE_URL" $settings.TIDINGS_CONSOLE_URL }}
+{{- end }}
 {{- $settings = unset $settings "TIDINGS_CONSOLE_URL" }}
-{{- /* No service calls this one. */}}
+{{- if not .Values.services.intake.replicas }}
 {{- $settings = unset $settings "TIDINGS_INTAKE_URL" }}
+{{- end }}
 {{- with .Values.consoleUrl }}
 {{- $_ := set $settings "TIDINGS_CONSOLE_URL" . }}
 {{- end }}

@@ -7,8 +7,8 @@ import click
 
 from tidings.cli.migrate import MigrationSettings
 from tidings.cli.output import counted
-from tidings.gateway.events.store import StepStore
 from tidings.gateway.outbox.store import OutboxStore
+from tidings.gateway.restore.store import leave_out_restored_steps
 from tidings.kit.database import open_database
 from tidings.kit.settings import load_settings
 from tidings.kit.telemetry import configure_logging
@@ -18,8 +18,6 @@ STEP = 5_000
 
 async def requeue() -> None:
     """Requeue all notifications that wait for a message on a queue, oldest first.
-
-    Event streams do not repeat steps that a backup brought from another server.
 
     Raises:
         SettingsError: the gateway's database URL is missing or invalid.
@@ -32,7 +30,5 @@ async def requeue() -> None:
         store = OutboxStore(database)
         while ids := await store.requeue(after=last, limit=STEP):
             count, last = count + len(ids), max(ids)
-        steps = StepStore(database)
-        while await steps.leave_out_restored(limit=STEP):
-            pass
+        await leave_out_restored_steps(database)
     click.echo(f"{counted(count, 'notification')} requeued. The gateway publishes them as soon as it runs.")

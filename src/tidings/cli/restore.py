@@ -43,7 +43,9 @@ def _show(held: HeldWork) -> None:
     out(f"{counted(len(held.broadcasts), 'broadcast')} paused.")
     if held.broadcasts:
         broadcasts.show_list(held.broadcasts)
-        out("The users under LEFT may have got the broadcast after the backup, or it may have been stopped.")
+        out(
+            "These may have been sent or stopped after the backup. If you resume one, users may get it twice."
+        )
         out("When the services run, decide for each: `tidings broadcasts resume ID` or `stop ID`.\n")
     out(f"{counted(len(held.schedules), 'overdue schedule')} paused.")
     if held.schedules:
@@ -59,4 +61,5 @@ def _show(held: HeldWork) -> None:
         out("If no gateway runs, run this command again before you start the services.", style="yellow")
     if held.newest_accepted_at:
         out(f"The newest notification in the database was accepted at {moment(held.newest_accepted_at)}.")
-    out("Next, repeat the opt-outs, erasures and key revocations since the backup (docs/backup.md).")
+    out("Next, start the services, and repeat the opt-outs, erasures and key revocations since the backup.")
+    out("Then run `tidings requeue`. The steps are in docs/backup.md.")

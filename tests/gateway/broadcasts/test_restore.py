@@ -28,7 +28,7 @@ async def database(postgres_admin_url: str) -> AsyncIterator[tuple[str, asyncpg.
 
 
 async def test_restored_work_is_paused(
-    open_gateway: OpenGateway, world: World, caster: Caster, audience: Audience, database, tmp_path
+    *, open_gateway: OpenGateway, world: World, caster: Caster, audience: Audience, database, tmp_path
 ):
     """Broadcasts and overdue schedules are paused, listed and audited once, and continue only on request."""
     url, admin = database

@@ -67,9 +67,11 @@ class DatabaseInit:
                 "--database names no database of PostgreSQL. It looks like postgresql://postgres@db/tidings"
             )
         folder.make()
+        # compose.small.yaml asks for the broker at each start, also after a move to RabbitMQ.
+        self._has_moved = broker and (folder.read(BROKER_FILE) or "").startswith(("amqp://", "amqps://"))
         self._logins = [
             self._login(schema, f"{prefix}_{schema}", new=new_passwords)
-            for schema in (*STORING, *((BROKER,) if broker else ()))
+            for schema in (*STORING, *((BROKER,) if broker and not self._has_moved else ()))
         ]
 
     async def apply(self) -> None:
@@ -114,6 +116,9 @@ class DatabaseInit:
             for login in self._logins
         ]
         table(rows)
+        if self._has_moved:
+            file = self._folder.root / BROKER_FILE
+            click.echo(f"\n{file} leads to RabbitMQ and is kept. To use PostgreSQL as the broker, delete it.")
         self._show_other_servers()
 
     def _show_other_servers(self) -> None:

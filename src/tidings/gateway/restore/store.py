@@ -12,6 +12,7 @@ from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.callbacks.store import EndpointStore
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.cancel.store import WAITING, CancelStore, CancelTerms
+from tidings.gateway.events.store import StepStore
 from tidings.gateway.schedules.store import ScheduleStore, pause_overdue
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.database import Database
@@ -24,6 +25,7 @@ CANCELLING: Final = CancelTerms(
     replaceable=True,
 )
 PAGE: Final = 1_000
+STEPS_AT_ONCE: Final = 5_000
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +60,7 @@ async def hold_work(database: Database) -> HeldWork:
     # Workers may be sending them if a gateway runs. It cancels them itself, through the delivery ledger.
     if not gateway_runs:
         await _cancel_unsent(database, outbox)
+    await leave_out_restored_steps(database)
     async with database.connection() as connection:
         overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
     return HeldWork(
@@ -67,6 +70,13 @@ async def hold_work(database: Database) -> HeldWork:
         gateway_runs=gateway_runs,
         newest_accepted_at=newest,
     )
+
+
+async def leave_out_restored_steps(database: Database) -> None:
+    """Make sure that event streams do not repeat the steps that a backup brought from another server."""
+    steps = StepStore(database)
+    while await steps.leave_out_restored(limit=STEPS_AT_ONCE):
+        pass
 
 
 async def _cancel_unsent(database: Database, outbox: CallbackOutbox) -> None:
