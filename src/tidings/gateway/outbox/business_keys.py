@@ -32,7 +32,7 @@ class BusinessKeyClaim(NamedTuple):
     batch_keys: frozenset[str]
 
 
-class Holder(NamedTuple):
+class DedupeHolder(NamedTuple):
     """The notification that is sent instead of a later one, and whether it is for another recipient."""
 
     notification_id: UUID
@@ -48,13 +48,13 @@ class _HeldKey:
     until: datetime
     by_user: dict[str, UUID] = field(default_factory=dict)
 
-    def holder_for(self, claim: BusinessKeyClaim) -> Holder | None:
+    def holder_for(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
         """The notification that replaces that of a claim; None if the claim's own is sent."""
         if claim.user_id in self.by_user:
-            return Holder(self.by_user[claim.user_id], other_recipient=False)
+            return DedupeHolder(self.by_user[claim.user_id], other_recipient=False)
         if self.request_key in claim.batch_keys:
             return None
-        return Holder(self.first_id, other_recipient=self.first_id in self.by_user.values())
+        return DedupeHolder(self.first_id, other_recipient=self.first_id in self.by_user.values())
 
 
 async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> dict[UUID, UUID]:
@@ -68,7 +68,7 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
         first.setdefault((one.owner, one.dedupe_key), one)
     wanted = [one[:5] for one in sorted(first.values())]
     held = await _held(connection, await connection.fetch(_CLAIM, *_columns(wanted), now()), claims)
-    late: list[tuple[BusinessKeyClaim, Holder]] = []
+    late: list[tuple[BusinessKeyClaim, DedupeHolder]] = []
     joined = []
     for one in claims:
         key = held[one.owner, one.dedupe_key]
@@ -85,7 +85,7 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
     return {one.notification_id: holder.notification_id for one, holder in late}
 
 
-async def find_holder(connection: Connection, claim: BusinessKeyClaim) -> Holder | None:
+async def find_holder(connection: Connection, claim: BusinessKeyClaim) -> DedupeHolder | None:
     """The notification that would be sent instead of that of a claim. Nothing is claimed."""
     rows = await connection.fetch(_READ, claim.owner, claim.dedupe_key, now())
     key = (await _held(connection, rows, [claim])).get((claim.owner, claim.dedupe_key))

@@ -16,7 +16,13 @@ from tidings.contracts.queues import work_queue
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.outbox.attachments import KeptFile, add_files
-from tidings.gateway.outbox.business_keys import BusinessKeyClaim, Holder, drop_expired, find_holder, fold
+from tidings.gateway.outbox.business_keys import (
+    BusinessKeyClaim,
+    DedupeHolder,
+    drop_expired,
+    find_holder,
+    fold,
+)
 from tidings.gateway.outbox.id_spans import span_of
 from tidings.kit.batching import Batcher
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
@@ -181,7 +187,7 @@ class OutboxStore:
         """The receipt of the request that used a key within `lifetime`, if there is one."""
         return self._look_ups.add((owner, key))
 
-    async def holder(self, claim: BusinessKeyClaim) -> Holder | None:
+    async def holder(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
         """The notification that would be sent instead of a new one, because it has the business key."""
         async with self._database.connection() as connection:
             return await find_holder(connection, claim)
