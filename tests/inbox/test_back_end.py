@@ -1,11 +1,13 @@
 """The inbox of a user, as the back end of an application uses it through the gateway."""
 
+from datetime import timedelta
 from uuid import uuid4
 
 import httpx
 
-from inbox.conftest import TEST_API_KEY
+from inbox.conftest import API_KEY, TEST_API_KEY
 from support.polling import eventually
+from tidings.kit.ids import now
 
 
 async def test_withdrawing_a_message(installation):
@@ -74,6 +76,56 @@ async def test_live_key_reaches_test_messages(installation):
     assert (await api.get(f"{inbox}/counts?sandbox=true")).json()["unread"] == 1
     assert (await api.delete(f"{inbox}/{test['id']}")).status_code == httpx.codes.NO_CONTENT
     assert (await api.get(f"{inbox}?sandbox=true")).json()["items"] == []
+
+
+async def test_links_of_test_notifications_open_no_user(installation):
+    """A test key can read the links in its notifications, so they neither show nor change a real user."""
+    api, name = installation.api, f"t{uuid4().hex}"
+    inbox = {"title": "News", "link": "{{ unsubscribe_url }}", "body": "{{ preferences_url }}"}
+    template = {"id": name, "category": "offers", "content": {"en": {"inbox": inbox}}}
+    assert (await api.post("/v1/templates", json=template)).is_success
+    request = {"request_id": name, "channel": "inbox", "to": f"{name}@example.com", "template_id": name}
+    sent = await api.post(
+        "/v1/notifications", json=request, headers={"Authorization": f"Bearer {TEST_API_KEY}"}
+    )
+    user = f"/v1/users/{(await arrived(installation, sent.json()['id']))['user_id']}"
+    [item] = (await api.get(f"{user}/inbox?sandbox=true")).json()["items"]
+    before = (await api.get(f"{user}/preferences")).json()
+    for link in (item["link"], item["body"]):
+        page = await api.post(httpx.URL(link).path, data={"List-Unsubscribe": "One-Click"})
+        assert "This link is from a test message" in page.text
+    assert (await api.get(f"{user}/preferences")).json() == before
+
+
+async def test_export_contains_what_still_waits(installation):
+    """The export lists schedules without their secrets, and waiting broadcasts. A test key gets neither."""
+    api, name = installation.api, f"e{uuid4().hex}"
+    user = (await api.post("/v1/users", json={"external_id": name})).json()["id"]
+    await api.put(
+        f"/v1/audiences/{name}", json={"name": "One", "filter": {"field": "external_id", "is": name}}
+    )
+    said = {"channel": "inbox", "content": {"inbox": {"title": "kqzwvhx"}}}
+    later = f"{now() + timedelta(days=2):%Y-%m-%dT09:00}"
+    repeated = {**said, "user_id": user, "confidential": True}
+    schedule = await api.post(
+        "/v1/schedules",
+        json={"rrule": "FREQ=DAILY", "start_at_local": f"{later}:00", "notification": repeated},
+    )
+    soon = f"{now() + timedelta(hours=2):%Y-%m-%dT%H:%M:00}"
+    request = {"request_id": name, "audience": name, "send_at_local": soon, "late": "skip"}
+    broadcast = await api.post("/v1/broadcasts", json={**request, "notification": said})
+    assert (schedule.is_success, broadcast.is_success) == (True, True), (schedule.text, broadcast.text)
+
+    async def exported(key):
+        export = await api.get(f"/v1/users/{user}/export", headers={"Authorization": f"Bearer {key}"})
+        assert "kqzwvhx" not in export.text
+        return [[one["id"] for one in export.json()[part]] for part in ("schedules", "broadcasts")]
+
+    async def lists_both():
+        return await exported(API_KEY) == [[schedule.json()["id"]], [broadcast.json()["id"]]]
+
+    await eventually(lists_both)
+    assert await exported(TEST_API_KEY) == [[], []]
 
 
 async def test_description_of_the_inbox(installation):

@@ -56,8 +56,8 @@ async def test_only_the_recipient_reads_secrets(installation, inbox, for_others)
 
 
 async def test_error_quotes_no_part_of_a_secret(installation):
-    """An invalid link is cut in the error. The part of the secret in it is still hidden."""
-    link = "{{ 'shop://open/account/reset?token=' if code | length > 15 }}{{ code }}/and/more"
+    """An invalid link is quoted in the error, except if it may contain a secret that was cut or changed."""
+    link = "{{ 'shop://open/account/reset?token=' if code | length > 15 }}{{ code | upper }}/and/more"
     _, failed = await send(installation, {"title": "Reset", "link": link})
     assert failed["reason"] == "render_failed"
     assert SECRET[:4] not in str(failed).lower()

@@ -73,11 +73,22 @@ class UserSearch(Incoming, frozen=True, kw_only=True):
     limit: Annotated[int, Meta(ge=1, le=100)] = 20
 
 
+class WaitingBroadcast(Outgoing, frozen=True, kw_only=True):
+    """A broadcast that creates a notification for a user, no earlier than `due_at`."""
+
+    id: UUID
+    name: str | None
+    status: str
+    sandbox: bool
+    due_at: datetime
+
+
 class UserExport(Outgoing, frozen=True, kw_only=True):
     """All data about one user.
 
-    `audiences` contains the ids of the lists that the user is on. `notifications` has the format of
-    `GET /v1/notifications`. It is only included if you have the scope to read notifications.
+    `audiences` contains the ids of the lists that the user is on. With the scope to read notifications, you
+    also get `notifications`, `schedules` and `inbox_messages`, in the formats of their lists, and the
+    `broadcasts` that have not reached the user yet.
     """
 
     user: User
@@ -86,6 +97,9 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
     audiences: list[str] = []
     exported_at: datetime
     notifications: list[dict[str, Any]] | UnsetType = UNSET
+    schedules: list[dict[str, Any]] | UnsetType = UNSET
+    broadcasts: list[WaitingBroadcast] | UnsetType = UNSET
+    inbox_messages: list[dict[str, Any]] | UnsetType = UNSET
 
 
 class Erasure(Outgoing, frozen=True, kw_only=True):

@@ -1,4 +1,4 @@
-"""The export of a user's data: from the user service, with their notifications and their inbox."""
+"""The export of a user's data: from the user service, with the gateway's data and the inbox."""
 
 import re
 from collections.abc import AsyncIterator
@@ -16,8 +16,12 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.inboxes import InboxesClient
 from tidings.contracts.inboxes import InboxItem, InboxOwner
 from tidings.contracts.notifications import Notification, NotificationFilter
+from tidings.gateway.proxy.waiting import waiting_broadcasts
+from tidings.gateway.schedules.planner import Planner
+from tidings.gateway.schedules.store import ScheduleStore
 from tidings.gateway.search.store import ReadingStore
 from tidings.kit.auth import Principal
+from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
 
 PAGE = 200
@@ -25,55 +29,51 @@ _EXPORT = re.compile(r"/v1/users/([0-9A-Fa-f-]+)/export")
 
 
 @dataclass(frozen=True, slots=True)
-class InboxExport:
-    """The client of the inbox service; None if this installation does not run one."""
+class UserExports:
+    """Completes exports. `inboxes` is None if this installation runs no inbox service."""
 
+    database: Database
     inboxes: InboxesClient | None
 
-    async def messages(self, user_id: UUID, *, only_tests: bool) -> list[InboxItem] | None:
-        """All messages to a user, then those of test keys; None without an inbox service.
+    async def complete(
+        self, request: Request[Principal, None, State], answer: ASGIResponse, planner: Planner
+    ) -> ASGIResponse:
+        """Add the gateway's data and the inbox to the response, if the caller may read them.
+
+        Responses other than an export do not change. The notifications are read while they are sent, page by
+        page.
 
         Raises:
-            Unavailable: the inbox service is not responding, so the export would be incomplete.
+            Unavailable: the database or the inbox service is not responding.
         """
-        if self.inboxes is None:
-            return None
-        owners = [InboxOwner(user_id=user_id, sandbox=sandbox) for sandbox in (False, True)]
-        try:
-            return [
-                message
-                for owner in owners
-                if owner.sandbox or not only_tests
-                for message in await self.inboxes.messages(owner)
-            ]
-        except (RemoteUnavailable, RemoteProblem) as error:
-            message = f"Cannot export the inbox: {error}"
-            raise Unavailable(message, code="channel_unavailable") from error
+        asked = _EXPORT.fullmatch(request.url.path)
+        is_export = asked and request.method == "GET" and answer.status_code == HTTPStatus.OK
+        if not asked or not is_export or not request.user.may("notifications:read"):
+            return answer
+        user_id, only_tests = UUID(asked[1]), request.user.sandbox
+        pages = _pages(ReadingStore(self.database), str(user_id), only_tests=only_tests)
+        first = await anext(pages)  # a database that is down is a 503, and not half an export
+        schedules = await ScheduleStore(self.database).of_user(user_id, only_tests=only_tests)
+        parts: dict[str, object] = {
+            "schedules": [await planner.without_secrets(one) for one in schedules],
+            "broadcasts": await waiting_broadcasts(self.database, user_id, only_tests=only_tests),
+        }
+        if self.inboxes is not None:
+            parts["inbox_messages"] = await _messages(self.inboxes, user_id, only_tests=only_tests)
+        return ASGIStreamingResponse(
+            iterator=_extended(answer.body, parts, first, pages),
+            media_type="application/json",
+            headers={"Cache-Control": "no-store"},
+        )
 
 
-async def with_notifications(
-    request: Request[Principal, None, State],
-    answer: ASGIResponse,
-    reading: ReadingStore,
-    inbox_export: InboxExport,
-) -> ASGIResponse:
-    """Add the user's notifications and inbox to the response, if the caller may read them.
-
-    Responses other than an export do not change. The notifications are read while they are sent, page by
-    page.
-    """
-    asked = _EXPORT.fullmatch(request.url.path)
-    is_export = asked and request.method == "GET" and answer.status_code == HTTPStatus.OK
-    if not asked or not is_export or not request.user.may("notifications:read"):
-        return answer
-    pages = _pages(reading, str(UUID(asked[1])), only_tests=request.user.sandbox)
-    first = await anext(pages)  # a database that is down is a 503, and not half an export
-    messages = await inbox_export.messages(UUID(asked[1]), only_tests=request.user.sandbox)
-    return ASGIStreamingResponse(
-        iterator=_extended(answer.body, first, pages, messages),
-        media_type="application/json",
-        headers={"Cache-Control": "no-store"},
-    )
+async def _messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) -> list[InboxItem]:
+    """All messages to a user, then those of test keys."""
+    owners = [InboxOwner(user_id=user_id, sandbox=test) for test in (False, True) if test or not only_tests]
+    try:
+        return [message for owner in owners for message in await inboxes.messages(owner)]
+    except (RemoteUnavailable, RemoteProblem) as error:
+        raise Unavailable(f"Cannot export the inbox: {error}", code="channel_unavailable") from error
 
 
 async def _pages(
@@ -91,14 +91,13 @@ async def _pages(
 
 async def _extended(
     export: bytes,
+    parts: dict[str, object],
     page: list[Notification],
     pages: AsyncIterator[list[Notification]],
-    messages: list[InboxItem] | None,
 ) -> AsyncIterator[bytes]:
-    """The exported object with the fields `notifications` and, if there is an inbox, `inbox_messages`."""
+    """The exported object with the fields in `parts`, and with `notifications`."""
     yield export.rstrip().removesuffix(b"}")
-    if messages is not None:
-        yield b',"inbox_messages":' + msgspec.json.encode(messages)
+    yield b"," + msgspec.json.encode(parts)[1:-1]
     yield b',"notifications":['
     separator = b""
     while page:

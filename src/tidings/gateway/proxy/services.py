@@ -9,9 +9,10 @@ from litestar.response.base import ASGIResponse
 
 from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.proxy.changes import MOST_SENDER_BYTES, ForwardedChanges
-from tidings.gateway.proxy.exports import InboxExport, with_notifications
+from tidings.gateway.proxy.exports import UserExports
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.gateway.proxy.withdrawals import cancel_fallback
+from tidings.gateway.schedules.planner import Planner
 from tidings.gateway.search.store import ReadingStore
 from tidings.kit.auth import Principal, ServiceTokens, authenticated
 from tidings.kit.errors import ContentTooLarge
@@ -74,7 +75,8 @@ def _route(name: str) -> HTTPRouteHandler:
         tokens: NamedDependency[ServiceTokens],
         reading: NamedDependency[ReadingStore],
         forwarded_changes: NamedDependency[ForwardedChanges],
-        inbox_export: NamedDependency[InboxExport],
+        user_exports: NamedDependency[UserExports],
+        planner: NamedDependency[Planner],
         canceller: NamedDependency[Canceller],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
@@ -82,7 +84,7 @@ def _route(name: str) -> HTTPRouteHandler:
         response = await forwarder.forward(request, _policy(request, tokens))
         if request.method == "DELETE":
             await cancel_fallback(request.url.path, response.status_code, request.user, reading, canceller)
-        return await with_notifications(request, response, reading, inbox_export)
+        return await user_exports.complete(request, response, planner)
 
     return hand_on
 

@@ -20,7 +20,7 @@ from tidings.kit.audit.store import record as record_audit
 from tidings.kit.audit.store import record_all
 from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
-from tidings.kit.ids import new_id, now
+from tidings.kit.ids import new_id, now, spellings_of
 
 MOST_SCHEDULES = 10_000
 BY_REQUEST = "It was paused by request"
@@ -85,6 +85,12 @@ class ScheduleStore:
         """A page of schedules, newest first, starting after `before`."""
         async with self._database.connection() as connection:
             rows = await connection.fetch(_PAGE, owner, status, before, limit, template_id)
+        return [_kept(row).schedule for row in rows]
+
+    async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[Schedule]:
+        """The schedules of all owners for one recipient, oldest first."""
+        async with self._database.connection() as connection:
+            rows = await connection.fetch(_READ_OF_USER, list(spellings_of(user_id)), only_tests)
         return [_kept(row).schedule for row in rows]
 
     async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:
@@ -171,6 +177,10 @@ where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and
 order by id desc limit $4
 """  # noqa: S608 - the same
 _READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"  # noqa: S608 - the same
+_READ_OF_USER = f"""
+select {_SHOWN} from schedules
+where notification ->> 'user_id' = any($1::text[]) and (sandbox or not $2) order by id
+"""  # noqa: S608 - the same
 _PAUSE = """
 update schedules
 set status = 'paused', paused_because = $2, next_local = null, next_at = null, due_at = null, updated_at = $3
