@@ -6,7 +6,7 @@ import signal
 from collections import Counter
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from functools import partial
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import msgspec
 import pytest
@@ -22,9 +22,11 @@ from support.reports import Reports, collecting
 from support.servers import PATIENCE, ValkeyNode
 from support.serving import service_process
 from support.world import World, fresh_address
-from tidings.contracts.codes import Reason, Status
+from tidings.contracts.codes import Channel, Reason, Status, Verdict
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.queues import topology
+from tidings.contracts.users import FrequencyCap
+from tidings.delivery.frequency import FrequencyCaps
 from tidings.email.settings import EmailSettings
 from tidings.gateway.cancel.ledger import CancelLedger
 from tidings.kit.broker import open_broker
@@ -315,6 +317,43 @@ async def test_worker_killed_while_the_server_is_slow(
     names = await _subjects(simulator, address)
     assert len(names) == 40
     assert names.total() <= 40 + 2 * 4
+
+
+async def test_emails_that_leave_a_bundle_use_no_cap(
+    *,
+    settings: EmailSettings,
+    own_valkey: ValkeyNode,
+    broker: Broker,
+    world: World,
+    simulator: Simulator,
+    new_message: NewMessage,
+    warm_up: WarmUp,
+) -> None:
+    """If the mail server asks for a pause, the emails that wait do not count towards frequency caps."""
+    # The paused provider would be seen by tests that use the same Valkey.
+    settings = msgspec.structs.replace(settings, cache_url=own_valkey.url, concurrency=2)
+    cap = FrequencyCap(most=1, per="day")
+    users = [await world.add_user(email=fresh_address()) for _ in range(20)]
+    for user_id in users:
+        wishes = {"frequency_caps": [msgspec.to_builtins(cap)]}
+        (await world.users.http.put(f"/users/{user_id}/preferences", json=wishes)).raise_for_status()
+    messages = [new_message(user_id=user_id) for user_id in users]
+    pause = {"smtp_code": 451, "stage": "data", "text": "4.7.0 Rate limit exceeded, try again in 600 seconds"}
+    async with service_process("email", settings), open_redis(settings.cache_url) as redis:
+        await warm_up()
+        await misbehave(simulator, pause)
+        await publish(broker, *messages, bundled=True)
+        await eventually(lambda: fault_fired(simulator))
+
+        async def has_room(user_id: str) -> bool:
+            caps = FrequencyCaps(redis)
+            verdict = await caps.verdict(UUID(user_id), Channel.EMAIL, uuid4(), [cap], counts=False)
+            return verdict is Verdict.PASSED
+
+        for user_id in users:
+            await eventually(partial(has_room, user_id))
+        for user_id in users:  # so that the workers of other tests send nothing
+            (await world.users.http.delete(f"/users/{user_id}")).raise_for_status()
 
 
 async def test_notification_in_two_bundles(

@@ -18,6 +18,7 @@ from support.reports import Reports
 from support.serving import serving
 from support.world import World
 from tidings.contracts.codes import Reason, Status
+from tidings.contracts.tracing import Trace
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Acknowledge, Delay, Reject
 from tidings.kit.ids import now
@@ -198,6 +199,19 @@ async def test_unsent_email_does_not_count_towards_cap(
     await misbehave(simulator, {"smtp_code": 554, "times": 1}, {"smtp_code": 451, "times": 1})
     settlements = [type(await desk.deliver(new_message())) for _ in range(4)]
     assert settlements == [Reject, Delay, Acknowledge, Acknowledge]
+    assert len(await emails_to(simulator, address)) == 1
+
+
+async def test_email_of_a_dead_worker_does_not_count_towards_cap(
+    *, desk: Desk, simulator: Simulator, world: World, new_message: NewMessage, address: str
+) -> None:
+    """If a worker dies before it sends an email, and the email then expires, the user gets the next one."""
+    lost = new_message()
+    cap = {"frequency_caps": [{"most": 1, "per": "day"}]}
+    (await world.users.http.put(f"/users/{lost.user_id}/preferences", json=cap)).raise_for_status()
+    await desk.runtime.preparation.prepare(lost, Trace(), at=now())
+    await desk.deliver(msgspec.structs.replace(lost, expires_at=now()), redelivered=True)
+    await desk.deliver(new_message())
     assert len(await emails_to(simulator, address)) == 1
 
 

@@ -90,7 +90,7 @@ class FrequencyCaps:
         return Verdict.PASSED if cast("int", answer) == 1 else Verdict.STOPPED
 
     async def release(
-        self, user_id: UUID, channel: Channel, notification_id: UUID, *, sandbox: bool = False
+        self, user_id: UUID | str, channel: Channel, notification_id: UUID, *, sandbox: bool = False
     ) -> None:
         """Forget a permitted notification that was not sent."""
         try:
@@ -99,5 +99,5 @@ class FrequencyCaps:
             log.warning("frequency_unchecked", error=redis_reason(error))
 
 
-def _key_of(user_id: UUID, channel: Channel, *, sandbox: bool) -> str:
+def _key_of(user_id: UUID | str, channel: Channel, *, sandbox: bool) -> str:
     return f"{'frequency:sandbox' if sandbox else 'frequency'}:{user_id}:{channel}"

@@ -97,7 +97,8 @@ class GroupDelivery(Generic[Content, Target]):
     ) -> Sequence[Settlement | Handler]:
         members = {index: found for index, one in enumerate(deliveries) if (found := _read(one))}
         async with self._one_by_one:
-            sends = await self._prepared(members, route)
+            contacts = await self._directory.contacts([member.message for member in members.values()])
+            sends = await self._prepared(members, contacts, route)
             if sends:
                 await self._send(list(sends.values()), route)
         results: dict[int, Settlement | Handler] = dict.fromkeys(range(len(deliveries)), self._alone)
@@ -105,13 +106,23 @@ class GroupDelivery(Generic[Content, Target]):
         for index, send in sends.items():
             if send.late is not None:
                 results[index] = partial(self._finish_late, send, send.late)
+        # Messages that leave the group may wait or expire, so they must not use up a frequency cap.
+        await asyncio.gather(
+            *(
+                self._preparation.release(member.message, contact)
+                for (index, member), contact in zip(members.items(), contacts, strict=True)
+                if results[index] is self._alone and isinstance(contact, Contact)
+            )
+        )
         return list(results.values())
 
     async def _prepared(
-        self, members: Mapping[int, GroupMember], route: Route[Content, Target]
+        self,
+        members: Mapping[int, GroupMember],
+        contacts: Sequence[Contact | Failed | Retry],
+        route: Route[Content, Target],
     ) -> dict[int, GroupSend[Content, Target]]:
         """The messages to send. Those that must not be sent now have their outcome."""
-        contacts = await self._directory.contacts([member.message for member in members.values()])
         sends = {}
         for (index, member), contact in zip(members.items(), contacts, strict=True):
             try:

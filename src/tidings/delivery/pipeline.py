@@ -105,6 +105,8 @@ class Pipeline(Generic[Content, Target]):
     ) -> Attempt:
         prepared = await self._preparation.prepare(message, trace, at=now())
         if not isinstance(prepared, Prepared):
+            if not first and not history:  # a worker may have died after it had counted the message
+                await self._preparation.release(message)
             return Attempt(prepared)
         await self.starting(message)
         outcomes = await self._send_all(prepared, trace, history, attempt=attempt, first=first)
@@ -118,7 +120,8 @@ class Pipeline(Generic[Content, Target]):
         """The result of an attempt, from the outcomes of its messages."""
         await self._channel.taken(prepared.outbound_messages, outcomes)
         if all(map(is_unsent, outcomes.values())):
-            await self._preparation.release(prepared)
+            outbound = next(iter(prepared.outbound_messages.values()))
+            await self._preparation.release(outbound.message, outbound.contact)
         targets = {**prepared.left_out, **outcomes}
         return Attempt(combine(list(outcomes.values())), targets if len(targets) > 1 else {})
 
