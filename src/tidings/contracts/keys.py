@@ -11,6 +11,7 @@ from tidings.contracts.codes import Priority
 from tidings.contracts.scopes import Role, Scope
 from tidings.contracts.senders import SenderIds
 from tidings.contracts.users.fields import EmailAddress, ExternalId, PhoneNumber
+from tidings.contracts.warnings import RequestWarning
 
 MAX_TOKEN_SECONDS = 3_600
 MAX_OVERLAP_SECONDS = 7 * 24 * 3_600
@@ -142,12 +143,16 @@ class NewAccessToken(Incoming, frozen=True, kw_only=True):
 
 
 class AccessToken(Outgoing, frozen=True, kw_only=True):
-    """A token and its lifetime in seconds, with the field names of RFC 6749, section 5.1."""
+    """A token and its lifetime in seconds, with the field names of RFC 6749, section 5.1.
+
+    `warnings` is only included if the request probably contains a mistake.
+    """
 
     access_token: str
     token_type: Literal["Bearer"] = "Bearer"  # noqa: S105 - a kind of token
     expires_in: int
     scope: str
+    warnings: list[RequestWarning] | UnsetType = UNSET
 
 
 class VerificationKey(Outgoing, frozen=True, kw_only=True):

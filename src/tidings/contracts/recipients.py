@@ -91,6 +91,8 @@ class FoundRecipient(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     phone: str | None = None
     errors: list[RecipientFault] = []
     contact: Contact | None = None
+    placeholder: bool = False
+    """Only for tokens: the user has nothing but an `external_id`, which may still pass to another user."""
 
 
 class FoundRecipients(Outgoing, frozen=True, kw_only=True):

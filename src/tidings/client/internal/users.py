@@ -195,6 +195,18 @@ class UsersClient:
             return (await self._find_recipients([wanted], dry_run=True))[0]
         return await self._recipients.submit(wanted)
 
+    async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
+        """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder.
+
+        Raises:
+            RemoteUnavailable: the user service is not responding.
+        """
+        query = RecipientQuery(recipients=[wanted])
+        answer = await self._http.call(
+            "POST", "/recipients", body=query, params={"for_token": "true"}, attempts=3
+        )
+        return answer.read(FoundRecipients).recipients[0]
+
     async def remove_token(self, user_id: UUID, token_id: UUID, *, reason: str) -> None:
         """Remove a device; removing it twice is not an error."""
         await self._http.call(

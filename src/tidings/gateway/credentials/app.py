@@ -71,7 +71,7 @@ async def open_credentials(
         yield Credentials(
             check_key=checks.check,
             check_token=LivingTokens(access_tokens, api_keys, secrets).check,
-            recipients=RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets),
+            recipients=RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
             check_first_keys=partial(refuse_first_keys_in_use, store),
             provides=[
                 checks,

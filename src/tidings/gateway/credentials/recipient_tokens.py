@@ -4,6 +4,7 @@ They have an audience of their own, so every other route rejects them, whatever 
 """
 
 from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from typing import Any, Final
@@ -13,20 +14,24 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.keys import NewAccessToken, TokenRecipient
-from tidings.contracts.recipients import Recipient, WantedRecipient
+from tidings.contracts.recipients import FoundRecipient, Recipient, WantedRecipient
 from tidings.contracts.scopes import Scope
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.credentials.management import refuse_missing
 from tidings.gateway.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, SecretSeal
 from tidings.gateway.credentials.verification import KeyChecks
 from tidings.kit.access_tokens import AccessTokens
 from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unauthenticated, Unavailable, invalid_field, invalid_fields
+from tidings.kit.phone_numbers import is_phone
 
 RECIPIENT_AUDIENCE: Final = "tidings/recipient"
 INBOX: Final = str(Channel.INBOX)
 PREFERENCES: Final = "preferences"
 """The scopes of these tokens. No API key has them."""
 _KEY_CLAIM: Final = "key"
+_PLACEHOLDER_CLAIM: Final = "placeholder"
+"""The `external_id`, if the user was only stored for tokens. It may still pass to a user with an address."""
 
 
 class TokenRecipients:
@@ -51,15 +56,17 @@ class TokenRecipients:
         needed = [Scope.NOTIFICATIONS_READ, Scope.NOTIFICATIONS_WRITE]
         needed += [Scope.USERS_WRITE] if wanted.preferences else []
         refuse_missing(caller, needed)
+        given = recipient if isinstance(recipient, TokenRecipient) else TokenRecipient(external_id=recipient)
+        found = await self._find(given, caller)
         return {
             "aud": RECIPIENT_AUDIENCE,
-            "sub": str(await self._find(recipient, caller)),
+            "sub": str(found.user_id),
             "scope": f"{INBOX} {PREFERENCES}" if wanted.preferences else INBOX,
             _KEY_CLAIM: caller.owner,
+            **({_PLACEHOLDER_CLAIM: given.external_id} if found.placeholder else {}),
         }
 
-    async def _find(self, named: str | TokenRecipient, caller: Principal) -> UUID:
-        given = named if isinstance(named, TokenRecipient) else TokenRecipient(external_id=named)
+    async def _find(self, given: TokenRecipient, caller: Principal) -> FoundRecipient:
         names = (given.external_id, given.email, given.phone, given.user_id)
         if sum(one is not None for one in names) != 1:
             message = "Give exactly one of `external_id`, `email`, `phone` and `user_id`"
@@ -70,23 +77,48 @@ class TokenRecipients:
                     raise invalid_field(
                         "$.recipient.user_id", f"There is no user {given.user_id}", code="unknown_user"
                     )
-                return given.user_id
+                return FoundRecipient(user_id=given.user_id)
             # A new user is stored, so that the bell works before the first message.
             to = Recipient(external_id=given.external_id, email=given.email, phone=given.phone)
-            found = await self._users.recipient(WantedRecipient(to=to, actor=caller.owner, id_is_enough=True))
+            found = await self._users.token_holder(
+                WantedRecipient(to=to, actor=caller.owner, id_is_enough=True)
+            )
         except (RemoteUnavailable, RemoteProblem) as error:
             message = f"Cannot look up the recipient, because the user service is not responding: {error}"
             raise Unavailable(message, code="users_unavailable", retry_after=2) from error
         if found.user_id is None:
             faults = [(f"$.recipient{one.field.removeprefix('$')}", one.message) for one in found.errors]
             raise invalid_fields([FieldFault(field=field, message=message) for field, message in faults])
-        return found.user_id
+        return found
+
+
+def warnings_about(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[RequestWarning]:
+    """A warning if an address was given as a new `external_id`.
+
+    It stays an id: people who can choose their id must not open the inbox of any address.
+    """
+    given = wanted.recipient
+    if (
+        not isinstance(given, str)
+        or _PLACEHOLDER_CLAIM not in claims
+        or not ("@" in given or is_phone(given))
+    ):
+        return []
+    field = "email" if "@" in given else "phone"
+    message = (
+        "A `recipient` that is a text is an `external_id`, and nothing has been sent to this one. For the "
+        f'inbox of the address, write {{"{field}": "{given}"}}'
+    )
+    return [RequestWarning(code="recipient_is_external_id", field="$.recipient", message=message)]
 
 
 class RecipientChecks:
     """Checks the tokens of recipients, and that the API key behind each is still valid."""
 
-    def __init__(self, tokens: AccessTokens, api_keys: KeyChecks, secrets: SecretSeal) -> None:
+    def __init__(
+        self, tokens: AccessTokens, api_keys: KeyChecks, secrets: SecretSeal, users: UsersClient
+    ) -> None:
+        self._users = users
         self._tokens = tokens
         self._api_keys = api_keys
         self._secrets = secrets
@@ -116,7 +148,7 @@ class RecipientChecks:
                 "The API key behind this token was revoked or rotated, or has expired", code="invalid_token"
             )
         return Principal(
-            owner=str(UUID(claims["sub"])),
+            owner=str(await self._user_in(claims)),
             kind="recipient",
             scopes=frozenset(str(claims["scope"]).split()),
             sandbox=claims.get("sandbox") is True,
@@ -131,6 +163,17 @@ class RecipientChecks:
         """
         claims = await self._tokens.claims((header or "").partition(" ")[2])
         return partial(self._is_key_valid, self._digest_in(claims), claims)
+
+    async def _user_in(self, claims: Mapping[str, Any]) -> UUID:
+        """The user of a token. The token of a placeholder follows its `external_id`."""
+        user_id = None
+        if _PLACEHOLDER_CLAIM in claims:
+            wanted = WantedRecipient(
+                to=Recipient(external_id=claims[_PLACEHOLDER_CLAIM]), actor=claims[_KEY_CLAIM]
+            )
+            with suppress(RemoteUnavailable, RemoteProblem):  # inboxes work without the user service
+                user_id = (await self._users.token_holder(wanted)).user_id
+        return user_id or UUID(claims["sub"])
 
     def _digest_in(self, claims: Mapping[str, Any]) -> bytes | None:
         return self._secrets.open(claims["jti"], claims.get(SECRET_CLAIM, ""))

@@ -8,12 +8,12 @@ from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
 from litestar.types import ControllerRouterHandler
-from msgspec import UnsetType
+from msgspec import UNSET, UnsetType
 
 from tidings.contracts.keys import AccessToken, NewAccessToken, VerificationKey, VerificationKeys
 from tidings.contracts.scopes import Scope
 from tidings.gateway.credentials.management import refuse_missing
-from tidings.gateway.credentials.recipient_tokens import TokenRecipients
+from tidings.gateway.credentials.recipient_tokens import TokenRecipients, warnings_about
 from tidings.gateway.credentials.secrets import SECRET_CLAIM, SecretSeal, digest_of
 from tidings.gateway.credentials.signing_keys import SigningKeys
 from tidings.kit.access_tokens import ALGORITHM, AUDIENCE, ISSUER
@@ -70,7 +70,10 @@ class TokenExchange:
             claims, key.private_key, algorithm=ALGORITHM, headers={"kid": key.id, "typ": ACCESS_TOKEN}
         )
         return AccessToken(
-            access_token=token, expires_in=int((ends - moment).total_seconds()), scope=claims["scope"]
+            access_token=token,
+            expires_in=int((ends - moment).total_seconds()),
+            scope=claims["scope"],
+            warnings=warnings_about(wanted, claims) or UNSET,
         )
 
 

@@ -11,6 +11,7 @@ from tidings.contracts.users import AddressedContactQuery, Contact
 from tidings.kit.database import Connection, Database
 from tidings.users.opt_outs.rules import with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
+from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import DEVICE_AS_JSON
 
 # If several reasons apply, the first one in this list is reported.
@@ -64,7 +65,11 @@ class ContactStore:
     async def contacts(self, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of those users that exist and are not erased, in one statement."""
         async with self._database.connection() as connection:
-            return await self.read(connection, user_ids)
+            found = await self.read(connection, user_ids)
+            await end_placeholders(
+                connection, [one for one, its in found.items() if not (its.email or its.phone)]
+            )
+        return found
 
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """A user's contact with another address, and with the suppressions and opt-outs of that address."""

@@ -20,6 +20,7 @@ from tidings.users.opt_outs.rules import ADDRESS_COLUMNS, digests_of, opt_outs, 
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.erasures import add_erasure
 from tidings.users.people.filters import remove_from_filters
+from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.rules import merged
 from tidings.users.validation import normal_token
 
@@ -236,6 +237,7 @@ class UserStore:
                 return
             await self._opt_outs.outlive(connection, user_id)
             await remove_from_filters(connection, user_id)
+            await end_placeholders(connection, [user_id])
             for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
                 await connection.execute(statement, user_id)
             await record(connection, actor, "user.erased", str(user_id))

@@ -5,7 +5,7 @@ from uuid import UUID
 
 from litestar import post
 from litestar.di import NamedDependency
-from litestar.params import JSONBody
+from litestar.params import FromQuery, JSONBody
 from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
@@ -27,23 +27,37 @@ async def find_recipients(
     data: JSONBody[RecipientQuery],
     recipient_store: NamedDependency[RecipientStore],
     phone_numbers: NamedDependency[PhoneNumbers],
+    *,
+    for_token: FromQuery[bool] = False,
 ) -> FoundRecipients:
-    """Find the users for these recipients. New users are stored, and changed details are updated."""
+    """Find the users for these recipients. New users are stored, and changed details are updated.
+
+    `for_token` is in the query, where earlier releases ignore it.
+    """
     read = [read_recipient(one, phone_numbers) for one in data.recipients]
     named = [one for one, faults in read if not faults]
     contacts: Mapping[UUID, Contact] = {}
-    if data.dry_run:
+    placeholders: set[UUID] = set()
+    if for_token:
+        found, placeholders = await recipient_store.find_for_tokens(named)
+    elif data.dry_run:
         found, contacts = await recipient_store.rehearse(named)
     else:
         found = await recipient_store.find(named)
-    return FoundRecipients(recipients=[_answer(one, faults, found, contacts) for one, faults in read])
+    return FoundRecipients(
+        recipients=[_answer(one, faults, found, contacts, placeholders) for one, faults in read]
+    )
 
 
 ROUTES: list[ControllerRouterHandler] = [find_recipients]
 
 
 def _answer(
-    named: Named, faults: list[FieldFault], found: Found, contacts: Mapping[UUID, Contact]
+    named: Named,
+    faults: list[FieldFault],
+    found: Found,
+    contacts: Mapping[UUID, Contact],
+    placeholders: set[UUID],
 ) -> FoundRecipient:
     if faults:
         errors = [RecipientFault(field=fault.field, message=fault.message) for fault in faults]
@@ -51,5 +65,9 @@ def _answer(
     user_id = found[named.key]
     contact = contacts.get(user_id) if user_id else None
     return FoundRecipient(
-        user_id=user_id, email=named.person.email, phone=named.person.phone, contact=contact
+        user_id=user_id,
+        email=named.person.email,
+        phone=named.person.phone,
+        contact=contact,
+        placeholder=user_id in placeholders,
     )

@@ -36,6 +36,7 @@ class Named:
     device: Device | None
     actor: str
     id_is_enough: bool = False
+    for_token: bool = False
 
     @property
     def key(self) -> Key:
@@ -53,6 +54,11 @@ class Named:
     def has_address(self) -> bool:
         """Whether the request says how to reach the user."""
         return bool(self.person.email or self.person.phone or self.device)
+
+    @property
+    def is_placeholder(self) -> bool:
+        """Whether a new user would only be stored to give the token of an inbox an id."""
+        return self.for_token and not self.has_address
 
 
 def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named, list[FieldFault]]:

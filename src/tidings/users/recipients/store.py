@@ -1,6 +1,7 @@
 """SQL for recipients. Many are found with one statement, and stored or updated with a few."""
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from hashlib import sha256
 from typing import Any
 from uuid import UUID
@@ -15,6 +16,7 @@ from tidings.users.devices.rules import Device
 from tidings.users.devices.store import DeviceStore
 from tidings.users.opt_outs.rules import ADDRESS_COLUMNS
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.people.store import FIELD_COLUMNS, Forget, columns_of, fields_given
 from tidings.users.recipients.devices import missing_devices, register_missing
 from tidings.users.recipients.rules import Key, Named, as_new, changes, each_once
@@ -115,11 +117,21 @@ class RecipientStore:
         A new recipient without an address or a device is not stored, and gets None.
         """
         async with self._database.connection() as connection:
+            await settle_placeholders(connection, (one.person for one in each_once(named).values()))
             found, left = await _known(connection, named)
         if left:
             async with self._database.transaction() as connection:
                 found |= await self._store(connection, left)
         return found
+
+    async def find_for_tokens(self, named: Sequence[Named]) -> tuple[Found, set[UUID]]:
+        """The same for tokens of inboxes, with the users who are placeholders."""
+        async with self._database.transaction() as connection:
+            found, left = await _known(connection, named)
+            found |= (
+                await self._store(connection, [replace(one, for_token=True) for one in left]) if left else {}
+            )
+            return found, await placeholders_among(connection, [one for one in found.values() if one])
 
     async def rehearse(self, named: Sequence[Named]) -> tuple[Found, dict[UUID, Contact]]:
         """The result that `find` would have, with the contacts of users that it would store or update."""
@@ -127,6 +139,7 @@ class RecipientStore:
             transaction = connection.transaction()
             await transaction.start()
             try:
+                await settle_placeholders(connection, (one.person for one in each_once(named).values()))
                 found, left = await _known(connection, named)
                 stored = await self._store(connection, left) if left else {}
                 contacts = await self._contacts.read(connection, [one for one in stored.values() if one])
@@ -175,6 +188,7 @@ class RecipientStore:
         people = [as_new(wanted[new[user_id]]) for user_id in ordered]
         added = await connection.fetch(ADD, ordered, *_columns(map(columns_of, people)))
         stored = {row["id"] for row in added}
+        await add_placeholders(connection, [one for one in stored if wanted[new[one]].is_placeholder])
         deeds = [
             (wanted[new[user_id]].actor, _deed("user.created", user_id, fields_given(person)))
             for user_id, person in zip(ordered, people, strict=True)
