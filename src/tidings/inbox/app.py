@@ -37,15 +37,10 @@ from tidings.kit.audit.store import AuditLog
 from tidings.kit.background import background, repeat
 from tidings.kit.database import open_database
 from tidings.kit.diagnosis.postgresql import look_at_database
-from tidings.kit.http.process import Service, run_process, serve
+from tidings.kit.http.process import Service, run_process, serving
 from tidings.rendering.bounded import open_renderer
 
 ROUTES = [*browser_routes(), *CHANGE_ROUTES, *OWN_ROUTES, *BACK_END_ROUTES, *audit.ROUTES]
-
-
-async def run(settings: InboxSettings) -> None:
-    async with open_inbox(settings) as app:
-        await serve(app, settings)
 
 
 @asynccontextmanager
@@ -109,7 +104,7 @@ def _cleaning(
     yield repeat(partial(follow_erasures, store, users), seconds=ERASURE_SECONDS, failed="erasures_wait")
 
 
-SERVICE = Service("inbox", InboxSettings, run)
+SERVICE = Service("inbox", InboxSettings, serving(open_inbox))
 
 
 def main() -> None:
