@@ -7,6 +7,8 @@ import asyncpg
 import pytest
 
 from gateway.broadcasts.conftest import NEWS, Audience, Caster, people
+from gateway.conftest import OpenGateway
+from support.ports import free_port
 from support.world import World
 from tidings.contracts.codes import Reason, Status
 
@@ -93,3 +95,15 @@ async def test_no_end_while_a_budget_is_spent(caster: Caster, audience: Audience
     assert (await caster.wait_for(broadcast_id, sent=1, complete=True))["progress"]["ends_at"]
     await caster.report([held], Status.PARKED, Reason.BUDGET_SPENT)
     await caster.wait_for(broadcast_id, "running", on_hold=1, waiting=1, ends_at=None)
+
+
+async def test_outage_is_named(open_gateway: OpenGateway, caster: Caster, audience: Audience):
+    """While the service of its channel is down, a broadcast names that cause and promises no end."""
+    await audience.join(*people(2))
+    broadcast_id = await caster.send(audience)
+    await caster.report((await caster.created(broadcast_id, 2))[:1])
+    assert (await caster.wait_for(broadcast_id, sent=1, complete=True))["progress"]["ends_at"]
+    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}") as gateway:
+        found = (await gateway.get(f"/v1/broadcasts/{broadcast_id}")).json()
+    assert found["waiting_because"] == "the email service is not responding"
+    assert found["progress"]["ends_at"] is None

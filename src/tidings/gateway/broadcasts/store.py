@@ -140,25 +140,6 @@ class BroadcastStore:
         return StoredBroadcast(broadcast, row["fingerprint"])
 
 
-class BroadcastNeeds:
-    """Finds the live broadcasts that still need an audience or a sender."""
-
-    def __init__(self, database: Database) -> None:
-        self._database = database
-
-    async def of_audience(self, audience_id: str) -> list[str]:
-        """The ids of up to ten broadcasts that have not read all of this audience yet."""
-        return await self._ids(_NEED_AUDIENCE, audience_id)
-
-    async def of_sender(self, sender_id: str) -> list[str]:
-        """The ids of up to ten broadcasts that name this sender and have not ended."""
-        return await self._ids(_NEED_SENDER, sender_id)
-
-    async def _ids(self, statement: str, needed: str) -> list[str]:
-        async with self._database.connection() as connection:
-            return [str(row["id"]) for row in await connection.fetch(statement, needed)]
-
-
 async def pause(
     connection: Connection, outbox: CallbackOutbox, broadcast_id: UUID, because: str, *, actor: str
 ) -> bool:
@@ -268,17 +249,6 @@ _MESSAGE = "select message from broadcasts where id = $1 and status in ('schedul
 _REST = """
 active_seconds = active_seconds + coalesce(extract(epoch from clock_timestamp() - active_since), 0),
 active_since = null
-"""
-_NEED_AUDIENCE = """
-select id from broadcasts
-where status in ('scheduled', 'running', 'paused') and not sandbox
-    and listing_at is not null and request ->> 'audience' = $1
-order by id limit 10
-"""
-_NEED_SENDER = """
-select id from broadcasts
-where status in ('scheduled', 'running', 'paused') and not sandbox and message #>> '{email,sender}' = $1
-order by id limit 10
 """
 _PAUSE = f"""
 update broadcasts

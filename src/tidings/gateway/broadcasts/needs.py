@@ -1,0 +1,48 @@
+"""Keeps the audiences and senders that broadcasts still need from being deleted."""
+
+from tidings.kit.database import Database
+from tidings.kit.errors import Conflict
+
+
+class BroadcastNeeds:
+    """Finds the broadcasts that need something. Those of test keys do not count."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def keep_audience(self, audience_id: str) -> None:
+        """Check that no broadcast still has to read an audience.
+
+        Raises:
+            Conflict: `audience_in_use`.
+        """
+        if ids := await self._ids(_NEED_AUDIENCE, audience_id):
+            message = f"These broadcasts have not read the audience yet: {ids}. Stop them, or wait for them"
+            raise Conflict(message, code="audience_in_use")
+
+    async def keep_sender(self, sender_id: str) -> None:
+        """Check that all broadcasts that name a sender have ended.
+
+        Raises:
+            Conflict: `sender_in_use`.
+        """
+        if ids := await self._ids(_NEED_SENDER, sender_id):
+            message = f"These broadcasts come from the sender {sender_id}: {ids}. Stop them, or wait for them"
+            raise Conflict(message, code="sender_in_use")
+
+    async def _ids(self, statement: str, needed: str) -> str:
+        async with self._database.connection() as connection:
+            return ", ".join(str(row["id"]) for row in await connection.fetch(statement, needed))
+
+
+_NEED_AUDIENCE = """
+select id from broadcasts
+where status in ('scheduled', 'running', 'paused') and not sandbox
+    and listing_at is not null and request ->> 'audience' = $1
+order by id limit 10
+"""
+_NEED_SENDER = """
+select id from broadcasts
+where status in ('scheduled', 'running', 'paused') and not sandbox and message #>> '{email,sender}' = $1
+order by id limit 10
+"""
