@@ -2,11 +2,14 @@
 
 import secrets
 from collections import Counter
+from uuid import UUID
 
 import pytest
 
 from journeys.devices import person_with
 from support.polling import eventually
+from tidings.contracts.secrets import HIDDEN
+from tidings.sms.providers.gateway.reports import report_url
 
 pytestmark = pytest.mark.journey
 
@@ -151,6 +154,21 @@ async def test_stop_and_start(stack):
     await eventually(is_free)
     assert (await end_of_next())["status"] in {"sent", "delivered"}
     assert len(await texts_to(stack, phone)) == 2
+
+
+async def test_report_does_not_show_a_secret(stack):
+    """If a delivery report quotes a password, the timeline shows dots."""
+    _, end = await with_password(stack, "{{ password }} is your password", "Sesame")
+    report = {"status": "failed", "error": "Filtered: Sesame is your password"}
+    url = report_url(f"{stack.gateway}/webhooks/sms/simulator", "reports-of-the-simulator", UUID(end["id"]))
+    (await stack.http.post(url, json=report)).raise_for_status()
+
+    async def details():
+        timeline = (await stack.notification(end["id"]))["timeline"]
+        return [event["detail"] for event in timeline if event["status"] == "bounced"]
+
+    await eventually(details)
+    assert await details() == [f"failed Filtered: {HIDDEN} is your password"]
 
 
 async def test_block_list_of_a_provider(stack):

@@ -115,6 +115,7 @@ def _applying_receipts(settings: EmailSettings, runtime: ChannelRuntime) -> Abst
         users=given.users,
         ledger=given.ledger,
         reporter=given.reporter,
+        quotes=given.quotes,
         limit=settings.shutdown_seconds,
     )
 

@@ -73,6 +73,7 @@ def _asking_for_receipts(
         tickets=_tickets(settings, providers, given.broker),
         users=given.users,
         reporter=given.reporter,
+        quotes=given.quotes,
         limit=settings.shutdown_seconds,
     )
 

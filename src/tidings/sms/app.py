@@ -76,6 +76,7 @@ def _applying_receipts(settings: SmsSettings, runtime: ChannelRuntime) -> Abstra
         users=given.users,
         ledger=given.ledger,
         reporter=given.reporter,
+        quotes=given.quotes,
         limit=settings.shutdown_seconds,
     )
 
@@ -85,7 +86,7 @@ def _webhooks(
 ) -> Router:
     def webhooks(runtime: NamedDependency[ChannelRuntime]) -> ProviderWebhooks:
         given = runtime.collaborators
-        resources = SmsResources(given.session, settings.public_url, outbound)
+        resources = SmsResources(given.session, settings.public_url, outbound, settings.countries)
         by_name = open_webhooks(providers.configs, resources)
         return ProviderWebhooks(by_name, receipts_publisher(given.broker, Channel.SMS), rejected)
 

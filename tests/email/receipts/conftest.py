@@ -33,6 +33,7 @@ from tidings.contracts.messages import Receipt
 from tidings.contracts.queues import topology
 from tidings.delivery.ledger import Ledger, open_ledger
 from tidings.delivery.providers_file import ProviderConfig
+from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import PublishReceipts, receipts_publisher
@@ -259,6 +260,7 @@ async def consumer(
         users=users,
         ledger=ledger,
         reporter=reporter,
+        quotes=QuotedSecrets(redis, [SERVICE_SECRET]),
         limit=5,
     ):
         yield reports

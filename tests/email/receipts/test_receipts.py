@@ -8,15 +8,20 @@ from uuid import UUID, uuid4
 import pytest
 from msgspec import structs
 from prometheus_client import REGISTRY
+from redis.asyncio import Redis
 
+from support.outbound_messages import new_message
 from support.polling import eventually
 from support.reports import Reports
+from support.servers import SERVICE_SECRET
 from support.world import World, fresh_address
-from tidings.contracts.codes import Status
+from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
+from tidings.contracts.secrets import HIDDEN
 from tidings.delivery.ledger import Ledger
 from tidings.delivery.ledger_entries import UnconfirmedSend
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
+from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.publisher import PublishEvents, PublishReceipts
 from tidings.gateway.cancel.ledger import CancelLedger
 from tidings.kit.cache import open_redis
@@ -66,6 +71,20 @@ async def test_hard_bounce_suppresses_address(world: World, apply: Apply, addres
     await apply(bounce)
     source = f"relay: 550 5.1.1 no such user (notification {bounce.notification_id})"
     assert await suppressed(world, address) == [("hard_bounce", source)]
+
+
+async def test_bounce_does_not_show_a_secret(
+    world: World, apply: Apply, consumer: Reports, redis: Redis, address: str
+) -> None:
+    """If a mail server quotes a code, neither the timeline nor the suppression list contains it."""
+    bounce = receipt(HARD, address, detail="550 5.1.1 no such user for: 835112 is your code")
+    message = new_message(Channel.EMAIL, variables={"code": "835112"}, secrets=[["variables", "code"]])
+    sent = structs.replace(message, notification_id=bounce.notification_id)
+    await QuotedSecrets(redis, [SERVICE_SECRET]).remember(sent)
+    await apply(bounce)
+    ((_, source),) = await suppressed(world, address)
+    for shown in (source, (await consumer.next_of(bounce.notification_id)).detail or ""):
+        assert f"550 5.1.1 no such user for: {HIDDEN} is your code" in shown
 
 
 async def test_complaint_suppresses_address(world: World, apply: Apply, address: str) -> None:

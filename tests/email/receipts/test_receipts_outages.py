@@ -24,6 +24,7 @@ from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import Receipt, ReceiptKind, ReceiptReport
 from tidings.contracts.queues import RECEIPTS_QUEUES, topology
 from tidings.delivery.ledger import Ledger
+from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import receipts_publisher
@@ -76,6 +77,12 @@ async def lost_users() -> AsyncIterator[UsersClient]:
         yield UsersClient(ServiceHttp(session, f"http://127.0.0.1:{free_port()}", sign))
 
 
+def consumer_on(redis: Redis, users: UsersClient, ledger: Ledger, broker: Broker) -> ReceiptsConsumer:
+    """A consumer of email receipts."""
+    memory, quotes = ReceiptMemory(redis), QuotedSecrets(redis, [SERVICE_SECRET])
+    return ReceiptsConsumer(EMAIL_RECEIPTS, memory, users, ledger, Reporter(broker), quotes=quotes)
+
+
 async def test_receipts_are_applied_without_redis(
     *,
     stopped_redis: Redis,
@@ -86,8 +93,7 @@ async def test_receipts_are_applied_without_redis(
     address: str,
 ) -> None:
     """Without Redis, receipts may be applied twice, which changes nothing."""
-    memory = ReceiptMemory(stopped_redis)
-    consumer = ReceiptsConsumer(EMAIL_RECEIPTS, memory, users, Ledger(stopped_redis), Reporter(broker))
+    consumer = consumer_on(stopped_redis, users, Ledger(stopped_redis), broker)
     told = bounce(address)
     assert await consumer(delivery(told)) == Acknowledge()
     assert (await reports.next_of(told.notification_id)).status is Status.BOUNCED
@@ -103,13 +109,12 @@ async def test_receipts_wait_for_user_service(
     broker: Broker,
 ) -> None:
     """No attempt is used up, and the receipts are fully applied once the service is back."""
-    memory = ReceiptMemory(redis)
     told = delivery(bounce("waiting@example.com"))
-    waiting = ReceiptsConsumer(EMAIL_RECEIPTS, memory, lost_users, ledger, Reporter(broker))
+    waiting = consumer_on(redis, lost_users, ledger, broker)
     settlement = await waiting(told)
     assert isinstance(settlement, Delay)
     assert not settlement.counted
-    later = ReceiptsConsumer(EMAIL_RECEIPTS, memory, users, ledger, Reporter(broker))
+    later = consumer_on(redis, users, ledger, broker)
     assert await later(told) == Acknowledge()
 
 
@@ -117,8 +122,7 @@ async def test_malformed_receipts_are_dead_lettered(
     redis: Redis, users: UsersClient, ledger: Ledger, broker: Broker
 ) -> None:
     """A message that cannot be read is kept as a dead letter."""
-    memory = ReceiptMemory(redis)
-    consumer = ReceiptsConsumer(EMAIL_RECEIPTS, memory, users, ledger, Reporter(broker))
+    consumer = consumer_on(redis, users, ledger, broker)
     broken = Delivery(RECEIPTS_QUEUES[Channel.EMAIL], Message("id", b"{}"), attempt=1, redelivered=False)
     assert isinstance(await consumer(broken), Reject)
 

@@ -199,6 +199,25 @@ async def test_territories_get_the_sender_of_their_mainland(phone, sender):
     assert form["From"] == sender
 
 
+@pytest.mark.parametrize(
+    ("fields", "confirmed"),
+    [
+        ({"Body": "Baja"}, True),
+        ({"Body": "STOP"}, False),
+        ({"Body": "Baja", "OptOutType": "STOP"}, False),
+        ({"Body": "Baja", "From": "+2348031234567"}, False),
+        ({"Body": "Baja", "From": "12345"}, False),
+        ({"Body": "Hola"}, False),
+    ],
+    ids=str,
+)
+def test_opt_out_that_twilio_does_not_know_is_confirmed(fields, confirmed):
+    """In the listed countries, the recipient learns in their language that START undoes it."""
+    [webhook] = open_webhooks({"twilio": TWILIO}, replace(resources(), countries=["GB"])).values()
+    body = webhook.response_to(WebhookRequest({}, urlencode({"From": PHONE, **fields}).encode(), "")).body
+    assert ("Responde START" in body) if confirmed else body == "<Response></Response>"
+
+
 async def test_signature_with_port():
     """Twilio may sign the address with its port."""
     [event] = await read(status("delivered"), f"notification={uuid4()}", url=URL.replace(".com", ".com:443"))

@@ -67,7 +67,7 @@ class ProviderWebhooks:
         WEBHOOKS.labels(name, "taken").inc()
         for event in events:
             EVENTS.labels(name, _kind(event)).inc()
-        return webhook.response if isinstance(webhook, RespondingWebhook) else WebhookResponse()
+        return webhook.response_to(request) if isinstance(webhook, RespondingWebhook) else WebhookResponse()
 
     async def _events(self, webhook: Webhook, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
         """Publish the events in the request, and return them when they are durable."""

@@ -58,9 +58,8 @@ class WebhookResponse:
 class RespondingWebhook(Webhook, Protocol):
     """A webhook whose provider expects a body, and repeats the request or reports an error without it."""
 
-    @property
-    def response(self) -> WebhookResponse:
-        """The expected response."""
+    def response_to(self, request: WebhookRequest) -> WebhookResponse:
+        """The response to a request that was verified and applied."""
 
 
 class Forged(Exception):

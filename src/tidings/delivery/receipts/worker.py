@@ -22,6 +22,7 @@ from tidings.delivery.ledger import Ledger, LedgerUnavailable
 from tidings.delivery.ledger_entries import UnconfirmedSend
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
+from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.suppressions import AddressNotes, SuppressionRules, concurrently
 from tidings.delivery.reporter import Reporter
@@ -86,12 +87,15 @@ class ReceiptsConsumer:
         users: UsersClient,
         ledger: Ledger,
         reporter: Reporter,
+        *,
+        quotes: QuotedSecrets,
     ) -> None:
         self._rules = rules
         self._memory = memory
         self._addresses = AddressNotes(users, memory, rules.suppressions)
         self._ledger = ledger
         self._reporter = reporter
+        self._quotes = quotes
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Apply one report. It is acknowledged after all its effects."""
@@ -108,7 +112,7 @@ class ReceiptsConsumer:
         return Acknowledge()
 
     async def _apply(self, receipts: Sequence[Receipt]) -> None:
-        new = sorted(await self._memory.unseen(receipts), key=attrgetter("at"))
+        new = await self._quotes.hidden(sorted(await self._memory.unseen(receipts), key=attrgetter("at")))
         real = [receipt for receipt in new if receipt.provider != SANDBOX]
         # Use the latest receipt of each email, and prefer the user's to a copy's. Any of them proves that a
         # provider accepted the email.
@@ -166,12 +170,13 @@ def consuming_receipts(
     users: UsersClient,
     ledger: Ledger,
     reporter: Reporter,
+    quotes: QuotedSecrets,
     limit: float,
 ) -> AbstractAsyncContextManager[None]:
     """Apply receipts for as long as the block runs. At its end, the last ones have `limit` seconds."""
     for provider, kind in product(providers, (*ReceiptKind, *rules.further_kinds)):
         RECEIPTS.labels(provider, kind)  # so that the first receipts of a process count as an increase
-    handler = ReceiptsConsumer(rules, ReceiptMemory(redis), users, ledger, reporter)
+    handler = ReceiptsConsumer(rules, ReceiptMemory(redis), users, ledger, reporter, quotes=quotes)
     return consuming(broker, RECEIPTS_QUEUES[rules.channel], handler, concurrency=CONCURRENCY, limit=limit)
 
 

@@ -15,6 +15,7 @@ from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.reporter import Reporter
 from tidings.kit.broker.port import (
     Acknowledge,
@@ -75,12 +76,18 @@ class TicketsConsumer:
     """The handler of the tickets queue. Handling a message twice causes no error."""
 
     def __init__(
-        self, asking: Mapping[str, ReceiptsClient], tickets: Tickets, devices: DeviceNotes, reporter: Reporter
+        self,
+        asking: Mapping[str, ReceiptsClient],
+        tickets: Tickets,
+        devices: DeviceNotes,
+        reporter: Reporter,
+        quotes: QuotedSecrets,
     ) -> None:
         self._asking = asking
         self._tickets = tickets
         self._devices = devices
         self._reporter = reporter
+        self._quotes = quotes
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Request the receipts of one report, unless it is too early.
@@ -114,7 +121,8 @@ class TicketsConsumer:
         for push, ticket, receipt in known:
             if isinstance(receipt, Refused):
                 await self._devices.note(push.user_id, ticket, receipt)
-        await self._reporter.report(*(event for push in pushes for event in events_of(push, receipts)))
+        events = [event for push in pushes for event in events_of(push, receipts)]
+        await self._reporter.report(*await self._quotes.hidden(events))
         left = [one for push in pushes if (one := still_open(push, receipts))]
         age = _age(left)
         if left and timedelta(seconds=2 * age) < KEPT:
@@ -148,11 +156,12 @@ def consuming_tickets(
     tickets: Tickets,
     users: UsersClient,
     reporter: Reporter,
+    quotes: QuotedSecrets,
     limit: float,
 ) -> AbstractAsyncContextManager[None]:
     """Request receipts for as long as the block runs. At its end, the last requests have `limit` seconds."""
     asking = {provider.name: ReceiptsClient(provider) for provider in providers}
-    handler = TicketsConsumer(asking, tickets, DeviceNotes(users), reporter)
+    handler = TicketsConsumer(asking, tickets, DeviceNotes(users), reporter, quotes)
     return consuming(broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, limit=limit)
 
 

@@ -1,5 +1,6 @@
 """The resources that every provider of text messages gets."""
 
+from collections.abc import Collection
 from dataclasses import dataclass
 
 import aiohttp
@@ -11,12 +12,13 @@ from tidings.kit.outbound import Outbound
 class SmsResources:
     """`public_url` is the gateway's, to which providers send delivery reports (`webhook_url`).
 
-    `outbound` fetches Amazon's certificates.
+    `outbound` fetches Amazon's certificates. `countries` are those without a daily limit.
     """
 
     session: aiohttp.ClientSession
     public_url: str
     outbound: Outbound
+    countries: Collection[str] = ()
 
     def webhook_url(self, provider: str) -> str:
         """The address for the delivery reports of the provider with this name in the providers file."""

@@ -41,7 +41,10 @@ class GatewayWebhook:
         self._name = name
         self._reports = reports
         self._advertising_from = advertising_from
-        self.response = WebhookResponse(reports.response)
+
+    def response_to(self, _request: WebhookRequest) -> WebhookResponse:
+        """The body that the gateway expects."""
+        return WebhookResponse(self._reports.response)
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
         """Verify the token or signature, then read each report."""

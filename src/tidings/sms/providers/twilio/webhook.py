@@ -20,7 +20,8 @@ from tidings.delivery.receipts.webhook import (
     words,
 )
 from tidings.kit.ids import now
-from tidings.sms.answers import keyword_of, scope_of, subscription_change
+from tidings.kit.phone_numbers import country_of, normal_phone
+from tidings.sms.answers import CONFIRMATIONS, keyword_of, scope_of, subscription_change
 from tidings.sms.providers.resources import SmsResources
 from tidings.sms.providers.twilio.errors import OPTED_OUT, WRONG_NUMBERS, explained
 from tidings.sms.providers.twilio.provider import NOTIFICATION, TwilioConfig
@@ -33,6 +34,8 @@ _KINDS: Final = {
     **dict.fromkeys(("accepted", "queued", "sending", "sent"), ReceiptKind.ACCEPTED),
 }
 _LANDLINE: Final = 30006
+_CONFIRMED: Final = frozenset({"stop", "stopall", "unsubscribe", "cancel", "end", "quit", "optout", "revoke"})
+"""The opt-outs that Twilio confirms itself."""
 _PORTS: Final = {"https": 443, "http": 80}
 
 
@@ -42,13 +45,11 @@ class TwilioWebhook:
     Callbacks can arrive in any order, twice, or never.
     """
 
-    response = WebhookResponse("<Response></Response>", "text/xml")
-    """No reply to the phone. Twilio reports an error if the response is empty."""
-
     def __init__(self, name: str, config: TwilioConfig, resources: SmsResources) -> None:
         self._name = name
         self._token = config.auth_token.encode()
         self._advertising_from = config.advertising_from
+        self._countries = resources.countries
         self._url = resources.webhook_url(name)
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
@@ -60,6 +61,18 @@ class TwilioWebhook:
             return [self._answer(fields)]
         notification_id = _uuid(parse_qs(request.query).get(NOTIFICATION, [""])[0])
         return list(self._status(fields, notification_id)) or [None] if notification_id else [None]
+
+    def response_to(self, request: WebhookRequest) -> WebhookResponse:
+        """TwiML, which Twilio expects. It confirms an opt-out that only Tidings has recognised.
+
+        The reply is paid for, and no limit counts it, so only the listed countries get one.
+        """
+        fields = dict(parse_qsl(request.body.decode(errors="replace")))
+        word = keyword_of(fields.get("Body", ""))
+        is_ours = word in CONFIRMATIONS and word not in _CONFIRMED and "OptOutType" not in fields
+        confirms = is_ours and _country(fields.get("From", "")) in self._countries
+        message = f"<Message>{CONFIRMATIONS[word]}</Message>" if confirms else ""
+        return WebhookResponse(f"<Response>{message}</Response>", "text/xml")
 
     def _verify(self, request: WebhookRequest, fields: Sequence[tuple[str, str]]) -> None:
         shown = request.headers.get("x-twilio-signature", "").encode()
@@ -132,6 +145,13 @@ def _with_and_without_port(url: str) -> Iterator[str]:
     host = parts.netloc.removesuffix(f":{parts.port}") if parts.port else parts.netloc
     yield parts._replace(netloc=host).geturl()
     yield parts._replace(netloc=f"{host}:{parts.port or _PORTS[parts.scheme]}").geturl()
+
+
+def _country(phone: str) -> str | None:
+    try:
+        return country_of(normal_phone(phone))
+    except ValueError:
+        return None
 
 
 def _number(text: str | None) -> int | None:
