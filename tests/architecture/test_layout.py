@@ -30,7 +30,6 @@ ABOUT_ONE_CHANNEL = {
     "gateway/proxy/webhooks.py": "paths of the first release, which name no channel",
     "contracts/queues.py": "tickets of pushes",
     "gateway/accept/email_options.py": "attachments, copies and headers",
-    "gateway/accept/resolver.py": "the same",
     "gateway/credentials/recipient_tokens.py": "tokens that open an inbox",
     "gateway/outbox/store.py": "attachments",
     "intake/requests.py": "emails that arrive over SMTP",

@@ -18,7 +18,6 @@ from tidings.gateway.accept.fingerprints import fingerprint_of
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.explain.explanation import INLINE, step_of
-from tidings.gateway.explain.store import ExplainingStore
 from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.gateway.outbox.store import AcceptReceipt, NewRow, OutboxStore, ResolvedRequest
 from tidings.kit.auth import Principal
@@ -68,12 +67,10 @@ class DryRuns:
         self,
         resolver: RequestResolver,
         keys: OutboxStore,
-        store: ExplainingStore,
         services: ChannelServices,
     ) -> None:
         self._resolver = resolver
         self._keys = keys
-        self._store = store
         self._services = services
 
     async def run(

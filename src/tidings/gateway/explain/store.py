@@ -75,12 +75,6 @@ class ExplainingStore:
             )
         return count
 
-    async def holder(self, owner: str, dedupe_key: str, at: datetime) -> UUID | None:
-        """The notification that has a business key at the time `at`."""
-        async with self._database.connection() as connection:
-            found: UUID | None = await connection.fetchval(_READ_HOLDER, owner, dedupe_key, at)
-        return found
-
 
 _READ = """
 select coalesce(k.name, n.owner) as caller, n.queued_at, n.dispatch_at, n.group_id, n.fallback_of,
@@ -94,7 +88,6 @@ _READ_TRACES = """
 select attempt, status, reason, target, trace from events
 where notification_id = $1 and trace is not null
 """
-_READ_HOLDER = "select notification_id from dedupe_keys where owner = $1 and key = $2 and expires_at > $3"
 _COUNT_AHEAD = """
 with earlier as (
     select channel = $2 and message ->> 'priority' = $3 as alike from notifications
