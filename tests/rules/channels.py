@@ -1,0 +1,71 @@
+"""What the rules need to know about each channel."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from tidings.contracts.codes import Channel
+
+
+@dataclass(frozen=True, kw_only=True)
+class Traits:
+    """How to write to a person on a channel, and where to see what arrived.
+
+    `content` makes the channel's part from a text. `address` makes an address from a number, and `field` is
+    its name in users and in the suppression list. `arrivals` is the list in the simulator, with the key of
+    its items. `refusal` makes the fault with which the provider rejects a message and quotes a text. Without
+    these four, Tidings keeps the messages itself.
+    """
+
+    content: Callable[[str], dict]
+    address: Callable[[int], str] | None = None
+    field: str | None = None
+    arrivals: tuple[str, str] | None = None
+    refusal: Callable[[str], dict] | None = None
+    shows_sender: bool = False
+
+    @property
+    def is_named(self) -> bool:
+        """Whether the address is a field of the user, which a request can name in `to`."""
+        return self.field not in {None, "token"}
+
+
+TRAITS = {
+    Channel.EMAIL: Traits(
+        content=lambda text: {"subject": text, "text": text},
+        address=lambda number: f"mailbox{number:05}@example.com",
+        field="email",
+        arrivals=("inbox?to", "messages"),
+        refusal=lambda text: {
+            "provider": "smtp",
+            "stage": "data",
+            "smtp_code": 554,
+            "text": f"5.6.0 Malformed content: {text}",
+        },
+        shows_sender=True,
+    ),
+    Channel.PUSH: Traits(
+        content=lambda text: {"title": text, "body": text},
+        address=lambda number: f"device-{number:05}-of-a-person",
+        field="token",
+        arrivals=("push?token", "pushes"),
+        refusal=lambda _: {"provider": "fcm", "status": 400},
+    ),
+    Channel.INBOX: Traits(content=lambda text: {"title": text, "body": text}),
+    Channel.SMS: Traits(
+        content=lambda text: {"text": text},
+        address=lambda number: f"+4479001{number:05}",
+        field="phone",
+        arrivals=("sms?to", "messages"),
+        refusal=lambda text: {"provider": "sms-gateway", "status": 400, "error": f"Cannot send: {text}"},
+        shows_sender=True,
+    ),
+}
+
+
+def traits_of(channel: Channel) -> Traits:
+    """The traits of a channel. For a new one, the test fails and says what to add."""
+    assert channel in TRAITS, (
+        f"Add Channel.{channel.name} to TRAITS in tests/rules/channels.py: its content, an address, and "
+        "where the simulator lists what arrived"
+    )
+    return TRAITS[channel]

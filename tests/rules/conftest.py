@@ -1,0 +1,32 @@
+"""One running system for all rules."""
+
+from collections.abc import AsyncIterator
+from urllib.parse import urlsplit
+
+import aiohttp
+import asyncpg
+import pytest
+
+from rules.system import System
+from simulator.receiver import listening
+from support.stack import default_stack
+
+
+@pytest.fixture(scope="session", params=["@rules"])
+async def system() -> AsyncIterator[System]:
+    """The system of `make up`, with callbacks to the tests. Rules pause its workers and read its logs."""
+    async with (
+        listening() as callbacks,
+        default_stack(
+            TIDINGS_CALLBACK_HOSTS=urlsplit(callbacks.url).netloc,
+            TIDINGS_ERASURE_SECONDS="1",
+            TIDINGS_LIMIT_EVENT_STREAMS="100",
+        ) as stack,
+        aiohttp.ClientSession(
+            cookie_jar=aiohttp.CookieJar(unsafe=True), connector=aiohttp.TCPConnector(limit=16)
+        ) as http,
+        asyncpg.create_pool(stack.ready["database"], min_size=1, max_size=2) as database,
+    ):
+        system = System(stack, http, database, callbacks)
+        await system.stock()
+        yield system

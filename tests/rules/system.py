@@ -1,0 +1,150 @@
+"""The running system of the rules, with the keys, brands and templates that all cells share."""
+
+import asyncio
+import json
+import os
+import signal
+from collections.abc import AsyncIterator, Callable, Coroutine
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from datetime import datetime
+from itertools import count, product
+from time import monotonic
+from typing import Any
+
+import aiohttp
+import asyncpg
+
+from rules.channels import traits_of
+from simulator.receiver import Receiver
+from support.stack import Stack
+from tidings.contracts.codes import Channel
+
+BRANDS = {"bakery": "Bakery", "bank": "Bank"}
+CATEGORIES = {"news": None, "bank-news": "bank"}
+"""Categories that people can turn off, with their senders."""
+SOURCE = "{{ code }} for {{ word }}, part {{ 1 // parts }}"
+"""The text of every template. With 0 `parts`, it is accepted, but cannot be rendered."""
+
+
+class NotSent(Exception):
+    """A request made no notification. The argument is the code of the error, or the reason."""
+
+
+@dataclass
+class System:
+    """`keys` are `live`, `test`, and `bakery`, which is limited to that sender. `since`: the rule's start."""
+
+    stack: Stack
+    http: aiohttp.ClientSession
+    database: asyncpg.Pool
+    callbacks: Receiver
+    keys: dict[str, str] = field(default_factory=dict)
+    numbers: count = field(default_factory=count)
+    since: datetime | None = None
+    _faults: dict[str, dict] = field(default_factory=dict)
+    _changing_faults: asyncio.Lock = field(default_factory=asyncio.Lock)
+    _readings: dict[Callable, tuple[asyncio.Task, float]] = field(default_factory=dict)
+
+    async def stock(self) -> None:
+        """Store what all cells share, and sign in to the console."""
+        self.keys |= {"live": self.stack.ready["api_key"], "test": self.stack.ready["test_api_key"]}
+        for sender, name in BRANDS.items():
+            brand = {"address": f"{sender}@tidings.example", "name": name, "sms": {"default": name}}
+            await self.call("PUT", f"/v1/senders/{sender}", brand)
+        for category, sender in CATEGORIES.items():
+            await self.call("PUT", f"/v1/categories/{category}", {"name": category, "sender": sender})
+        for category, secret in product(CATEGORIES, (False, True)):
+            template = {
+                "id": f"{category}-secret" if secret else category,
+                "category": category,
+                "content": {"en": {channel: traits_of(channel).content(SOURCE) for channel in Channel}},
+                "schema": {"properties": {"code": {"type": "string", "writeOnly": secret}}},
+            }
+            await self.call("POST", "/v1/templates", template)
+        limited = {"name": "bakery", "scopes": ["*"], "senders": ["bakery"]}
+        self.keys["bakery"] = (await self.call("POST", "/v1/api-keys", limited))["key"]
+        await self.call("POST", "/v1/callback-endpoints", {"url": self.callbacks.url})
+        form, origin = {"key": self.keys["live"]}, {"Origin": self.console}
+        async with self.http.post(f"{self.console}/sign-in", data=form, headers=origin) as answer:
+            assert answer.ok, await answer.text()
+
+    @property
+    def console(self) -> str:
+        """The address of the console."""
+        return self.stack.ready["console"]["url"]
+
+    async def ask(self, method: str, url: str, body: object = None, key: str = "live") -> tuple[int, str]:
+        """The status and the text of a response. A path is one of the API; `key` may also be a token."""
+        url = self.stack.gateway + url if url.startswith("/") else url
+        headers = {"Authorization": f"Bearer {self.keys.get(key, key)}"}
+        async with self.http.request(method, url, json=body, headers=headers) as answer:
+            text = await answer.text()
+        assert answer.status < 500, f"{method} {url}: {text}"
+        return answer.status, text
+
+    async def call(self, method: str, url: str, body: object = None, key: str = "live") -> Any:
+        """The body of a response. Raises `NotSent` if the request is rejected."""
+        status, text = await self.ask(method, url, body, key)
+        if status >= 400:
+            raise NotSent(json.loads(text)["code"], f"{method} {url}: {text}")
+        return json.loads(text or "null")
+
+    @asynccontextmanager
+    async def fault(self, address: str, fault: dict) -> AsyncIterator[None]:
+        """In the block, the simulator has this fault for one address."""
+        self._faults[address] = {**fault, "match": address}
+        try:
+            await self._set_faults()
+            yield
+        finally:
+            del self._faults[address]
+            await self._set_faults()
+
+    async def _set_faults(self) -> None:
+        async with self._changing_faults:
+            await self.call("PUT", f"{self.stack.simulator}/api/faults", list(self._faults.values()))
+
+    def signal_workers(self, number: signal.Signals) -> None:
+        """Send a signal to the worker of each channel."""
+        for channel in Channel:
+            os.kill(self.stack.ready["services"][channel]["pid"], number)
+
+    def logs(self) -> dict[str, str]:
+        """The log of each process of Tidings."""
+        files = (self.stack.home / "logs").iterdir()
+        return {file.name: file.read_text() for file in files if not file.name.startswith("simulator")}
+
+    async def notifications(self) -> dict[str, asyncpg.Record]:
+        """The rule's notifications by id, for waiting. Asking the API for each would cost most of the CPU."""
+        return await self._shared(self._read_notifications, seconds=0.1)
+
+    async def tables(self) -> dict[str, str]:
+        """The rows of every table as text."""
+        return await self._shared(self._read_tables, seconds=2)
+
+    async def _shared(self, read: Callable[[], Coroutine[Any, Any, Any]], *, seconds: float) -> Any:
+        """The result of one reading for all cells that ask within some seconds."""
+        task, began = self._readings.get(read, (None, 0))
+        if task is None or (task.done() and monotonic() > began + seconds):
+            task, _ = self._readings[read] = asyncio.create_task(read()), monotonic()
+        return await asyncio.shield(task)
+
+    async def _read_notifications(self) -> dict[str, asyncpg.Record]:
+        recent = "select id::text, user_id, channel, status from gateway.notifications where accepted_at > $1"
+        return {row["id"]: row for row in await self.database.fetch(f"{recent} order by id", self.since)}
+
+    async def _read_tables(self) -> dict[str, str]:
+        async with self.database.acquire() as connection:
+            await connection.execute("set bytea_output = 'escape'")
+            return {
+                name: await connection.fetchval(f"select string_agg(t::text, '') from {name} t") or ""  # noqa: S608 - names from the catalogue
+                for (name,) in await connection.fetch(_TABLES)
+            }
+
+
+_TABLES = """
+select oid::regclass::text from pg_class
+where relkind in ('r', 'p') and not relispartition
+    and relnamespace::regnamespace::text not in ('pg_catalog', 'information_schema', 'templates')
+"""

@@ -1,0 +1,300 @@
+"""The rules that hold on every channel and in every way to send. Each exception says why it is one."""
+
+import json
+from datetime import UTC, datetime, timedelta
+from functools import partial
+
+import pytest
+
+from rules import readers
+from rules.cell import SENT, Cell
+from rules.channels import TRAITS
+from rules.readers import assert_hidden, containing
+from rules.system import NotSent
+from rules.table import Case, holds_everywhere
+from rules.ways import SINGLE, WAYS
+from support.polling import eventually
+
+pytestmark = pytest.mark.journey
+
+NO_PROVIDER = {one: "it has no provider" for one, traits in TRAITS.items() if not traits.refusal}
+NO_ADDRESS = {one: "it reaches people by their id" for one, traits in TRAITS.items() if not traits.address}
+NO_SENDER = {one: "it shows no sender" for one, traits in TRAITS.items() if not traits.shows_sender}
+NO_NOTIFICATION = {"template test": "it is sent at once, and no notification is stored"}
+NO_PREFERENCES = {"template test": "it goes to an address, whatever its owner prefers"}
+BROADCASTS = ("broadcast", "broadcast test")
+ONE_A_DAY = [{"most": 1, "per": "day"}]
+
+
+async def arrives_once(cell: Cell, address: str | None = None) -> dict:
+    """The only message at an address. It must contain the cell's text."""
+    arrived = await cell.arrived(address)
+    assert [cell.text in one for one in arrived] == [True], arrived
+    return json.loads(arrived[0])
+
+
+async def is_stopped(cell: Cell, *reasons: str) -> None:
+    """Send, and expect that nothing arrives, for one of these reasons."""
+    assert await cell.outcome() in reasons
+    assert await cell.arrived() == []
+
+
+async def suppress(cell: Cell, address: str | None = None) -> None:
+    """Put the person's first address on the suppression list, or another one."""
+    entry = {cell.traits.field: address or cell.address, "reason": "manual"}
+    await cell.system.call("POST", "/v1/suppressions", entry)
+
+
+async def test_secrets(system):
+    """A secret arrives unchanged, and only its recipient can read it. Broadcasts reject secrets."""
+
+    async def arrives_and_stays_hidden(cell):
+        if cell.way.name in BROADCASTS:
+            await is_stopped(cell, "invalid_request")
+            return
+        assert await cell.outcome() == SENT
+        await arrives_once(cell)
+        assert_hidden(await readers.everything(cell), cell.code)
+
+    async def is_hidden_in_a_refusal(cell):
+        async with cell.refused_by_provider():
+            await is_stopped(cell, "content_refused")
+        assert_hidden(await readers.everything(cell), cell.code)
+
+    no_mark = {"SMTP": "an email cannot mark a secret"}
+    no_content = {"template test": "it sends a template"}
+    no_content |= {(one, "replay"): "own content cannot fail without a provider" for one in NO_PROVIDER}
+    not_sent = NO_PROVIDER | dict.fromkeys(BROADCASTS, "it rejects secrets")
+    await holds_everywhere(
+        system,
+        Case("variable", arrives_and_stays_hidden, no_mark, secret=True),
+        Case("confidential", arrives_and_stays_hidden, no_mark | no_content, secret=True, own_content=True),
+        Case("quoted by a provider", is_hidden_in_a_refusal, no_mark | not_sent, secret=True),
+    )
+
+
+async def test_limited_keys(system):
+    """The bakery's key sends as the bakery. It cannot send the bank's notifications, not even again."""
+
+    async def is_rejected(cell):
+        cell.key = "bakery"
+        await is_stopped(cell, "sender_not_allowed")
+
+    async def comes_from_the_bakery(cell):
+        assert await cell.outcome() == SENT
+        assert "Bakery" in (await arrives_once(cell))["from"]
+
+    await holds_everywhere(
+        system,
+        Case("other sender", is_rejected, category="bank-news"),
+        Case("own sender", comes_from_the_bakery, NO_SENDER, key="bakery"),
+    )
+
+
+async def test_test_keys(system):
+    """A test key reaches no one and uses no one's cap. It can neither read nor change live notifications."""
+
+    async def reaches_no_one(cell):
+        await cell.prefer(frequency_caps=ONE_A_DAY)
+        await is_stopped(cell, SENT)
+        cell.key = "live"
+        assert await cell.outcome(SINGLE) == SENT
+
+    async def is_out_of_reach(cell):
+        assert await cell.outcome() == SENT
+        assert_hidden(await readers.api(cell, "test"), cell.word, '"sandbox":false')
+        changes = [f"/notifications/{cell.id}/{action}" for action in ("cancel", "repeat")]
+        changes += [f"{path}/{'replay' if 'dead-letters' in path else 'pause'}" for path in cell.paths]
+        for path in changes:
+            assert (await system.ask("POST", f"/v1{path}", {}, "test"))[0] == 404, path
+
+    await holds_everywhere(
+        system,
+        Case("live person", reaches_no_one, key="test"),
+        Case("live data", is_out_of_reach, NO_NOTIFICATION),
+    )
+
+
+async def test_opt_outs_and_suppressions(system):
+    """Nothing arrives that a person has turned off, or at an address on the suppression list."""
+
+    async def is_turned_off(choice, cell):
+        switch = {cell.channel: False}
+        await cell.prefer(**({"categories": {choice: switch}} if choice else switch))
+        await is_stopped(cell, "channel_switched_off", "category_switched_off")
+
+    async def is_suppressed(cell):
+        await suppress(cell)
+        await is_stopped(cell, "address_suppressed", "no_push_token")  # suppressed devices are left out
+
+    await holds_everywhere(
+        system,
+        Case("channel", partial(is_turned_off, None), NO_PREFERENCES),
+        Case("category", partial(is_turned_off, "news"), NO_PREFERENCES),
+        Case("sender", partial(is_turned_off, "sender:bank"), NO_PREFERENCES, category="bank-news"),
+        Case("suppression", is_suppressed, NO_ADDRESS),
+    )
+
+
+async def test_expiry(system):
+    """A notification that expires while it waits is not sent. An expired one is not sent again."""
+    tomorrow = datetime.now(UTC) + timedelta(days=1)
+    expired = "jsonb_build_object('expires_at', now())"
+
+    async def is_not_sent(cell):
+        if is_new := not cell.ids:
+            cell.options = cell.options | {"send_at": (tomorrow - timedelta(hours=1)).isoformat()}
+            await cell.send()
+        for change in (
+            f"notifications set message = message || {expired}, dispatch_at = dispatch_at - interval '1 day'",
+            f"dead_letters set edits = edits || {expired}",
+        ):
+            await system.database.execute(f"update gateway.{change} where user_id = $1", cell.user_id)
+        assert (await cell.ending() if is_new else await cell.outcome()) in {"expired", "already_expired"}
+        assert await cell.arrived() == []
+
+    unless = dict.fromkeys(("schedule", *BROADCASTS, "template test", "SMTP"), "it has no `expires_at`")
+    options = {"expires_at": tomorrow.isoformat()}
+    await holds_everywhere(system, Case("expired", is_not_sent, unless, options=options))
+
+
+async def test_cancelling(system):
+    """A notification that is cancelled while it waits for a worker does not arrive."""
+
+    async def is_not_sent(cell):
+        async with cell.workers_paused():
+            await cell.send()
+            await cell.post(f"/v1/notifications/{cell.id}/cancel")
+        assert await cell.ending() == "cancelled"
+        # The worker takes this one after the cancelled one, from the same queue.
+        cell.variables["code"] += "-later"
+        cell.options = {"priority": (await cell.notification())["priority"]}
+        assert await cell.outcome(SINGLE) == SENT
+        await arrives_once(cell)
+
+    await holds_everywhere(system, Case("cancelled", is_not_sent, NO_NOTIFICATION))
+
+
+async def test_export_and_erasure(system):
+    """The export has a person's data. Erasure stops a waiting notification, and no table keeps the data."""
+
+    async def is_exported_and_erased(cell):
+        if cell.traits.refusal:
+            async with cell.refused_by_provider():
+                await is_stopped(cell, "content_refused")
+        assert await cell.outcome() == SENT
+        _, export = await system.ask("GET", f"/v1/users/{cell.user_id}/export")
+        assert [one for one in (*cell.personal_data, *cell.ids) if one not in export] == []
+        async with cell.workers_paused():
+            await cell.send()
+            await system.call("DELETE", f"/v1/users/{cell.user_id}")
+        assert await cell.ending() in {"unknown_user", "user_erased", "cancelled"}
+        if cell.address:
+            await arrives_once(cell)
+        # The content of a broadcast is the same for everyone, so it stays.
+        shared = {cell.word, cell.code} if cell.way.name == "broadcast" else set()
+        kept = []
+
+        async def is_erased():
+            kept[:] = containing(await system.tables(), set(cell.personal_data) - shared)
+            return not kept
+
+        try:
+            await eventually(is_erased)
+        finally:
+            assert not kept, kept
+
+    await holds_everywhere(system, Case("erased", is_exported_and_erased, NO_NOTIFICATION, by_address=True))
+
+
+async def test_caps(system):
+    """With one a day, a rejected message does not count: the second arrives, the third does not."""
+
+    async def counts_what_was_sent(cell):
+        await cell.prefer(frequency_caps=ONE_A_DAY)
+        if cell.traits.refusal:
+            async with cell.refused_by_provider():
+                await is_stopped(cell, "content_refused")
+        assert [await cell.outcome(), await cell.outcome()] == [SENT, "frequency_capped"]
+        await arrives_once(cell)
+
+    await holds_everywhere(system, Case("capped", counts_what_was_sent, NO_PREFERENCES))
+
+
+async def test_dry_runs(system):
+    """A dry run sends and counts nothing, and names the outcome that the same request then has."""
+    groups_of_broadcasts = {
+        "category_switched_off": "opted_out",
+        "address_suppressed": "suppressed",
+        "no_push_token": "no_address",
+    }
+
+    async def agrees(cell, after=None):
+        if after:
+            await after(cell)
+        try:
+            expected = await cell.way.dry_run(cell)
+        except NotSent as refusal:
+            expected = refusal.args[0]
+        real = await cell.outcome()
+        assert expected == (groups_of_broadcasts.get(real, real) if cell.way.name == "broadcast" else real)
+        assert len(await cell.arrived()) == (expected == SENT)
+
+    def preferring(**preferences):
+        return partial(agrees, after=lambda cell: cell.prefer(**preferences))
+
+    unless = {way.name: "it has no dry run" for way in WAYS if not way.dry_run}
+    unless["replay"] = "the dry run of a replay job only counts dead letters"
+    no_caps = {"broadcast": "only workers count caps, when it is a person's turn"}
+    await holds_everywhere(
+        system,
+        Case("sent", preferring(frequency_caps=ONE_A_DAY), unless),
+        Case("capped", preferring(frequency_caps=[{"most": 0, "per": "day"}]), unless | no_caps),
+        Case("opted out", preferring(categories={"news": dict.fromkeys(TRAITS, False)}), unless),
+        Case("suppressed", partial(agrees, after=suppress), unless | NO_ADDRESS),
+        Case("no address", partial(agrees, after=lambda cell: cell.move_to(None)), unless | NO_ADDRESS),
+        Case("other sender", agrees, unless, key="bakery", category="bank-news"),
+        Case("unknown category", agrees, unless, own_content=True, category="newz"),
+        Case("missing variable", agrees, unless, variables={"code": "1"}),
+    )
+
+
+async def test_address_of_record(system):
+    """If a person moves while it waits, a notification goes to the address in its request, or the new one."""
+
+    async def arrives_and_is_recorded(cell):
+        new = cell.new_address()
+        used, unused = (cell.address, new) if cell.by_address else (new, cell.address)
+        if cell.way.name == "schedule":
+            used, unused = new, cell.address
+        async with cell.workers_paused():
+            await cell.send()
+            await cell.move_to(new)
+            await suppress(cell, unused)
+        assert await cell.ending() == SENT
+        await arrives_once(cell, used)
+        assert await cell.arrived(unused) == []
+        await cell.move_to(cell.new_address())
+        recorded = (await cell.notification())["recipient"]
+        assert recorded["external_id"] == cell.external_id
+        assert recorded.get("address") == (used if cell.traits.is_named else None)
+        for name, shown in (await readers.records(cell)).items():
+            assert all(one.lstrip("+") in shown for one in recorded.values() if one), name
+
+    async def is_still_suppressed(cell):
+        async with cell.workers_paused():
+            await cell.send()
+            await cell.move_to(cell.new_address())
+            await suppress(cell)
+        assert await cell.ending() == "address_suppressed"
+        assert await cell.arrived() == []
+
+    unless = NO_NOTIFICATION | NO_ADDRESS
+    named = unless | {"broadcast": "it names an audience"}
+    named |= {one: "a request names its user" for one, traits in TRAITS.items() if not traits.is_named}
+    await holds_everywhere(
+        system,
+        Case("address", arrives_and_is_recorded, named, by_address=True),
+        Case("user", arrives_and_is_recorded, unless | {"SMTP": "it names an address"}),
+        Case("suppressed", is_still_suppressed, named | {"schedule": "it follows the user"}, by_address=True),
+    )
