@@ -4,6 +4,7 @@ import pytest
 
 from support.documented_refusals import GOOGLE, MICROSOFT, REGISTRY
 from tidings.contracts.codes import ErrorOwner
+from tidings.email.providers.smtp.replies import names_dead_mailbox
 from tidings.email.providers.verdicts import AILING, BLAMELESS, DEAD, verdict_of
 from tidings.email.refusals.causes import Affected, Blame, Cause
 from tidings.email.refusals.reading import cause_of
@@ -36,3 +37,44 @@ def test_rejected_sender_is_not_rejected_account() -> None:
     """Both need an operator, but other senders can still use the provider."""
     assert Cause.SENDER.blame == Blame(ErrorOwner.CREDENTIAL, Affected.SENDER)
     assert Cause.ACCOUNT.blame == Blame(ErrorOwner.CREDENTIAL, Affected.PROVIDER)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "550 The return address does not exist",
+        "550 5.1.1 Invalid return-path address",
+        "550 Reverse-path mailbox not found",
+        "553 From address unknown",
+        "550 Envelope sender: no such user",
+        "550 Sender mailbox unavailable",
+        "550 5.1.1 Sender does not exist",
+        "550 Absenderadresse unbekannt, Benutzer existiert nicht",
+        "550 Your account has been suspended",
+        "550 Too many invalid recipients",
+        "550 5.1.1 Too many unknown users from your server",
+        "550 5.7.1 This server does not accept mail from example.org",
+        "550 5.1.1 <bounces@shop.example>: User unknown",
+        "550 mailbox unavailable (in reply to MAIL FROM command)",
+    ],
+)
+def test_words_about_others_do_not_blame_the_recipient(text: str) -> None:
+    """The address stays, in a mail server's reply and in a report that calls it a hard bounce."""
+    assert verdict_of(text, DEAD, address="ada@example.com") is BLAMELESS
+    assert not names_dead_mailbox(550, text[4:], "ada@example.com")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "550 5.1.1 <Ada@example.com>: Recipient address rejected: User unknown",
+        "550 5.1.1 ada@mail.example.com... User unknown",
+        "550 5.1.1 Returned to sender: user unknown",
+        "550 5.1.1 Message from <shop@shop.example>: user unknown",
+        "550 5.1.1 No such user. Write to <postmaster@example.com>",
+    ],
+)
+def test_words_about_the_recipient_blame_the_recipient(text: str) -> None:
+    """Other addresses and the word "sender" elsewhere in the text do not raise a doubt."""
+    assert verdict_of(text, BLAMELESS, address="ada+shop@example.com") is DEAD
+    assert names_dead_mailbox(550, text[4:], "ada+shop@example.com")

@@ -169,6 +169,14 @@ async def test_rejected_copy_is_left_out(simulator: Simulator, *, pipelining: bo
     assert "bob@" not in (taken.detail or "")
 
 
+@pytest.mark.parametrize(("copies", "dead"), [([], True), (["bob@example.com"], False)])
+async def test_unknown_user_after_the_body(simulator: Simulator, copies: list[str], dead: bool) -> None:
+    """If the email has copies, the reply may be about one of them, so the user's address stays."""
+    await misbehave(simulator, {"stage": "data", "smtp_code": 550, "text": "5.1.1 No such user"})
+    async with desk(config_for(simulator)) as sending:
+        assert (await sending.refused(email(cc=copies))).dead is dead
+
+
 @pytest.mark.parametrize("times", [1, 2])
 async def test_rejected_user_ends_email(simulator: Simulator, times: int) -> None:
     """If the user's own address is rejected, nothing is sent, and the next email works."""

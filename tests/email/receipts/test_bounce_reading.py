@@ -36,7 +36,7 @@ def told(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
         ("5.2.1", "smtp; 550 mailbox disabled", (SOFT, ADDRESS)),
         ("5.2.1", "smtp; 550 5.2.1 receiving mail at a rate that prevents more", (SOFT, None)),
         ("5.0.0", "smtp; 550 5.1.1 unknown", (HARD, ADDRESS)),
-        ("5.0.0", "smtp; 550 go away", (SOFT, ADDRESS)),
+        ("5.0.0", "smtp; 550 go away", (SOFT, None)),
         ("5.2.2", "smtp; 552 5.2.2 over quota", (SOFT, ADDRESS)),
         ("4.2.2", "smtp; 452 4.2.2 over quota", (SOFT, ADDRESS)),
         ("4.4.7", "smtp; delivery time expired", (SOFT, None)),

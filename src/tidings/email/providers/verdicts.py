@@ -39,9 +39,9 @@ def verdict_of(
     first, then an enhanced code in it (RFC 3463), then the status.
     """
     refusal = RemoteRefusal(said, status, told, address)
+    if refusal.is_about_us:
+        return BLAMELESS
     match refusal.cause and refusal.cause.mailbox:
-        case Mailbox.GONE if refusal.is_about_us:
-            return BLAMELESS
         case Mailbox.GONE:
             return AILING if refusal.is_doubtful else DEAD
         case Mailbox.FAILING:
@@ -51,8 +51,10 @@ def verdict_of(
     return unsaid
 
 
-def eased(verdict: MailboxVerdict, said: str, *, status: str = "") -> MailboxVerdict:
+def eased(
+    verdict: MailboxVerdict, said: str, *, status: str = "", address: str | None = None
+) -> MailboxVerdict:
     """The provider's own verdict, or a milder one if the mail server's text does not confirm it."""
     if verdict not in _HARDER:
         return verdict
-    return min(verdict, verdict_of(said, verdict, status=status), key=_HARDER.index)
+    return min(verdict, verdict_of(said, verdict, status=status, address=address), key=_HARDER.index)

@@ -15,7 +15,6 @@ import structlog
 from tidings.contracts.messages import Receipt
 from tidings.delivery.receipts.webhook import words
 from tidings.email.providers.verdicts import (
-    AILING,
     BLAMELESS,
     COMPLAINT,
     DEFERRED,
@@ -145,10 +144,8 @@ def _verdict(fields: Fields, address: str | None, told: str) -> MailboxVerdict |
         return DELIVERED
     if action in _LAST_HEARD or (action not in _ACTIONS and status.startswith("2")):
         return None
-    # A server without enhanced codes uses 5.0.0 for any rejection. It counts against the mailbox.
-    unsaid = AILING if status.startswith("5") else BLAMELESS
     said = next(filter(cause_of, (diagnostic, reply_in(told), reason_in(told))), diagnostic or status)
-    return verdict_of(said, unsaid, status=status, told=told, address=address)
+    return verdict_of(said, BLAMELESS, status=status, told=told, address=address)
 
 
 def _receipt(bounced: Bounced, verdict: MailboxVerdict, address: str | None, detail: str) -> Receipt:

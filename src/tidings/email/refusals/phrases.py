@@ -28,6 +28,14 @@ _WHO = (
 _WHICH = r"(?:(?:local|virtual|e ?mail|mail|recipient|destination|final|delivery|illegal|gateway|or) ){0,2}"
 
 
+_OUR_ADDRESS = (
+    r"\b(?:return|from|reply to|originat(?:or|ing)|source|sending) (?:e ?mail )?address\b",
+    r"\b(?:return|reverse) path\b|\benvelope (?:sender|from)\b|\bsending account",
+    r"(?<!to )\bsender (?:s )?(?:is )?(?:mailbox|account|user|unknown|invalid|not found|does not exist)",
+    r"absenderadresse|adresse de l expéditeur|(?:del|do) (?:remitente|remetente|mittente)|адрес отправителя",
+)
+"""A server may call these unknown or closed with the same words as the recipient's address."""
+
 _NO_DOMAIN = (
     r"host unknown|unknown host|no such (?:domain|host)|any host (?:named|by)|nxdomain",
     r"(?:host|domain)(?: or domain)?(?: name)? not found|domain (?:\w+ )?does not exist",
@@ -91,13 +99,15 @@ _PHRASES: Final = (
             r"not allowed to send as|from sender name is not valid|relaying disallowed as",
             r"domain is not associated with your account|resource arn aws ses (?:\w+ ){3,4}\d{12} ?$",
             r"\bspf\b|sender policy framework|\bdkim|\bdmarc|unauthenticated|authentication (?:info|check)",
+            *_OUR_ADDRESS,
         ),
     ),
     (
         Cause.RATE,
         _wording(
             r"relay limit exceeded|rate limit|throttl|unusual rate|exceeded permitted limits",
-            r"too many (?:messages(?! on)|recipients|e ?mails|mails)",
+            r"too many (?:messages(?! on)|e ?mails|mails)",
+            r"too many (?:\w+ ){0,3}(?:recipients|rcpts?|addresses|users|errors)\b",
         ),
     ),
     (
@@ -110,6 +120,9 @@ _PHRASES: Final = (
             r"not authenticated|authentication (?:is )?(?:required|type|failed)",
             r"sending (?:is )?(?:suspended|paused|denied)|not authorized to perform|storedrv submission",
             r"not authorized to send e ?mail directly|tenant has exceeded",
+            r"\byour (?:\w+ )?(?:account|login|user ?name) (?:\w+ ){0,3}"
+            r"(?:disabled|inactive|deactivated|locked|frozen|suspended|expired|closed|not exist|unknown)",
+            r"(?:user ?name|login) (?:or|and) password",
         ),
     ),
     (Cause.SENDER, _wording(r"authentic")),
@@ -123,6 +136,7 @@ _PHRASES: Final = (
         Cause.CONTENT,
         _wording(
             r"\b(?:black|block|deny) ?list|blocked|\bbanned|\brbl\b|reputation|refused to talk",
+            r"accept (?:any )?(?:e ?)?mail from",
             r"spam|polic(?:y|ies)\b|virus|malware|phish|suspicious|unsolicited|content rejected",
         ),
     ),

@@ -10,6 +10,7 @@ from tidings.email.refusals.phrases import cause_in, names_no_domain, without_la
 from tidings.email.refusals.reading import cause_of
 
 _REPLY = re.compile(r"(?<![\w.])[45][0-5]\d(?=[ -])")
+_REJECTED = re.compile(r"(?<![\w.])5\d\d[ -](?:5\.\d{1,3}\.\d{1,3} )?<?([^\s<>@]{1,256}@)")
 _ASKED_FOR = re.compile(r"(?:name=|name server: |lookup of )\"?(\w[\w.-]{1,254})", re.IGNORECASE)
 _ABOUT_US = re.compile(
     r"(?:after|reply\s+to)\s+(?:mail|ehlo|helo|initial|connect)|\[mail_from\]"
@@ -43,8 +44,12 @@ class RemoteRefusal:
 
     @property
     def is_about_us(self) -> bool:
-        """Whether the server replied before it knew the recipient, or may mean our domain."""
-        return _ABOUT_US.search(self.told or self.said) is not None or self._misses_another_domain
+        """Whether the server replied before it knew the recipient, or may mean our address or domain."""
+        return (
+            _ABOUT_US.search(self.told or self.said) is not None
+            or self._misses_another_domain
+            or self._names_only_others
+        )
 
     @property
     def is_doubtful(self) -> bool:
@@ -77,6 +82,15 @@ class RemoteRefusal:
         return names_no_domain(self.said) and domain not in self.said.lower()
 
     @property
+    def _names_only_others(self) -> bool:
+        """Whether the reply starts with another address, as servers name the one that they reject."""
+        named = _REJECTED.search(self.said)
+        if named is None or self.address is None:
+            return False
+        # The domain may be in another spelling, and the server may have removed a `+tag`.
+        return _mailbox(named[1]) != _mailbox(self.address)
+
+    @property
     def _is_temporary(self) -> bool:
         """Whether the error is temporary. Some servers call a mailbox unknown if only a lookup failed."""
         found = ENHANCED.search(self.said) or _REPLY.search(self.said) or ENHANCED.search(self.status)
@@ -99,3 +113,7 @@ class RemoteRefusal:
         if asked is None or self.address is None:
             return False
         return not asked[1].lower().startswith(self.address.rpartition("@")[2].lower())
+
+
+def _mailbox(address: str) -> str:
+    return address.rpartition("@")[0].partition("+")[0].casefold()

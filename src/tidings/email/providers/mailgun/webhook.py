@@ -154,4 +154,6 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
     if event.reason != "bounce":
         return _PERMANENT.get(event.reason or "", BLAMELESS)
     unsaid = AILING if status.bounce_type == "soft" else DEAD
-    return verdict_of(status.message or "", unsaid, status=status.enhanced_code or "")
+    return verdict_of(
+        status.message or "", unsaid, status=status.enhanced_code or "", address=event.recipient
+    )

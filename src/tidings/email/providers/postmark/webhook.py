@@ -138,5 +138,5 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
             return COMPLAINT
         case "Bounce":
             verdict = _BOUNCES.get(event.type or "")
-            return verdict and eased(verdict, event.details or "")
+            return verdict and eased(verdict, event.details or "", address=event.email)
     return None

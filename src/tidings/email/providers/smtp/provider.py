@@ -150,9 +150,9 @@ class SmtpProvider:
         except ValueError:
             return None
 
-    def _answer(self, said: SmtpReply | SmtpError) -> Answer:
+    def _answer(self, said: SmtpReply | SmtpError, mail: Mail) -> Answer:
         if isinstance(said, SmtpError):
-            return self._failed(said)
+            return self._failed(said, mail.recipients)
         return ProviderAccepted(provider=self.name, detail=_words(said), at=now())
 
     async def _try(self, mail: Mail, before_body: BeforeBody) -> Answer:
@@ -165,11 +165,11 @@ class SmtpProvider:
             except FewerConnections:
                 continue  # wait for one of the connections that the server allows
             except SmtpError as error:
-                return self._failed(error)
+                return self._failed(error, mail.recipients)
 
-    def _failed(self, error: SmtpError) -> Refused:
+    def _failed(self, error: SmtpError, recipients: Sequence[str] = ()) -> Refused:
         if isinstance(error, ReplyRefused):
-            return self._refused(error.reply, error.stage)
+            return self._refused(error.reply, error.stage, recipients)
         if isinstance(error, ConversationLost):
             owner = ErrorOwner.AMBIGUOUS if error.stage is Stage.BODY else ErrorOwner.OUTAGE
             return Refused(self.name, owner, _words(error))
@@ -210,16 +210,18 @@ class SmtpProvider:
         """Whether the server gets commands before it has replied to the previous ones."""
         return monotonic() >= self._careful_until
 
-    def _refused(self, reply: SmtpReply, stage: Stage) -> Refused:
+    def _refused(self, reply: SmtpReply, stage: Stage, recipients: Sequence[str]) -> Refused:
         blame = blame_for(reply.code, reply.text, stage)
         final = blame.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}
         one_mailbox = blame.owner is ErrorOwner.THROTTLE and blame.affects is Affected.ADDRESS
+        # A reply to the body is for all recipients together, so it may be about a copy.
+        of_first = blame.owner is ErrorOwner.RECIPIENT and (stage is Stage.RECIPIENT or len(recipients) <= 1)
         return Refused(
             self.name,
             blame.owner,
             _words(reply),
             retry_after=None if final else wait_asked_for(reply.code, reply.text),
-            dead=blame.owner is ErrorOwner.RECIPIENT and names_dead_mailbox(reply.code, reply.text),
+            dead=of_first and names_dead_mailbox(reply.code, reply.text, *recipients[:1]),
             provider_wide=not one_mailbox,
             sender_only=blame.affects is Affected.SENDER,
             elsewhere=blame.elsewhere,

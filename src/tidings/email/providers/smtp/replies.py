@@ -11,6 +11,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.email.refusals.causes import Affected, Blame, Cause
 from tidings.email.refusals.codes import cause_of_code, code_in
 from tidings.email.refusals.reading import cause_of
+from tidings.email.refusals.reports import RemoteRefusal
 
 CLOSING: Final = 421
 """The server closes the connection, whatever the command was (RFC 5321, section 3.8)."""
@@ -55,10 +56,11 @@ def blame_for(code: int, text: str, stage: Stage) -> Blame:
     return (_of_temporary if code < _PERMANENT else _of_permanent)(code, text, cause, stage)
 
 
-def names_dead_mailbox(code: int, text: str) -> bool:
+def names_dead_mailbox(code: int, text: str, address: str | None = None) -> bool:
     """Whether the mailbox certainly does not exist: an enhanced code says so, and the text agrees."""
     sure = code >= _PERMANENT and cause_of_code(code_in(text)) is Cause.GONE
-    return sure and cause_of(text) is Cause.GONE
+    refusal = RemoteRefusal(f"{code} {text}", address=address)
+    return sure and refusal.cause is Cause.GONE and not refusal.is_about_us
 
 
 def limits_connections(text: str) -> bool:

@@ -52,7 +52,7 @@ class SmtpRounds:
         lane: Priority,
         mails: Iterator[NumberedMail],
         sends: SendsInRounds,
-        answer: Callable[[SmtpReply | SmtpError], Answer],
+        answer: Callable[[SmtpReply | SmtpError, Mail], Answer],
         *,
         data_seconds: float,
     ) -> None:
@@ -145,27 +145,28 @@ class SmtpRounds:
             line.kept.since = monotonic()
             line.kept.session.send_body(mail, line.following and line.following[1])
         except SmtpError as error:
-            self._answers[index] = self._answer(error)
+            self._answers[index] = self._answer(error, mail)
             self._return(line.following)
             return False
         return True
 
     async def _hear(self, line: _Line, patience: float) -> bool:
         """Read the answer to the body, and to the envelope after it; returns whether that is accepted."""
-        index, _ = line.announced
+        index, mail = line.announced
         session, following = line.kept.session, line.following
         if not await session.responds_within(patience):
-            self._sends.leave(index, asyncio.create_task(self._wait_for(line.kept, line.leave.pop_all())))
+            late = self._wait_for(mail, line.kept, line.leave.pop_all())
+            self._sends.leave(index, asyncio.create_task(late))
             self._be_late()
             return False
         try:
-            self._answers[index] = self._answer(await session.body_reply(self._data_seconds))
+            self._answers[index] = self._answer(await session.body_reply(self._data_seconds), mail)
             self._pool.finished(line.kept)
         except SmtpError as error:
             if _limits_connections(error):
                 self._sends.leave_out(index)
                 return self._give_up(line, error)
-            self._answers[index] = self._answer(error)
+            self._answers[index] = self._answer(error, mail)
         if following is None or not session.is_announced:
             self._return(following)
             return False
@@ -194,7 +195,7 @@ class SmtpRounds:
             refused = ReplyRefused(Stage.RECIPIENT, reply)
             if _limits_connections(refused):
                 return self._give_up(line, refused)
-            answer = self._answers[index] = self._answer(refused)
+            answer = self._answers[index] = self._answer(refused, letter)
             if isinstance(answer, Refused) and answer.owner not in _OF_ONE_EMAIL:
                 self._stop()
             mail = None if session.awaits_body else self._next(line.kept)
@@ -202,15 +203,15 @@ class SmtpRounds:
                 session.announce(mail[1])
         return False
 
-    async def _wait_for(self, kept: PooledConnection, leave: AsyncExitStack) -> Answer:
+    async def _wait_for(self, mail: Mail, kept: PooledConnection, leave: AsyncExitStack) -> Answer:
         """The answer to a body that the server has not accepted yet."""
         async with leave:
             try:
                 reply = await kept.session.body_reply(self._data_seconds)
                 self._pool.finished(kept)
-                return self._answer(reply)
+                return self._answer(reply, mail)
             except SmtpError as error:
-                return self._answer(error)
+                return self._answer(error, mail)
 
     def _be_late(self) -> None:
         """End the group, because a late reply would hold up all its emails."""
