@@ -69,6 +69,11 @@ async def test_delayed_messages_do_not_block_others(broker: Broker, queue: str) 
     # between two waiting queues, a message is briefly in the queue
     await eventually(lambda: _is_empty(broker, queue))
 
+    async def one_is_delayed() -> bool:
+        return await broker.delayed(queue) == 1
+
+    await eventually(one_is_delayed)
+
 
 async def test_dead_letter_keeps_whole_message(broker: Broker, queue: str, topology: Topology) -> None:
     """The failed queue contains the whole message, with the reason, the detail and its original queue."""

@@ -193,7 +193,7 @@ def test_problems_link_to_the_right_page():
         *of_endpoints([endpoint, suspended]),
     ]
     assert [(need.words, need.link, need.detail) for need in needs] == [
-        ("example.com: It has no SPF record", "/domains", "Add one"),
+        ("An email domain has a problem", "/domains", "example.com: It has no SPF record. Add one"),
         ("The message broker has a problem", None, "connection: <ConnectionError: (111)>. Start it"),
         ("A provider has a problem", None, "ses: It refuses our credentials. Renew them"),
         ("1,117 dead letters", "/dead-letters?group=5f0c2e9a41b7", "421 Too many connections"),
@@ -219,5 +219,5 @@ def test_overview_lists_warnings_after_errors_and_each_provider_once():
     assert [(need.words, need.detail, need.bad) for need in needs] == [
         ("A provider has a problem", "webhooks of ses: Webhooks were rejected. Compare the secret", True),
         ("ses is unavailable", "", True),
-        ("DKIM: There is no key", "Set one", False),
+        ("An email domain has a problem", "DKIM: There is no key. Set one", False),
     ]

@@ -31,7 +31,8 @@ class Certificates:
             self._load(self._state())
         except (OSError, ssl.SSLError) as error:
             raise SettingsError(
-                f"TIDINGS_INTAKE_CERTIFICATE_FILE or TIDINGS_INTAKE_KEY_FILE is not usable: {error}"
+                f"TIDINGS_INTAKE_CERTIFICATE_FILE or TIDINGS_INTAKE_KEY_FILE is not usable: {error}. "
+                "Check that both files exist, belong together, and can be read by the intake"
             ) from error
 
     def renew(self) -> None:

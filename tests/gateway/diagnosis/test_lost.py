@@ -11,11 +11,11 @@ from support.servers import PATIENCE, open_schema
 from tidings.client.http import ServiceHttp, open_session
 from tidings.contracts.queues import topology
 from tidings.gateway.diagnosis.lost import look_for_lost_messages
-from tidings.gateway.diagnosis.store import OverdueStore
+from tidings.gateway.diagnosis.store import ExpectedStore
 from tidings.gateway.explain.outages import OutageFinder
 from tidings.gateway.providers.client import ProviderReader
 from tidings.kit.broker import open_broker
-from tidings.kit.broker.port import Acknowledge, Message, consuming
+from tidings.kit.broker.port import Delay, Message, consuming
 from tidings.kit.ids import new_id, now
 
 ADD = """
@@ -30,14 +30,16 @@ insert into events (notification_id, attempt, status, at, next_attempt_at) value
 IDLE, SLOW, PAUSED = (0, None), (3, None), (0, "provider_unavailable")
 """Providers, each with its recent calls and the reason of its pause."""
 CASES = {
-    "queued": ([("queued", -10)], IDLE, True),
-    "retry is overdue": ([("retrying", -10)], IDLE, True),
-    "retry is not due": ([("retrying", 60)], IDLE, False),
-    "provider is paused": ([("queued", -10)], PAUSED, False),
-    "workers are slow": ([("sent", -11), ("queued", -10)], SLOW, False),
-    "overtaken": ([("queued", -10), ("sent", -1)], SLOW, True),
+    "queued": ([("queued", -10)], IDLE, "error"),
+    "retry is overdue": ([("retrying", -10)], IDLE, "error"),
+    "hold is over": ([("parked", -10)], IDLE, "error"),
+    "retry is not due": ([("retrying", 60)], IDLE, "warning"),
+    "hold is not over": ([("parked", 60)], PAUSED, "warning"),
+    "provider is paused": ([("queued", -10)], PAUSED, "ok"),
+    "workers are slow": ([("sent", -11), ("queued", -10)], SLOW, "ok"),
+    "overtaken": ([("queued", -10), ("sent", -1)], SLOW, "error"),
 }
-"""Notifications with their minutes from now, the provider, and whether messages are lost."""
+"""Notifications with their minutes from now, the provider, and the severity."""
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +57,7 @@ async def store_only(database, rows, priority):
     async with database.connection(limit=PATIENCE) as connection:
         await connection.execute("delete from notifications")
         for status, minutes in rows:
-            reason = "provider_unavailable" if status == "retrying" else None
+            reason = "provider_unavailable" if status in {"retrying", "parked"} else None
             await connection.execute(
                 ADD, new_id(), status, reason, now() + timedelta(minutes=minutes), priority
             )
@@ -79,17 +81,17 @@ async def finding(database, broker, provider=IDLE):
         providers = ProviderReader(
             {"email": ServiceHttp(session, email.url, lambda: "token", seconds=PATIENCE)}
         )
-        look = look_for_lost_messages(OverdueStore(database), broker, OutageFinder(providers, broker))
+        look = look_for_lost_messages(ExpectedStore(database), broker, OutageFinder(providers, broker))
         (found,) = await look.examine()
     return found
 
 
-async def _take(_delivery):
-    return Acknowledge()
+async def _delay(_delivery):
+    return Delay(3600)
 
 
-@pytest.mark.parametrize(("rows", "provider", "lost"), CASES.values(), ids=CASES)
-async def test_overdue_notifications_with_an_empty_queue(installation, rows, provider, lost):
+@pytest.mark.parametrize(("rows", "provider", "severity"), CASES.values(), ids=CASES)
+async def test_waiting_notifications_with_an_empty_queue(installation, rows, provider, severity):
     """They are lost, unless the workers have a reason to hold their messages."""
     database, broker = installation
     await store_only(database, rows, "normal")
@@ -97,10 +99,10 @@ async def test_overdue_notifications_with_an_empty_queue(installation, rows, pro
     async def is_consumed():
         return (await broker.counts("email.queue")).consumers > 0
 
-    async with consuming(broker, "email.queue", _take, concurrency=1, limit=5):
+    async with consuming(broker, "email.queue", _delay, concurrency=1, limit=5):
         await eventually(is_consumed)
         found = await finding(database, broker, provider)
-    assert found.severity == ("error" if lost else "ok")
+    assert found.severity == severity
 
 
 async def test_overdue_notifications_without_consumers(installation):
@@ -113,4 +115,14 @@ async def test_overdue_notifications_without_consumers(installation):
         True,
     )
     await broker.publish("email.critical", [Message("1", b"{}")])
+    assert (await finding(database, broker)).severity == "ok"
+
+
+async def test_delayed_messages_are_not_lost(installation):
+    """Notifications on hold and later retries are fine while their queue has delayed messages."""
+    database, broker = installation
+    await store_only(database, [("parked", -10), ("parked", 60), ("retrying", 60)], "bulk")
+    await broker.publish("email.bulk", [Message("2", b"{}")])
+    async with consuming(broker, "email.bulk", _delay, concurrency=1, limit=5):
+        await eventually(lambda: broker.delayed("email.bulk"))
     assert (await finding(database, broker)).severity == "ok"

@@ -22,6 +22,7 @@ _HEADINGS: Final = {
     Area.BROKER: "The message broker has a problem",
     Area.CACHE: "Redis has a problem",
     Area.CLOCKS: "The clock of a machine is wrong",
+    Area.DNS: "An email domain has a problem",
     Area.PROVIDERS: "A provider has a problem",
 }
 """Headings that everyone understands. The finding itself is below, for operators."""
@@ -49,12 +50,10 @@ def of_diagnosis(diagnosis: Diagnosis) -> Iterable[AttentionItem]:
     """The doctor's errors and warnings, each with its remedy."""
     for one in diagnosis.findings:
         if one.severity in {Severity.ERROR, Severity.WARNING}:
-            found, remedy = f"{one.subject}: {one.detail}", one.remedy or ""
-            heading = _HEADINGS.get(one.area)
             yield AttentionItem(
-                heading or found,
+                _HEADINGS[one.area],
                 link=_PAGES.get(one.area),
-                detail=". ".join(filter(None, (found, remedy))) if heading else remedy,
+                detail=". ".join(filter(None, (f"{one.subject}: {one.detail}", one.remedy))),
                 bad=one.severity is Severity.ERROR,
                 provider=one.subject if one.area is Area.PROVIDERS else None,
             )

@@ -12,7 +12,7 @@ from tidings.gateway.diagnosis.buffering import look_at_stream
 from tidings.gateway.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
 from tidings.gateway.diagnosis.lost import look_for_lost_messages
 from tidings.gateway.diagnosis.senders import look_at_senders
-from tidings.gateway.diagnosis.store import OverdueStore
+from tidings.gateway.diagnosis.store import ExpectedStore
 from tidings.gateway.explain.outages import OutageFinder
 from tidings.gateway.providers.client import ProviderReader
 from tidings.gateway.settings import GatewaySettings
@@ -46,7 +46,7 @@ def diagnoses(
         look_at_broker(broker),
         look_at_queues(broker, queues),
         look_for_lost_messages(
-            OverdueStore(database), broker, OutageFinder(ProviderReader(services), broker)
+            ExpectedStore(database), broker, OutageFinder(ProviderReader(services), broker)
         ),
     ]
     if settings.rabbitmq_api_url is not None:

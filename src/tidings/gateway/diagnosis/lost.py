@@ -9,10 +9,9 @@ from datetime import timedelta
 from typing import Final
 
 from tidings.contracts.queues import STATUS_QUEUE, work_queue
-from tidings.gateway.diagnosis.store import Overdue, OverdueStore
+from tidings.gateway.diagnosis.store import Expected, ExpectedStore
 from tidings.gateway.explain.outages import OutageFinder
 from tidings.kit.broker.port import Broker, BrokerUnavailable
-from tidings.kit.datetimes import written
 from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 
@@ -24,34 +23,39 @@ FEW_REPORTS: Final = 100
 _SUBJECT: Final = Subject(Area.BROKER, "lost messages")
 
 
-def look_for_lost_messages(store: OverdueStore, broker: Broker, outages: OutageFinder) -> DiagnosticCheck:
+def look_for_lost_messages(store: ExpectedStore, broker: Broker, outages: OutageFinder) -> DiagnosticCheck:
     """The check that compares waiting notifications with the queues."""
 
-    async def is_lost(lane: Overdue) -> bool:
-        counts = await broker.counts(work_queue(lane.channel, lane.priority))
-        if counts.waiting or not counts.consumers:
-            return not counts.waiting
+    async def may_be_held_back(lane: Expected) -> bool:
         condition = await outages.channel(lane.channel, lane.priority)
         idle = condition.known and not condition.per_second
-        return condition.outage is None and (idle or lane.overtaken)
+        return condition.outage is not None or not (idle or lane.overtaken)
+
+    async def missing(queue: str, lane: Expected) -> tuple[int, int]:
+        """The numbers of overdue and of later notifications without a message."""
+        counts = await broker.counts(queue)
+        if counts.waiting:
+            return 0, 0
+        overdue, later = lane.overdue, lane.later
+        if (later or lane.held_again) and await broker.delayed(queue):
+            overdue, later = overdue - lane.held_again, 0
+        return 0 if overdue and counts.consumers and await may_be_held_back(lane) else overdue, later
 
     async def examine() -> Iterable[Finding]:
-        overdue = await store.overdue(GRACE)
+        lanes = {work_queue(lane.channel, lane.priority): lane for lane in await store.by_queue(GRACE)}
         try:
-            if overdue and (await broker.counts(STATUS_QUEUE)).waiting > FEW_REPORTS:
+            if lanes and (await broker.counts(STATUS_QUEUE)).waiting > FEW_REPORTS:
                 return [_SUBJECT.unknown("The gateway has not read all reports of the workers yet")]
-            lost = [lane for lane in overdue if await is_lost(lane)]
+            lost = {queue: found for queue, lane in lanes.items() if any(found := await missing(queue, lane))}
         except BrokerUnavailable:
             return [_SUBJECT.unknown("The broker is not responding")]
         if not lost:
             return [_SUBJECT.ok("No notification waits for a message that the broker does not have")]
-        queues = ", ".join(sorted(work_queue(lane.channel, lane.priority) for lane in lost))
-        count = sum(lane.count for lane in lost)
-        since = written(min(lane.since for lane in lost).replace(microsecond=0))
         message = (
-            f"Notifications are waiting, but no queue holds them: at least {count:,} for {queues}, "
-            f"since {since}. The broker was changed, or has lost messages"
+            f"Notifications are waiting, but no queue holds them: at least {sum(map(sum, lost.values())):,} "
+            f"for {', '.join(sorted(lost))}. The broker was changed, or has lost messages"
         )
-        return [_SUBJECT.error(message, "Run `tidings requeue` with the gateway's settings")]
+        judge = _SUBJECT.error if any(overdue for overdue, _ in lost.values()) else _SUBJECT.warning
+        return [judge(message, "Run `tidings requeue` with the gateway's settings")]
 
     return DiagnosticCheck(_SUBJECT, examine)

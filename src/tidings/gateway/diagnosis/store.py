@@ -1,7 +1,7 @@
-"""SQL for notifications that the broker should have delivered by now."""
+"""SQL for notifications that the broker should have."""
 
 from dataclasses import dataclass
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import Final
 
 from tidings.contracts.codes import Channel, Priority, Reason
@@ -14,64 +14,72 @@ NEWEST: Final = 1_000
 
 
 @dataclass(frozen=True, slots=True)
-class Overdue:
-    """The notifications of one queue that no worker has tried in time. `since`: when the first was due.
+class Expected:
+    """The notifications for which one queue should have a message.
 
-    `overtaken`: a notification that was published to the same queue much later has been sent.
+    `overdue` counts those that no worker has tried in time.
+    `held_again` counts those of them that are on hold: the timeline only has the first of several holds, so
+    their messages may be delayed again. `later` counts notifications whose next attempt is in the future.
+    `overtaken`: a notification that was published to the same queue long after the first was due has
+    been sent.
     """
 
     channel: Channel
     priority: Priority
-    count: int
-    since: datetime
+    overdue: int
+    held_again: int
+    later: int
     overtaken: bool
 
 
-class OverdueStore:
-    """Finds overdue notifications with a single statement."""
+class ExpectedStore:
+    """Counts the notifications that wait for the broker, with a single statement."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def overdue(self, by: timedelta) -> list[Overdue]:
-        """The queued and retrying notifications that were due more than `by` ago, for each queue."""
+    async def by_queue(self, grace: timedelta) -> list[Expected]:
+        """The counts for each queue, without notifications that are due within `grace` of now."""
         async with self._database.connection() as connection:
-            rows = await connection.fetch(_OVERDUE, by, OLDEST, NEWEST, list(Reason))
+            rows = await connection.fetch(_EXPECTED, grace, OLDEST, NEWEST, list(Reason))
         return [
-            Overdue(
+            Expected(
                 Channel(row["channel"]),
                 Priority(row["priority"]),
-                row["count"],
-                row["since"],
+                row["overdue"],
+                row["held_again"],
+                row["later"],
                 row["overtaken"],
             )
             for row in rows
         ]
 
 
-# Notifications on hold are left out. The timeline only has the first of several holds, so the time of their
-# next attempt is not known.
-_OVERDUE = """
-with published as (
-    (select channel, message ->> 'priority' as priority, queued_at as due_at from notifications
+_EXPECTED = """
+with published as materialized (
+    (select channel, message ->> 'priority' as priority, status, queued_at as due_at from notifications
      where status = 'queued' and dispatch_at is null order by status desc, id limit $2)
     union all
-    select channel, priority, (select max(next_attempt_at) from events where notification_id = oldest.id)
+    select channel, priority, status,
+        (select max(next_attempt_at) from events where notification_id = oldest.id)
     from unnest($4::text[]) as reasons (reason) cross join lateral (
         select id, channel, message ->> 'priority' as priority, status, dispatch_at from notifications
         where status in ('parked', 'retrying') and reason = reasons.reason order by id limit $2
-    ) oldest where status = 'retrying' and dispatch_at is null
-), overdue as (
-    select channel, priority, count(*)::int as count, min(due_at) as since from published
-    where due_at < now() - $1::interval group by 1, 2
+    ) oldest where dispatch_at is null
+), lanes as (
+    select channel, priority, min(due_at) as since,
+        count(*) filter (where due_at < now()) as overdue,
+        count(*) filter (where due_at < now() and status = 'parked') as held_again,
+        count(*) filter (where due_at > now()) as later
+    from published where due_at not between now() - $1::interval and now() + $1::interval group by 1, 2
 )
 select *, exists (
     select from (
         select status, message, queued_at from notifications
-        where channel = overdue.channel order by id desc limit $3
+        where channel = lanes.channel order by id desc limit $3
     ) newest
-    where status in ('sent', 'delivered') and message ->> 'priority' = overdue.priority
-        and queued_at > overdue.since + $1::interval
+    where status in ('sent', 'delivered') and message ->> 'priority' = lanes.priority
+        and queued_at > lanes.since + $1::interval
 ) as overtaken
-from overdue
+from lanes
 """

@@ -72,6 +72,9 @@ class RecordedBroker:
     async def depth(self, queue: str) -> int:
         return await self._broker.depth(queue)
 
+    async def delayed(self, queue: str) -> int:
+        return await self._broker.delayed(queue)
+
     async def counts(self, queue: str) -> QueueCounts:
         return await self._broker.counts(queue)
 

@@ -172,6 +172,13 @@ class Broker(Protocol):
     async def depth(self, queue: str) -> int:
         """Messages that wait in the queue now, without delivered or delayed ones."""
 
+    async def delayed(self, queue: str) -> int:
+        """Messages that return to the queue when their `Delay` is over.
+
+        Raises:
+            BrokerUnavailable: the broker is not responding.
+        """
+
     async def counts(self, queue: str) -> QueueCounts:
         """The depth, the consumers in all processes, and the queue's limit.
 

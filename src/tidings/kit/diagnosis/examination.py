@@ -57,7 +57,8 @@ async def _within_limit(look: DiagnosticCheck) -> Iterable[Finding]:
     except TimeoutError:
         return [look.subject.unknown(f"The check did not finish within {CHECK_TIMEOUT:g} s")]
     except Unavailable as error:
-        return [look.subject.unknown(f"The check could not run: {error.detail}")]
+        cause, _, _advice_for_callers = error.detail.partition(". ")
+        return [look.subject.unknown(f"The check could not run: {cause}")]
     except Exception as error:
         # The error's text stays in the log, because it may contain secrets.
         log.exception("look_failed", subject=look.subject.name)

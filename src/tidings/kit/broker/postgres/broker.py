@@ -66,6 +66,11 @@ class PostgresBroker:
         async with self._connection(f"asking for {queue}") as connection:
             return await store.waiting(connection, queue)
 
+    async def delayed(self, queue: str) -> int:
+        self._check(queue)
+        async with self._connection(f"asking for {queue}") as connection:
+            return await store.delayed(connection, queue)
+
     async def counts(self, queue: str) -> QueueCounts:
         """The depth and the consumers of a queue. Queues have no limit here."""
         self._check(queue)

@@ -55,6 +55,15 @@ async def waiting(connection: Connection, queue: str) -> int:
     return count
 
 
+async def delayed(connection: Connection, queue: str) -> int:
+    """Messages that can only be delivered later."""
+    count: int = await connection.fetchval(
+        "SELECT count(*) FROM broker.message WHERE queue = $1 AND owner IS NULL AND available_at > now()",
+        queue,
+    )
+    return count
+
+
 def consumer_name(queue: str) -> str:
     """The name of a consumer's session in PostgreSQL, by which others can count it."""
     return f"tidings-broker {queue}"

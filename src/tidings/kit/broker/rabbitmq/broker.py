@@ -18,7 +18,7 @@ from tidings.kit.broker.port import (
 from tidings.kit.broker.rabbitmq.bundles import BundleSizes, in_bundles
 from tidings.kit.broker.rabbitmq.consumer import RabbitConsumer
 from tidings.kit.broker.rabbitmq.publisher import Publisher
-from tidings.kit.broker.rabbitmq.topology import Layout
+from tidings.kit.broker.rabbitmq.topology import Layout, waiting_queue
 from tidings.kit.broker.rabbitmq.wire import outgoing
 
 
@@ -57,6 +57,14 @@ class RabbitBroker:
 
     async def depth(self, queue: str) -> int:
         return (await self.counts(queue)).waiting
+
+    async def delayed(self, queue: str) -> int:
+        """The messages in the waiting queues of this topology's delays."""
+        self._layout.route(queue)
+        tiers = [
+            await self._publisher.inspect(waiting_queue(queue, one)) for one in self._layout.tiers[queue]
+        ]
+        return sum(one.waiting for one in tiers)
 
     async def counts(self, queue: str) -> QueueCounts:
         """The depth, the consumers and the limit of a queue."""
