@@ -245,8 +245,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: ticket }
             exp_annotations:
-              summary: "A broadcast was paused because too many notifications failed"
-              description: "Too many of its first notifications bounced, were rejected or were reported as spam. Its other recipients wait until you resume or stop the broadcast."
+              summary: "A broadcast was paused automatically"
+              description: "Too many of its first notifications failed, or its category, sender or audience is gone. Its other recipients wait until you resume or stop the broadcast."
               runbook_url: docs/runbooks.md#tidingsbroadcastpaused
       - eval_time: 30m
         alertname: TidingsBroadcastPaused

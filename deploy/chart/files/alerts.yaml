@@ -384,9 +384,9 @@ groups:
         expr: sum(increase(tidings_broadcasts_paused_total[15m])) > 0
         labels: { severity: ticket }
         annotations:
-          summary: A broadcast was paused because too many notifications failed
+          summary: A broadcast was paused automatically
           description: >-
-            Too many of its first notifications bounced, were rejected or were reported as spam. Its other
+            Too many of its first notifications failed, or its category, sender or audience is gone. Its other
             recipients wait until you resume or stop the broadcast.
           runbook_url: docs/runbooks.md#tidingsbroadcastpaused
       - alert: TidingsProviderResting

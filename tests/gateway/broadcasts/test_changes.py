@@ -70,6 +70,23 @@ async def test_deleted_sender_pauses(caster: Caster, audience: Audience, world: 
     await caster.created(broadcast_id, 0)
 
 
+async def test_audience_and_sender_of_a_scheduled_broadcast_stay(
+    caster: Caster, audience: Audience, world: World
+):
+    """An audience and a sender cannot be deleted while a broadcast needs them. The error names it."""
+    await add_sender(world, audience.id)
+    broadcast_id = await caster.send(
+        audience, notification={"email": {"sender": audience.id}}, send_at=TOMORROW
+    )
+    for kind in ("audience", "sender"):
+        answer = await caster.http.delete(f"/v1/{kind}s/{audience.id}")
+        assert (answer.status_code, answer.json()["code"]) == (409, f"{kind}_in_use")
+        assert broadcast_id in answer.json()["detail"]
+    assert (await caster.http.delete(f"/v1/broadcasts/{broadcast_id}")).is_success
+    for kind in ("audience", "sender"):
+        assert (await caster.http.delete(f"/v1/{kind}s/{audience.id}")).is_success
+
+
 async def test_limited_key_cannot_resume_another_brand(caster: Caster, audience: Audience, world: World):
     """A key that is limited to some senders resumes only broadcasts from these, even with the scope `*`."""
     own, other = f"{audience.id}-own", f"{audience.id}-other"

@@ -1,6 +1,6 @@
-"""Checks changes of senders and categories before they are forwarded.
+"""Checks changes of senders, categories and audiences before they are forwarded.
 
-The user service cannot do this, because it has no access to domains and API keys.
+The user service cannot do this, because it has no access to domains, API keys and broadcasts.
 """
 
 from collections.abc import Mapping
@@ -15,6 +15,7 @@ from tidings.contracts.base import is_slug
 from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import NewSender, SendingDomains
 from tidings.contracts.users import Categories
+from tidings.gateway.broadcasts.needs import BroadcastNeeds
 from tidings.gateway.credentials.store import KeyStore
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
@@ -24,19 +25,22 @@ MOST_SENDER_BYTES: Final = 64 * 1024
 
 
 class ForwardedChanges:
-    """Rejects senders with an unknown domain, and deletions of senders and categories that API keys name."""
+    """Rejects senders with an unknown domain, and deletions of what API keys or broadcasts need."""
 
-    def __init__(self, services: Mapping[str, ServiceHttp], api_keys: KeyStore) -> None:
+    def __init__(
+        self, services: Mapping[str, ServiceHttp], api_keys: KeyStore, needs: BroadcastNeeds
+    ) -> None:
         self._users = services["users"]
         self._email = services.get("email")
         self._api_keys = api_keys
+        self._needs = needs
 
     async def check(self, name: str, request: Request[Principal, None, State]) -> None:
         """Check a request to a path below `/v1/{name}`. The user service finds all other errors.
 
         Raises:
             Unprocessable: `unknown_domain`.
-            Conflict: `sender_in_use` or `category_in_use`.
+            Conflict: `sender_in_use`, `category_in_use` or `audience_in_use`.
             Unavailable: the email service or the database is not responding.
         """
         if not request.user.may(Scope.USERS_WRITE):
@@ -50,6 +54,9 @@ class ForwardedChanges:
             # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
             case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
                 await self._refuse_used_sender(changed_id)
+                await self._needs.keep_sender(changed_id)
+            case "DELETE", "audiences" if is_slug(changed_id):
+                await self._needs.keep_audience(changed_id)
             case "DELETE", "categories" if is_slug(changed_id):
                 await self._refuse_used_category(changed_id)
 
