@@ -13,6 +13,7 @@ from tidings.console.templates.changes import changes_between, changes_in
 from tidings.console.templates.fields import UnreadableFields, content_of, fields_of
 from tidings.console.templates.languages import language_code, languages_in
 from tidings.console.templates.merging import mark_of, merge
+from tidings.console.templates.plain_text import outdated_plain_texts
 from tidings.console.templates.typed import sample_fields, typed_fields
 from tidings.console.templates.unshown import unshown_in
 from tidings.contracts.contents import LocalContent
@@ -185,3 +186,22 @@ def test_text_outside_of_blocks_is_named(html, lines):
     """An email that fills a layout only shows its blocks. The editor warns about other text."""
     content = {"en": LocalContent(email=EmailContent(subject="Hello", html=html))}
     assert [fault.line for fault in unshown_in(content)] == lines
+
+
+@pytest.mark.parametrize(
+    ("html", "text", "warning"),
+    [
+        ('<p>Costs 12</p><a href="/a">Buy</a>', "Costs\n10. Buy: /a", "still says “Costs 10”"),
+        ('<p>Costs 10</p><a href="/b">Buy</a>', "Costs 10. Buy now: /a", "still says “/a”"),
+        ('<p>Costs 100</p><a href="/a">Buy</a>', "Costs 10. Buy: /a", "its plain text has not"),
+        ('<p>Costs 100</p><a href="/a">Buy</a>', "Costs 100. Buy: /a", None),
+        ('<style>p{}</style><p id="a">Costs 10</p><a href="/a">Buy</a>', "Costs 10. Buy: /a", None),
+        ("<p>Costs 12</p>", None, None),
+    ],
+)
+def test_outdated_plain_text_is_named(html, text, warning):
+    """A plain text that did not follow its email gets a warning. A new look or a generated text gets none."""
+    old = EmailContent(subject="Hi", html='<p>Costs 10</p><a href="/a">Buy</a>', text="Costs 10. Buy: /a")
+    new = EmailContent(subject="Hi", html=html, text=text)
+    found = list(outdated_plain_texts({"en": LocalContent(email=old)}, {"en": LocalContent(email=new)}))
+    assert [warning in one for one in found] == ([True] if warning else [])

@@ -308,9 +308,11 @@ async def test_source_editor(page, template_id):
 
 
 async def test_changing_a_button_in_the_preview(page, template_id):
-    """A click on a button in the preview opens its words and link. A search asks before it leaves them."""
+    """A click on a button in the preview changes it, also in the plain text. A search asks first."""
     await page.goto(f"/templates/{template_id}/edit")
     await source_in(page).fill('<p><a title="Open it" href="https://example.com">Open it</a> today</p>')
+    await page.get_by_text("Plain text", exact=True).first.click()
+    await page.get_by_label("Plain text of the email").fill("Open it today: https://example.com")
     button = page.frame_locator("iframe[title='The email']").get_by_role("link")
     await button.click()
     await page.keyboard.type("Read it")
@@ -318,6 +320,8 @@ async def test_changing_a_button_in_the_preview(page, template_id):
     await expect(button).to_have_attribute("href", "https://example.com/new")
     changed = '<p><a title="Open it" href="https://example.com/new">Read it</a> today</p>'
     await expect(source_in(page)).to_have_value(changed)
+    plain = page.get_by_label("Plain text of the email")
+    await expect(plain).to_have_value("Read it today: https://example.com/new")
 
     asked = []
 
@@ -330,6 +334,16 @@ async def test_changing_a_button_in_the_preview(page, template_id):
     await page.keyboard.press("Enter")
     await eventually(lambda: asked == ["beforeunload"])
     await expect(source_in(page)).to_have_value(changed)
+
+
+async def test_publishing_warns_of_an_outdated_plain_text(page, authoring, template_id):
+    """The page for publishing quotes a sentence that is only left in the plain text."""
+    email = EmailContent(subject="Hello", html="<p>Hi {{ name }}</p>", text="Hello {{ name }}")
+    await authoring.save_draft(
+        template_id, TemplateContent(**words(content={"en": LocalContent(email=email)}))
+    )
+    await page.goto(f"/templates/{template_id}/publish")
+    await expect(page.get_by_text("English: the plain text still says “Hello {{ name }}”")).to_be_visible()
 
 
 async def test_two_people_edit_one_template(page, authoring, template_id, check):

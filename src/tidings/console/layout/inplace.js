@@ -70,20 +70,36 @@ function offerBlock(area, place, again) {
   }
 }
 
-/** Show a field for each of these places in the source. Typing changes the source there. */
+/** The place of the same words in the plain text. They must appear once in both, and not inside a longer word. */
+function twinIn(plain, source, words) {
+  const at = plain.indexOf(words), around = (plain[at - 1] ?? "") + (plain[at + words.length] ?? "");
+  const isOnce = (text) => text.includes(words) && text.indexOf(words) === text.lastIndexOf(words);
+  const shown = source.replace(/<[^<>]*>/g, (tag) => `\n${/\bhref="([^"]*)"/.exec(tag)?.[1] ?? ""}\n`);
+  return words && isOnce(plain) && isOnce(shown) && !/[\p{L}\p{N}]/u.test(around) && { at, length: words.length };
+}
+
+/** Replace the text at a place, and move the places that follow it. */
+function replaceAt(area, place, places, typed) {
+  const { at, length } = place;
+  for (const other of Object.values(places)) if (other && other.at > at) other.at += typed.length - length;
+  place.length = typed.length;
+  change(area, typed, at, at + length);
+}
+
+/** Show a field for each of these places in the source. Typing changes the source there, and the plain text. */
 function offerFields(area, places) {
   const box = document.getElementById("inplace"), { value } = area;
+  const plain = area.form.elements[area.name.replace(/source$/, "text")], twins = {};
   for (const field of box.querySelectorAll("textarea, input")) {
     const place = places[field.name];
     field.closest(".field").hidden = !place;
     if (!place) continue;
     field.value = value.slice(place.at, place.at + place.length).replaceAll("&lt;", "<");
+    twins[field.name] = plain && plain !== area && twinIn(plain.value, value, field.value);
     field.oninput = () => {
       const typed = field.name === "text" ? field.value.replaceAll("<", "&lt;") : field.value.replaceAll('"', field.name === "alt" ? "&quot;" : "%22");
-      const { at, length } = place;
-      for (const other of Object.values(places)) if (other && other.at > at) other.at += typed.length - length;
-      place.length = typed.length;
-      change(area, typed, at, at + length);
+      replaceAt(area, place, places, typed);
+      if (twins[field.name]) replaceAt(plain, twins[field.name], twins, field.value);
     };
   }
   box.hidden = false;

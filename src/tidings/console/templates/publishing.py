@@ -19,6 +19,7 @@ from tidings.console.layout.request_context import RequestContext
 from tidings.console.templates.beginning import words_of
 from tidings.console.templates.changes import changes_in
 from tidings.console.templates.languages import language_name
+from tidings.console.templates.plain_text import outdated_plain_texts
 from tidings.console.templates.previews import Appearance, as_typed, email_page, look, person_of
 from tidings.console.templates.unshown import unshown_in
 from tidings.contracts.base import is_slug
@@ -139,6 +140,9 @@ async def _review(
         tag=shown.etag if shown else "",
         difference=difference,
         rejections=rejections,
+        outdated=[*outdated_plain_texts(newest.value.content, draft.value.content)]
+        if draft and newest
+        else [],
         changes=changes_in(difference.fields) if difference else [],
         languages=languages,
         locale=chosen,
