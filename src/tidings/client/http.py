@@ -1,5 +1,6 @@
 """One HTTP connection to one service: time limits, retries of safe calls, a circuit breaker, trace ids."""
 
+import re
 from collections.abc import AsyncIterable, AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
@@ -27,6 +28,7 @@ BREAKER_FAILURES = 5
 BREAKER_SECONDS = 5.0
 STILL_RUNNING = "idempotency_in_progress"
 """The code of the only 409 that is worth a retry: an earlier attempt, which we gave up, is still running."""
+_CONTROLS = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
 
 
 class RemoteUnavailable(ConnectionError):
@@ -42,6 +44,10 @@ class RemoteUnavailable(ConnectionError):
         super().__init__(words)
         self.problem = problem
         self.retry_after = retry_after
+
+
+class Unsendable(msgspec.ValidationError):
+    """A value cannot be part of a request, such as a header with a line break. Nothing was sent."""
 
 
 class RemoteProblem(Exception):
@@ -231,6 +237,9 @@ class ServiceHttp:
         headers: Mapping[str, str] | None,
     ) -> Answer:
         sent = {"Content-Type": "application/json", **self._own_headers(), **(headers or {})}
+        for name, value in sent.items():
+            if _CONTROLS.search(value):
+                raise Unsendable(f"The value for the header {name} contains a control character")
         try:
             async with self._session.request(
                 method,

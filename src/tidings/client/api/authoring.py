@@ -5,11 +5,9 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-import msgspec
-
-from tidings.client.http import Answer, Params, RemoteProblem, ServiceHttp, open_session
+from tidings.client.http import Answer, Params, RemoteProblem, ServiceHttp, Unsendable, open_session
 from tidings.client.paging import Listing, each, query
-from tidings.contracts.base import Slug
+from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Rendered
 from tidings.contracts.templates import (
@@ -287,4 +285,6 @@ def _condition(if_match: str | None) -> dict[str, str]:
 
 def _slug(name: str) -> str:
     # Anything else could lead to another path.
-    return msgspec.convert(name, Slug)
+    if not is_slug(name):
+        raise Unsendable(f"{name[:50]!r} is not a valid id")
+    return name

@@ -9,13 +9,13 @@ from litestar.exceptions import HTTPException, NotFoundException
 from litestar.response import Redirect
 from litestar.types import Scope as RequestScope
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
 from tidings.console.layout.forms import form_of, kept_fields
 from tidings.console.layout.pages import Pages
 from tidings.console.layout.request_context import NotPermitted, NotSignedIn, context_of
 from tidings.console.layout.rights import refusal
 from tidings.contracts.scopes import Scope
-from tidings.kit.errors import ContentTooLarge, Forbidden
+from tidings.kit.errors import ContentTooLarge, Forbidden, Malformed
 from tidings.kit.http.problems import render_problem
 
 AnyRequest = Request[Any, Any, Any]
@@ -60,6 +60,10 @@ def show_fault(request: AnyRequest, error: Exception) -> Response[Any]:
         case Forbidden() | ContentTooLarge():
             # Another site's form would then be sent from our own page, together with the session's cookie.
             return _page(request, pages, error.status, error.detail, offers_again=False)
+        case Unsendable():
+            error = Malformed(f"This form contains an invalid value. {error}", code="malformed_request")
+        case UnicodeEncodeError():  # JSON can contain half of a character
+            error = Malformed("This form contains an invalid character", code="malformed_request")
         case HTTPException(status_code=HTTPStatus.NOT_FOUND | HTTPStatus.METHOD_NOT_ALLOWED):
             return _page(request, pages, error.status_code, "Page not found", *_why_missing(request))
     answer = render_problem(request, error)

@@ -21,6 +21,7 @@ from tidings.contracts.users import (
     StoredChoice,
     User,
 )
+from tidings.kit.errors import Malformed
 
 NEW_HOURS: Final = msgspec.to_builtins(QuietHours(start="", end=""))
 
@@ -104,13 +105,10 @@ def change_in(form: Form) -> PreferencesPatch:
 
     Raises:
         ValidationError: quiet hours have no start or no end.
+        Malformed: the form's record of what it showed is damaged.
     """
-    on = form.texts("on")
-    turned = {
-        name: name in on
-        for name, was in (shown.rsplit("=", 1) for shown in form.texts("was"))
-        if (name in on) != (was == "on")
-    }
+    on, (switches, hours_were) = form.texts("on"), _shown_in(form)
+    turned = {name: name in on for name, was in switches.items() if (name in on) != (was == "on")}
     changes: dict[str, Any] = {channel: value for (kind, channel), value in _split(turned) if not kind}
     categories: dict[str, dict[str, bool]] = {}
     for (kind, channel), value in _split(turned):
@@ -119,9 +117,20 @@ def change_in(form: Form) -> PreferencesPatch:
     if categories:
         changes["categories"] = {kind: ChannelChoicePatch(**choice) for kind, choice in categories.items()}
     hours = msgspec.convert(hours_in(form), list[QuietHours])
-    if hours != msgspec.json.decode(form.text("hours_were") or "[]", type=list[QuietHours]):
+    if hours != hours_were:
         changes["quiet_hours"] = hours
     return PreferencesPatch(**changes)
+
+
+def _shown_in(form: Form) -> tuple[dict[str, str], list[QuietHours]]:
+    """The state of each switch, and the quiet hours, when the form was opened."""
+    try:
+        switches = dict(shown.rsplit("=", 1) for shown in form.texts("was"))
+        for name in switches:
+            Channel(name.rpartition("/")[2])
+        return switches, msgspec.json.decode(form.text("hours_were") or "[]", type=list[QuietHours])
+    except (ValueError, RecursionError) as error:
+        raise Malformed("This form is damaged. Open the page again", code="malformed_request") from error
 
 
 def _split(turned: Mapping[str, bool]) -> Iterable[tuple[tuple[str, str], bool]]:

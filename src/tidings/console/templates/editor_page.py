@@ -16,6 +16,7 @@ from tidings.console.templates.fields import (
     content_of,
     is_of_language,
     pretty,
+    with_all_fields,
 )
 from tidings.console.templates.languages import KNOWN, language_code, language_name, languages_in
 from tidings.console.templates.previews import as_typed, listed, look, person_of, sampled
@@ -43,7 +44,7 @@ async def editor_page(
     **told: Any,  # noqa: ANN401 - as the page takes it
 ) -> Response[str]:
     """The editor with these `fields`."""
-    categories = await _categories(context)
+    categories, fields = await _categories(context), with_all_fields(fields)
     told.setdefault("samples", sample_fields(fields.get("sample", "")))
     return pages.render(
         "templates/edit.html",
@@ -100,7 +101,9 @@ async def show_samples(
     fields = typed_fields(form)
     samples = None if form.text("do") == AS_JSON else sample_fields(fields.get("sample", ""))
     if request.headers.get("x-region") == SAMPLES:
-        return pages.render("templates/samples.html", context, fields=fields, samples=samples)
+        return pages.render(
+            "templates/samples.html", context, fields=with_all_fields(fields), samples=samples
+        )
     return await _changed_page(pages, context, template_id, form, fields, samples=samples)
 
 

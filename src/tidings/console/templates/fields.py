@@ -72,6 +72,15 @@ def fields_of(template: Template | TemplateContent) -> dict[str, str]:
     return fields
 
 
+def with_all_fields(fields: Fields) -> dict[str, str]:
+    """The fields of a form, with an empty text for each that is missing."""
+    parts = [f"email.{name}" for name in EMAIL]
+    parts += [f"{channel}.{name}" for channel in OTHERS for name in (*OTHERS[channel].fields, MORE)]
+    locales = locales_in(fields) or [fields.get("default_locale") or "en"]
+    names = [*SETTINGS, *(f"{locale}.{part}" for locale in locales for part in parts)]
+    return dict.fromkeys(names, "") | dict(fields)
+
+
 def locales_in(fields: Fields) -> list[str]:
     """The languages in the form, the default one first."""
     first = fields.get("default_locale")
@@ -96,6 +105,9 @@ def content_of(fields: Fields) -> TemplateContent:
         for name, text in fields.items()
         if name.endswith((".email.source", ".email.text")) and len(text) > LONGEST_HTML
     ]
+    when_ambiguous = fields.get("when_ambiguous") or WhenAmbiguous.RETRY
+    if when_ambiguous not in set(WhenAmbiguous):
+        faults.append(SourceFault("when_ambiguous", "Choose one of the options"))
     data: dict[str, dict[str, Any] | None] = {}
     for name in ("schema", "sample"):
         try:
@@ -118,7 +130,7 @@ def content_of(fields: Fields) -> TemplateContent:
         default_locale=fields.get("default_locale") or "en",
         content=content,
         category=fields.get("category", "").strip() or "general",
-        when_ambiguous=WhenAmbiguous(fields.get("when_ambiguous") or WhenAmbiguous.RETRY),
+        when_ambiguous=WhenAmbiguous(when_ambiguous),
         schema=data["schema"],
         sample=data["sample"] or {},
     )
