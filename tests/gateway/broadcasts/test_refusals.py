@@ -2,7 +2,9 @@
 
 from datetime import UTC, datetime, timedelta
 from typing import Any
+from uuid import UUID
 
+import asyncpg
 import httpx
 import pytest
 
@@ -133,6 +135,29 @@ async def test_secret_attributes(caster: Caster, audience: Audience, world: Worl
             422,
             "$.notification.template_id",
         )
+
+
+async def test_stored_broadcast_with_secret_attributes(
+    caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection
+):
+    """A broadcast with secret attributes that an earlier release accepted is paused before it sends any."""
+    await audience.join(*people(1))
+    content = {"en": {"email": {"subject": "Your PIN", "text": "{{ person.pin | default(0) }}"}}}
+    schema = {"properties": {"person": {"properties": {"pin": {"writeOnly": True}}}}}
+    await world.templates.add("/templates", {"id": audience.id, "content": content})
+    await world.templates.add(
+        "/templates", {"id": f"{audience.id}-pin", "content": content, "schema": schema}
+    )
+    notification = {"content": None, "template_id": audience.id}
+    broadcast_id = await caster.send(audience, notification=notification, send_at=LATER.isoformat())
+    start_with_secret = """
+        update broadcasts
+        set listing_at = now(), message = jsonb_set(message, '{template_id}', to_jsonb($2::text))
+        where id = $1
+        """
+    await admin.execute(start_with_secret, UUID(broadcast_id), f"{audience.id}-pin")
+    assert "as secret" in (await caster.wait_for(broadcast_id, "paused"))["status_because"]
+    assert await caster.notifications(broadcast_id) == []
 
 
 async def test_dry_run(caster: Caster, audience: Audience, world: World):

@@ -7,7 +7,8 @@ from uuid import UUID
 from rich.console import Console
 from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
-from tidings.cli.broadcasts.tables import plan_words, show_broadcast, show_list, show_plan, show_warnings
+from tidings.cli.broadcasts.tables import plan_words, show_broadcast, show_list, show_plan
+from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.output import answer
 from tidings.cli.target import Target
 from tidings.client.api.broadcasts import BroadcastsClient

@@ -2,23 +2,15 @@
 
 from collections.abc import Sequence
 
-import click
-
+from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.output import counted, moment, out, table
 from tidings.contracts.broadcasts import Broadcast, BroadcastOutcome, BroadcastPlan
 from tidings.contracts.contents import INLINE_ID
-from tidings.contracts.warnings import RequestWarning
 
 
 def show_plan(plan: BroadcastPlan) -> None:
     out(plan_words(plan))
     show_warnings(plan.warnings)
-
-
-def show_warnings(warnings: Sequence[RequestWarning]) -> None:
-    """Print warnings to the standard error, where scripts do not take them for the result."""
-    for one in warnings:
-        click.secho(f"Warning: {one.message} ({one.code})", fg="yellow", err=True)
 
 
 def plan_words(plan: BroadcastPlan) -> str:

@@ -150,11 +150,11 @@ class BroadcastPlanner:
         named = msgspec.structs.replace(
             request, to=wanted.to, user_id=wanted.user_id, priority=Priority.NORMAL
         )
+        if PERSON not in request.variables:
+            return named, warnings
         user_id, _ = await self._resolver.recipients.find(named, caller)
-        variables = request.variables
-        if PERSON in variables:
-            variables = variables | {PERSON: await self._details(UUID(user_id), request)}
-        return msgspec.structs.replace(named, to=None, user_id=user_id, variables=variables), warnings
+        variables = request.variables | {PERSON: await self._details(UUID(user_id), request)}
+        return msgspec.structs.replace(named, variables=variables), warnings
 
     async def check_sender(self, message: DeliveryMessage, caller: Principal) -> None:
         """Check that a caller can use the sender of a stored broadcast.
