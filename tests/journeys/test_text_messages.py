@@ -115,6 +115,25 @@ async def test_code_arrives_after_many_updates(stack):
     assert ends == [None] * 4 + ["number_limit", None, "number_limit"]
 
 
+async def test_dry_run_of_a_broadcast_to_other_countries(stack):
+    """The dry run warns if more recipients are in unlisted countries than a broadcast may reach in a day."""
+    group = f"canada-{secrets.token_hex(4)}"
+    for last in range(71):
+        user = {"phone": f"+1416234{5000 + last}", "attributes": {"group": group}}
+        (
+            await stack.http.put(f"{stack.gateway}/v1/users/external/{group}-{last}", json=user)
+        ).raise_for_status()
+    audience = {"name": group, "filter": {"field": "attributes.group", "is": group}}
+    (await stack.http.put(f"{stack.gateway}/v1/audiences/{group}", json=audience)).raise_for_status()
+    notification = {"channel": "sms", "category": "marketing", "content": {"sms": {"text": "New coats"}}}
+    answer = await stack.http.post(
+        f"{stack.gateway}/v1/broadcasts",
+        json={"audience": group, "notification": notification, "dry_run": True},
+    )
+    warnings = {one["code"]: one["message"] for one in answer.raise_for_status().json()["warnings"]}
+    assert "(CA: 71)" in warnings["waits_for_country_limit"]
+
+
 async def test_unsent_texts_do_not_use_up_the_limit(stack):
     """If a provider has rejected six codes for a number, the next one is still sent."""
     phone = british()
