@@ -1,11 +1,13 @@
 """Secrets in inbox messages, which only the recipient reads."""
 
+from datetime import timedelta
 from uuid import uuid4
 
 import pytest
 
 from support.polling import eventually
 from tidings.contracts.secrets import HIDDEN
+from tidings.kit.ids import now
 
 SECRET = "kqzwvhxjmtrbnpdfgs"
 
@@ -53,6 +55,17 @@ async def test_only_the_recipient_reads_secrets(installation, inbox, for_others)
         shown = await installation.api.get(f"/v1/users/{sent['user_id']}/{path}")
         assert [one["title"] for one in shown.json()[field]] == [for_others]
         assert SECRET not in shown.text
+
+
+async def test_export_contains_variables_and_content(installation):
+    """The export contains what a notification came with, even before it is sent, but no secrets."""
+    name, later = uuid4().hex, (now() + timedelta(days=1)).isoformat()
+    plain = await installation.notify(name, "Order 17", send_at=later)
+    secret = await installation.notify(name, SECRET, send_at=later, confidential=True)
+    user_id = (await installation.api.get(f"/v1/notifications/{plain}")).json()["user_id"]
+    contents = (await installation.api.get(f"/v1/users/{user_id}/export")).json()["contents"]
+    titles = {one["notification_id"]: one["content"]["inbox"]["title"] for one in contents}
+    assert titles == {plain: "Order 17", secret: HIDDEN}
 
 
 async def test_error_quotes_no_part_of_a_secret(installation):

@@ -83,12 +83,20 @@ class WaitingBroadcast(Outgoing, frozen=True, kw_only=True):
     due_at: datetime
 
 
+class ExportedContent(Outgoing, frozen=True, kw_only=True):
+    """The variables or the content that a notification came with, with dots for secrets."""
+
+    notification_id: UUID
+    variables: dict[str, Any]
+    content: dict[str, Any] | None
+
+
 class UserExport(Outgoing, frozen=True, kw_only=True):
     """All data about one user.
 
     `audiences` contains the ids of the lists that the user is on. With the scope to read notifications, you
-    also get `notifications`, `schedules` and `inbox_messages`, in the formats of their lists, and the
-    `broadcasts` that have not reached the user yet.
+    also get `notifications`, `schedules` and `inbox_messages`, in the formats of their lists, the
+    `contents` of the notifications, and the `broadcasts` that have not reached the user yet.
     """
 
     user: User
@@ -97,6 +105,7 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
     audiences: list[str] = []
     exported_at: datetime
     notifications: list[dict[str, Any]] | UnsetType = UNSET
+    contents: list[ExportedContent] | UnsetType = UNSET
     schedules: list[dict[str, Any]] | UnsetType = UNSET
     broadcasts: list[WaitingBroadcast] | UnsetType = UNSET
     inbox_messages: list[dict[str, Any]] | UnsetType = UNSET

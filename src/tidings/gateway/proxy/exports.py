@@ -16,7 +16,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.inboxes import InboxesClient
 from tidings.contracts.inboxes import InboxItem, InboxOwner
 from tidings.contracts.notifications import Notification, NotificationFilter
-from tidings.gateway.proxy.waiting import waiting_broadcasts
+from tidings.gateway.proxy.export_store import contents_of, waiting_broadcasts
 from tidings.gateway.schedules.planner import Planner
 from tidings.gateway.schedules.store import ScheduleStore
 from tidings.gateway.search.store import ReadingStore
@@ -25,6 +25,8 @@ from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
 
 PAGE = 200
+CONTENTS_AT_ONCE = 20
+"""Each can have 2 MiB."""
 _EXPORT = re.compile(r"/v1/users/([0-9A-Fa-f-]+)/export")
 
 
@@ -61,7 +63,7 @@ class UserExports:
         if self.inboxes is not None:
             parts["inbox_messages"] = await _messages(self.inboxes, user_id, only_tests=only_tests)
         return ASGIStreamingResponse(
-            iterator=_extended(answer.body, parts, first, pages),
+            iterator=_extended(self.database, answer.body, parts, first, pages),
             media_type="application/json",
             headers={"Cache-Control": "no-store"},
         )
@@ -90,18 +92,25 @@ async def _pages(
 
 
 async def _extended(
+    database: Database,
     export: bytes,
     parts: dict[str, object],
     page: list[Notification],
     pages: AsyncIterator[list[Notification]],
 ) -> AsyncIterator[bytes]:
-    """The exported object with the fields in `parts`, and with `notifications`."""
+    """The exported object with the fields in `parts`, and with `notifications` and `contents`."""
     yield export.rstrip().removesuffix(b"}")
     yield b"," + msgspec.json.encode(parts)[1:-1]
     yield b',"notifications":['
-    separator = b""
+    ids: list[UUID] = []
     while page:
-        yield separator + msgspec.json.encode(page)[1:-1]
-        separator = b","
+        yield (b"," if ids else b"") + msgspec.json.encode(page)[1:-1]
+        ids += [one.id for one in page]
         page = await anext(pages, [])
+    yield b'],"contents":['
+    separator = b""
+    for start in range(0, len(ids), CONTENTS_AT_ONCE):
+        if contents := await contents_of(database, ids[start : start + CONTENTS_AT_ONCE]):
+            yield separator + msgspec.json.encode(contents)[1:-1]
+            separator = b","
     yield b"]}"
