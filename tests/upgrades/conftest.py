@@ -27,6 +27,11 @@ PACKAGE = Path(tidings.__file__).parent
 @pytest.fixture(scope="module")
 async def database(postgres_admin_url):
     """The superuser's URL of a database that the first release has created."""
+    return await first_database(postgres_admin_url)
+
+
+async def first_database(postgres_admin_url):
+    """Create a database with the schema and the rows of the first release."""
     database = await create_database(postgres_admin_url)
     for script in PACKAGE.glob("*/migrations/*_baseline.sql"):
         service = script.parts[-3]

@@ -21,10 +21,12 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.push.settings import PushSettings
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.settings import UsersSettings
-from upgrades.conftest import RELEASE
+from upgrades.conftest import RELEASE, first_database
+from upgrades.third_format import assert_whole, stock, use
 
 SECOND_FORMAT = "e590bf7"
 """The last commit that stores data in the second format."""
+THIRD_FORMAT = "cc78712"
 API_KEY = "tdg_live_" + "o" * 32
 REPLICAS = 2
 PER_SECOND = 10
@@ -34,6 +36,12 @@ CONTENT = {
     "email": {"subject": "Hello", "text": "Hello {{ name }}"},
     "push": {"title": "Hello", "body": "{{ name }}"},
 }
+
+
+@pytest.fixture
+async def database(postgres_admin_url):
+    """A database for this test alone, so that the migrations run under load."""
+    return await first_database(postgres_admin_url)
 
 
 @pytest.fixture
@@ -221,7 +229,7 @@ async def all_of(simulator, path):
 @pytest.mark.long
 @pytest.mark.rabbitmq
 @pytest.mark.timeout(LIMIT)
-@pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT])
+@pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, THIRD_FORMAT])
 async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, release):
     """All processes are replaced twice under load, with a new sender in between: each email arrives once."""
     template_id = f"upgrade-{release}"
@@ -233,9 +241,14 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
         user_id = (await add(http, "/v1/users", {"email": "grace@example.com"}))["id"]
         await add(http, f"/v1/users/{user_id}/tokens", {"provider": "fcm", "token": "phone" * 30})
         await add(http, "/v1/templates", {"id": template_id, "content": {"en": CONTENT}})
+        stored = await stock(http, user_id) if release == THIRD_FORMAT else None
         enough, sent = asyncio.Event(), []
         sending = asyncio.create_task(keep_sending(http, user_id, template_id, sent, enough))
         await installation.replace_all(SERVICE_PROCESSES.start)
+        others = []
+        if stored:
+            await assert_whole(http, stored)
+            others = await use(http, stored)
         there, key = len(sent), await add_brand(http)
         await installation.replace_all(process_of_then)
         with_key = {"headers": {"Authorization": f"Bearer {key['key']}"}}
@@ -250,4 +263,4 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
         assert 0 < there < len(ids)
         assert Counter(one["status"] for one in found) == {"sent": len(ids)}
         assert {ends_of(one) for one in found} == {1}
-        assert await arrived(simulator) == dict.fromkeys(ids, 1)
+        assert await arrived(simulator) == dict.fromkeys([*ids, *others], 1)

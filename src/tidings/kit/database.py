@@ -44,6 +44,7 @@ _PASSING = (
     asyncpg.ReadOnlySQLTransactionError,  # the server is a standby now
     asyncpg.InvalidAuthorizationSpecificationError,  # the password was replaced after the service started
     asyncpg.InvalidCatalogNameError,  # the database is being restored
+    asyncpg.InvalidCachedStatementError,  # a newer release has added a column
 )
 """Errors that the statement did not cause. A later attempt may succeed."""
 
