@@ -743,6 +743,7 @@ components:
           note: null
           content: null
           secrets: []
+          address: null
     StatusReport:
       name: StatusReport
       summary: 'Status events: steps for the timelines of notifications'
@@ -913,6 +914,11 @@ components:
             items:
               type: string
           default: []
+        address:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
       required:
       - notification_id
       - request_id
@@ -1076,6 +1082,9 @@ components:
           - $ref: '#/components/schemas/RenderedSms'
           - type: 'null'
           default: null
+        fill_unsubscribe_url:
+          type: boolean
+          default: false
       required:
       - category
     RenderedEmail:
@@ -1359,6 +1368,11 @@ components:
           - type: string
           - type: 'null'
           default: null
+        recipient:
+          anyOf:
+          - $ref: '#/components/schemas/RecordedRecipient'
+          - type: 'null'
+          default: null
       required:
       - notification_id
       - status
@@ -1436,6 +1450,25 @@ components:
         - type: 'null'
         default: null
       minItems: 2
+    RecordedRecipient:
+      title: RecordedRecipient
+      description: |-
+        The email address or phone number of a notification, and your own id of the user at that time.
+
+        `address` is null on channels without one, if the user had none, or if it is not known.
+      type: object
+      properties:
+        address:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
+        external_id:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
+      required: []
     ReceiptReport:
       title: ReceiptReport
       description: |-
