@@ -34,7 +34,7 @@ _KEPT_CHARACTER: Final = re.compile(r"[^\s-]")
 """Templates may write a code in groups."""
 _WORD: Final = re.compile(r"""[^\s"'<>]{4,}""")
 _LIKE_A_SECRET: Final = re.compile(r"\d|://")
-_STATUS: Final = re.compile(r"\W*(?:[245]\d\d-?)?(?:[245]\.\d{1,3}\.\d{1,3})?\W*")
+_STATUS: Final = re.compile(r"\W*+(?:[245]\d\d-?)?(?:[245]\.\d{1,3}\.\d{1,3})?\W*")
 _UNREACHABLE: Final = (RedisError, OSError, TimeoutError)
 
 Report = TypeVar("Report", Receipt, StatusEvent)

@@ -12,7 +12,6 @@ import msgspec
 
 from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
 from tidings.delivery.receipts.webhook import (
-    DETAIL_CHARS,
     Forged,
     WebhookEvent,
     WebhookRequest,
@@ -30,7 +29,7 @@ from tidings.sms.providers.resources import SmsResources
 
 Report = Mapping[str, Any]
 
-_SMPP_TEXT = re.compile(r"(\bstat:.*?)\s*\btext:.*", re.IGNORECASE | re.DOTALL)
+_SMPP_TEXT = re.compile(r"\btext:.*", re.IGNORECASE | re.DOTALL)
 """An SMPP receipt ends with the first 20 characters of the message, which may cut a secret anywhere."""
 
 
@@ -87,7 +86,7 @@ class GatewayWebhook:
             at=now(),
             provider=self._name,
             address=_phone(_first(report, reports.to)),
-            detail=words(*(_SMPP_TEXT.sub(r"\1", one[:DETAIL_CHARS]) for one in details if one)),
+            detail=words(*(_without_text(one) for one in details if one)),
         )
 
     def _answer(self, report: Report, replies: Replies) -> SubscriptionChange | None:
@@ -162,3 +161,7 @@ def _uuid(text: str | None) -> UUID | None:
 def open_webhook(name: str, config: GatewayConfig, _resources: SmsResources) -> GatewayWebhook | None:
     """The webhook, if the gateway sends reports."""
     return GatewayWebhook(name, config.reports, config.advertising_from) if config.reports else None
+
+
+def _without_text(detail: str) -> str:
+    return _SMPP_TEXT.sub("", detail).rstrip() if "stat:" in detail.lower() else detail
