@@ -26,7 +26,7 @@ class OutboundMessage(Generic[Content, Target]):
     """One composed message for one address or device.
 
     `unsubscribe_url` is the link for one-click unsubscribing (RFC 8058); None if recipients cannot turn off
-    the category.
+    the category. If `only_copy` is set, it is sent to that deferred copy alone, through `only_provider`.
     """
 
     message: DeliveryMessage
@@ -34,6 +34,8 @@ class OutboundMessage(Generic[Content, Target]):
     target: Target
     content: Content
     unsubscribe_url: str | None = None
+    only_copy: str | None = None
+    only_provider: str | None = None
 
 
 @dataclass(frozen=True, slots=True)

@@ -102,8 +102,8 @@ class DeliveryConsumer:
     ) -> tuple[list[StatusEvent], Settlement]:
         """The events to report, and the settlement after that. The events are also logged and counted."""
         events, settlement = conclude(message, delivery, attempt, self._schedule)
-        if events:  # the first event is the notification's own
-            recipient = _recipient(message, attempt.outcome, trace)
+        if events:  # the first event is the notification's own, unless that was reported before
+            recipient = None if events[0].target else _recipient(message, attempt.outcome, trace)
             events[0] = msgspec.structs.replace(events[0], trace=trace.decisions, recipient=recipient)
         for event in events:
             _note(message, event, attempt.outcome)

@@ -9,10 +9,11 @@ import msgspec
 from tidings.contracts.codes import ErrorOwner, Reason
 
 
-class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True):
+class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A provider accepted the message. The ledger keeps this, so a repeated message can report it again.
 
-    `attempt` is 0 if it is unknown, for example if a receipt proved the send.
+    `attempt` is 0 if it is unknown, for example if a receipt proved the send. `deferred` are the keys of
+    copies that the provider rejected temporarily (deferred.py).
     """
 
     provider: str
@@ -20,6 +21,7 @@ class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True):
     detail: str | None = None
     at: datetime
     attempt: int = 0
+    deferred: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,7 +70,7 @@ class Sent:
     repeated: bool = False
     """The send was found in the ledger: an earlier delivery of the same message made it."""
     again: "Retry | None" = None
-    """Set if other devices of the same user still have to be tried."""
+    """Set if other devices of the same user, or deferred copies, still have to be tried."""
 
 
 @dataclass(frozen=True, slots=True)

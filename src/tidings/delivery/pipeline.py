@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Collection, Coroutine, Mapping
+from dataclasses import replace
 from typing import Any, Generic
 
 from tidings.client.http import RemoteUnavailable
@@ -10,6 +11,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
 from tidings.delivery.claims import NO_ANSWER, SendClaim, wait_for_ledger
+from tidings.delivery.deferred import copies_to_send, newly_deferred, stopped_after
 from tidings.delivery.directory import service_down
 from tidings.delivery.ledger import Ledger, LedgerUnavailable
 from tidings.delivery.ledger_entries import UnconfirmedSend
@@ -92,13 +94,23 @@ class Pipeline(Generic[Content, Target]):
             history = found
             _note_history(trace, history)
         made = await self._attempt(message, trace, history, attempt=attempt, first=first)
-        taken = next((known for known in history.values() if isinstance(known, ProviderAccepted)), None)
-        if taken is not None and not isinstance(made.outcome, Sent):
-            return Attempt(Sent(taken, repeated=True))
+        if (sent := _sent_in(history)) and not isinstance(made.outcome, Sent):
+            return stopped_after(sent, made.outcome)
         doubt = next((known for known in history.values() if isinstance(known, UnconfirmedSend)), None)
         if doubt is not None and isinstance(made.outcome, Expired | Suppressed):
             return Attempt(_maybe_sent(doubt, made.outcome))
         return made
+
+    async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
+        """Send to one device again, because the send with the provider's id `after` did not arrive."""
+        prepared = await self._preparation.prepare(message, Trace(), at=now())
+        if not isinstance(prepared, Prepared):
+            return prepared
+        if key not in prepared.outbound_messages:
+            return Failed(self._channel.no_target, "The user does not have this device any more")
+        own = f"{key}:{after}"
+        alone = replace(prepared, outbound_messages={own: prepared.outbound_messages[key]})
+        return (await self._send_all(alone, Trace(), {}, attempt=1, first=False))[own]
 
     async def _attempt(
         self, message: DeliveryMessage, trace: Trace, history: History, *, attempt: int, first: bool
@@ -122,8 +134,11 @@ class Pipeline(Generic[Content, Target]):
         if all(map(is_unsent, outcomes.values())):
             outbound = next(iter(prepared.outbound_messages.values()))
             await self._preparation.release(outbound.message, outbound.contact)
+        outcomes = {**outcomes, **newly_deferred(outcomes)}
         targets = {**prepared.left_out, **outcomes}
-        return Attempt(combine(list(outcomes.values())), targets if len(targets) > 1 else {})
+        # The user's only address has the channel's name as its key. Its outcome is that of the notification.
+        others = {key: outcome for key, outcome in targets.items() if key != self._channel.name}
+        return Attempt(combine(list(outcomes.values())), others if len(targets) > 1 else {})
 
     async def _send_all(
         self,
@@ -154,12 +169,9 @@ class Pipeline(Generic[Content, Target]):
             finally:
                 place.leave()
 
-        sent = {
-            key: Sent(taken, repeated=True)
-            for key, taken in history.items()
-            if isinstance(taken, ProviderAccepted)
-        }
+        sent = _sent_in(history)
         left = {key: outbound for key, outbound in prepared.outbound_messages.items() if key not in sent}
+        left |= copies_to_send(prepared.outbound_messages, sent)
         # Devices are tried at the same time. Keep their steps apart in the trace.
         traces = [trace] if len(left) == 1 else [Trace() for _ in left]
         sends = [send(*item, own) for item, own in zip(left.items(), traces, strict=True)]
@@ -221,6 +233,12 @@ class Pipeline(Generic[Content, Target]):
 async def _all_of(sends: Collection[Coroutine[Any, Any, Outcome]]) -> list[Outcome]:
     """The results of all sends. A single one, as for emails, does not need its own task."""
     return [await send for send in sends] if len(sends) == 1 else await asyncio.gather(*sends)
+
+
+def _sent_in(history: History) -> dict[str, Sent]:
+    return {
+        key: Sent(one, repeated=True) for key, one in history.items() if isinstance(one, ProviderAccepted)
+    }
 
 
 def _maybe_sent(doubt: UnconfirmedSend, outcome: Expired | Suppressed) -> Failed:

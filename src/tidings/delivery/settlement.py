@@ -8,6 +8,7 @@ from typing import Any
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import QUEUED_AT, DeliveryMessage, StatusEvent
+from tidings.delivery.ledger_script import KEPT_SECONDS
 from tidings.delivery.outcome import (
     Ambiguous,
     Attempt,
@@ -26,6 +27,8 @@ from tidings.kit.ids import now
 JITTER = 0.2
 JITTER_SECONDS = 60.0
 """The longest random delay after a requested wait: eight quiet hours must not become nine and a half."""
+QUEUE_SECONDS = 3600.0
+"""The time allowed for a message that is due to get through its queue."""
 _random = random.SystemRandom()
 
 DETAIL_CHARS = 1_000
@@ -100,10 +103,13 @@ class _Conclusion:
                 return self._event(Status.CANCELLED, attempt=0)
 
     def _rest_of(self, sent: Sent) -> Settlement:
-        """The settlement for the other devices. A notification that was sent never becomes a dead letter."""
+        """The settlement for other devices and copies. A sent notification never becomes a dead letter."""
         if sent.again is None or self._exhausted(sent.again):
             return Acknowledge()
-        return self._delay(sent.again)
+        delay = self._delay(sent.again)
+        # Once the ledger has forgotten the send, another attempt would repeat it.
+        age = (now() - sent.taken.at).total_seconds() + delay.seconds
+        return delay if age < KEPT_SECONDS - QUEUE_SECONDS else Acknowledge()
 
     def _try_again(self, retry: Retry) -> tuple[StatusEvent, Settlement]:
         if self._exhausted(retry):
