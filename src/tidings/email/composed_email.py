@@ -62,6 +62,17 @@ def parts_of(outbound: OutboundEmail) -> EmailParts:
     return structs.replace(parts, cc=cc, bcc=bcc)
 
 
+def copies_of(outbound: OutboundEmail) -> dict[str, str]:
+    """The copies to send, by their place in the request, such as `cc[0]`, which names no person."""
+    parts = outbound.message.email or _NOTHING_ELSE
+    return {
+        f"{field}[{index}]": address
+        for field, asked in (("cc", parts.cc), ("bcc", parts.bcc))
+        for index, address in enumerate(asked)
+        if address not in outbound.content.left_out
+    }
+
+
 THREAD_FROM_BYTES: Final = 256 * 1024
 """Base64 and a signature over 10 MiB take a tenth of a second, and would delay all other emails. From about
 this size on, a thread saves more than it costs."""

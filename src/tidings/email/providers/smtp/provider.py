@@ -1,7 +1,7 @@
 """Sends through SMTP, with any relay or mailbox provider (RFC 5321)."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from time import monotonic
 
@@ -9,7 +9,7 @@ from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.delivery.channel import BeforeBody, Proven, SendsInRounds
 from tidings.delivery.http_provider import REJECTED_LOGIN_SECONDS
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.email.composed_email import OutboundEmail, built
+from tidings.email.composed_email import OutboundEmail, built, copies_of
 from tidings.email.mime import addresses, write_email
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.smtp.config import SmtpConfig
@@ -26,6 +26,7 @@ from tidings.email.providers.smtp.replies import (
     CLOSING,
     Stage,
     blame_for,
+    defers_recipient,
     names_dead_mailbox,
     wait_asked_for,
 )
@@ -36,6 +37,7 @@ from tidings.email.providers.smtp.wire import SmtpReply
 from tidings.email.refusals.causes import Affected
 from tidings.email.return_path import ReturnPath
 from tidings.kit.ids import now
+from tidings.kit.mail.addresses import ascii_address
 from tidings.kit.telemetry import mask_address
 
 MAX_WORDS = 900
@@ -56,7 +58,8 @@ class SmtpProvider:
     """Sends each email to one server, over a connection that stays open.
 
     The commands are separate, so the stage of a failure is known: a connection that is lost before the body
-    is an outage; after it, the outcome is ambiguous. A rejected copy (cc, bcc) is left out.
+    is an outage; after it, the outcome is ambiguous. A rejected copy (cc, bcc) is left out. If that is
+    temporary, the answer lists it as `deferred`, and the pipeline sends the same email to it alone later.
 
     Raises:
         SettingsError: a setting is missing, or two contradict each other.
@@ -87,16 +90,22 @@ class SmtpProvider:
         """Make one attempt. If a reused connection was closed before its use, this uses a new one."""
         try:
             sender = speakable(_return_path(outbound, self._paths))
+            copies = {key: speakable(ascii_address(one)) for key, one in copies_of(outbound).items()}
             recipients = [speakable(address) for address in addresses(outbound)]
         except ValueError as error:
             message = f"An address cannot be written in SMTP (RFC 5321, RFC 5891): {error}"
             return Refused(self.name, ErrorOwner.RECIPIENT, _words(message))
+        if outbound.only_copy is not None:
+            if outbound.only_copy not in copies:
+                return Refused(self.name, ErrorOwner.RECIPIENT, "The address is on the suppression list")
+            recipients = [copies[outbound.only_copy]]
         try:
             content = await built(outbound, write_email)
             mail = Mail(sender, recipients, content, outbound.message.priority)
         except ValueError as error:
             return Refused(self.name, ErrorOwner.CONTENT, _words(f"The email cannot be written: {error}"))
-        return await self._try(mail, before_body)
+        answer = await self._try(mail, copies, before_body)
+        return _of_copy(answer) if outbound.only_copy and isinstance(answer, Refused) else answer
 
     def takes_groups(self, lane: Priority) -> bool:
         """Whether emails can be sent in rounds: the server replies soon, and to commands that come early."""
@@ -155,11 +164,11 @@ class SmtpProvider:
             return self._failed(said, mail.recipients)
         return ProviderAccepted(provider=self.name, detail=_words(said), at=now())
 
-    async def _try(self, mail: Mail, before_body: BeforeBody) -> Answer:
+    async def _try(self, mail: Mail, copies: Mapping[str, str], before_body: BeforeBody) -> Answer:
         fresh = False
         while True:
             try:
-                return await self._hand_over(mail, before_body, fresh=fresh)
+                return await self._hand_over(mail, copies, before_body, fresh=fresh)
             except _StaleConnection:
                 fresh = True
             except FewerConnections:
@@ -175,7 +184,9 @@ class SmtpProvider:
             return Refused(self.name, owner, _words(error))
         return Refused(self.name, ErrorOwner.CREDENTIAL, _words(error))
 
-    async def _hand_over(self, mail: Mail, before_body: BeforeBody, *, fresh: bool) -> Answer:
+    async def _hand_over(
+        self, mail: Mail, copies: Mapping[str, str], before_body: BeforeBody, *, fresh: bool
+    ) -> Answer:
         async with self._pool.connection(mail.lane, mail, fresh=fresh) as kept:
             obstacle = kept.session.obstacle(mail)
             if obstacle:
@@ -191,7 +202,14 @@ class SmtpProvider:
             finally:
                 if kept.session.awaits_body:
                     self._careful_until = max(self._careful_until, monotonic() + CAREFUL_SECONDS)
-        return ProviderAccepted(provider=self.name, detail=_told(answer, mail.recipients, replies), at=now())
+        keys = {address: key for key, address in reversed(list(copies.items()))}
+        said = zip(mail.recipients[1:], replies[1:], strict=True)
+        return ProviderAccepted(
+            provider=self.name,
+            detail=_told(answer, mail.recipients, replies),
+            at=now(),
+            deferred=tuple(keys[one] for one, reply in said if defers_recipient(reply.code, reply.text)),
+        )
 
     async def _announce(self, mail: Mail, kept: PooledConnection) -> list[SmtpReply]:
         kept.clean = False
@@ -233,6 +251,22 @@ def _return_path(outbound: OutboundEmail, paths: ReturnPath) -> str:
     if sender.domain.bounce_domain is None:
         return sender.address
     return paths.of(outbound.message.notification_id, outbound.target, sender.domain.bounce_domain)
+
+
+def _of_copy(refused: Refused) -> Refused:
+    """The rejection of a copy that is sent alone. It blames neither the user's address nor the provider.
+
+    The server accepted the email itself, and each retry must use up an attempt, so that the copy ends.
+    """
+    is_temporary = refused.owner in {ErrorOwner.OUTAGE, ErrorOwner.CREDENTIAL}
+    return replace(
+        refused,
+        owner=ErrorOwner.THROTTLE if is_temporary else refused.owner,
+        detail=mask_address(refused.detail),
+        dead=False,
+        provider_wide=False,
+        sender_only=False,
+    )
 
 
 def _told(answer: SmtpReply, recipients: list[str], replies: list[SmtpReply]) -> str:

@@ -22,7 +22,7 @@ QUOTA_SECONDS: Final = 900.0
 
 # RFC 4954, section 6, and RFC 5248: login required, rejected, too weak, without encryption, or disabled.
 _CREDENTIAL_CODES = frozenset({523, 524, 525, 530, 534, 535, 538})
-_PERMANENT = 500
+_TEMPORARY, _PERMANENT = 400, 500
 _TOO_FAST = frozenset({450, 452})
 _STORAGE_EXCEEDED = 552  # after RCPT, it means too many recipients (RFC 5321, section 4.5.3.1.10)
 _TOO_LARGE_FOR_MAILBOX = "5.2.3"
@@ -61,6 +61,13 @@ def names_dead_mailbox(code: int, text: str, address: str | None = None) -> bool
     sure = code >= _PERMANENT and cause_of_code(code_in(text)) is Cause.GONE
     refusal = RemoteRefusal(f"{code} {text}", address=address)
     return sure and refusal.cause is Cause.GONE and not refusal.is_about_us
+
+
+def defers_recipient(code: int, text: str) -> bool:
+    """Whether a reply to RCPT asks to try that recipient again (RFC 5321, sections 4.2.1 and 4.5.3.1.10)."""
+    if code < _PERMANENT:
+        return code >= _TEMPORARY
+    return blame_for(code, text, Stage.RECIPIENT).owner is ErrorOwner.THROTTLE
 
 
 def limits_connections(text: str) -> bool:
