@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from push.expo import add_expo, asking_at_once, receipts
-from push.outside import end_of, misbehave_as, publish, tokens_of
+from push.outside import end_of, misbehave_as, publish, pushes_to, tokens_of
 from push.ways import Outside
 from simulator.running import Simulator
 from support.polling import eventually
@@ -49,7 +49,6 @@ async def worker(asking: PushSettings) -> AsyncIterator[httpx.AsyncClient]:
     [
         ("x", Status.SENT, None, 1),
         ("later-dead", Status.BOUNCED, Reason.RECIPIENT_REFUSED, 0),
-        ("later-rate", Status.BOUNCED, Reason.PROVIDER_THROTTLED, 1),
         ("later-mismatch", Status.BOUNCED, Reason.CREDENTIAL_REFUSED, 1),
     ],
 )
@@ -73,6 +72,51 @@ async def test_receipt_determines_outcome(
     assert (told.provider, told.provider_ref, told.target) == ("expo", end.provider_ref, None)
     assert told.detail
     assert len(await tokens_of(world, user_id)) == devices
+
+
+@pytest.mark.usefixtures("worker")
+@pytest.mark.parametrize(
+    ("inside", "fields", "status", "pushes"),
+    [
+        pytest.param("later-once-rate", {}, Status.SENT, 2, id="once"),
+        pytest.param("later-rate", {}, Status.BOUNCED, 5, id="always"),
+        pytest.param(
+            "later-once-rate", {"secrets": [["variables", "name"]]}, Status.BOUNCED, 1, id="secrets"
+        ),
+    ],
+)
+async def test_throttled_push_is_retried(
+    *, broker: Broker, reports: Reports, world: World, simulator: Simulator, inside, fields, status, pushes
+) -> None:
+    """Only the throttled device gets it again, with a step for each retry. Secrets are not kept for that."""
+    user_id = await world.add_user()
+    device, _ = await add_expo(world, user_id, inside), await add_expo(world, user_id, "x")
+    message = await publish(broker, user_id, **fields)
+    (told,) = [one for one in await receipts(reports, message, 2) if one.target == device]
+    assert told.status is status
+    tokens = sorted(await tokens_of(world, user_id))
+    assert [len(await pushes_to(simulator, token)) for token in tokens] == [pushes, 1]
+    retries = [one for one in reports.of(message.notification_id) if one.status is Status.RETRYING]
+    assert {(one.attempt, one.target) for one in retries} == {(number, device) for number in range(1, pushes)}
+
+
+@pytest.mark.usefixtures("worker")
+async def test_throttled_push_is_not_retried_after_an_opt_out(
+    broker: Broker, reports: Reports, world: World, simulator: Simulator
+) -> None:
+    """A retry passes the checks of a first send. If one stops it, the push bounces with both reasons."""
+    user_id = await world.add_user()
+    await add_expo(world, user_id, "later-once-rate")
+    await misbehave_as(simulator, "expo_receipts", status=503, retry_after=1)
+    message = await publish(broker, user_id)
+    await end_of(reports, message)
+    preferences = {"push": False}
+    (await world.users.http.put(f"/users/{user_id}/preferences", json=preferences)).raise_for_status()
+    (await simulator.http.delete("/api/faults")).raise_for_status()
+    (told,) = await receipts(reports, message)
+    assert (told.status, told.reason) == (Status.BOUNCED, Reason.PROVIDER_THROTTLED)
+    assert "[no retry: " in told.detail
+    assert len(await pushes_to(simulator, *await tokens_of(world, user_id))) == 1
 
 
 @pytest.mark.usefixtures("worker")
@@ -102,7 +146,7 @@ async def test_bounce_on_one_of_two_devices(
 async def test_bounce_on_every_device(broker: Broker, reports: Reports, world: World) -> None:
     """When no device has the notification, it bounces, even if the receipts arrive separately."""
     user_id = await world.add_user()
-    devices = {await add_expo(world, user_id, inside) for inside in ("later-rate", "later-second-dead")}
+    devices = {await add_expo(world, user_id, inside) for inside in ("later-mismatch", "later-second-dead")}
     told = await receipts(reports, await publish(broker, user_id), 3)
     assert {event.target for event in told} == {*devices, None}
     assert {event.status for event in told} == {Status.BOUNCED}

@@ -211,20 +211,22 @@ class InlinePush(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 class PushTicket(msgspec.Struct, frozen=True, kw_only=True):
     """A push notification that the provider accepted. A later receipt shows its outcome.
 
-    `device_id` is the id of the registered device.
+    `device_id` is the id of the registered device. `retries` counts earlier sends that were throttled.
     """
 
     id: str
     provider: str
     device_id: UUID
     at: datetime
+    retries: int = 0
 
 
 class TakenPush(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The push notifications of one notification without a known receipt.
 
     `devices` counts all devices that have got the notification or may still get it, with any provider.
-    `bounced` counts those whose receipt was negative.
+    `bounced` counts those whose receipt was negative. `message` is the `DeliveryMessage` as JSON, if the
+    notification may be sent again.
     """
 
     notification_id: UUID
@@ -232,6 +234,7 @@ class TakenPush(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     tickets: list[PushTicket]
     devices: int
     bounced: int = 0
+    message: str | None = None
 
 
 class TicketReport(msgspec.Struct, frozen=True, kw_only=True):

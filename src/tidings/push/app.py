@@ -71,6 +71,7 @@ def _asking_for_receipts(
         given.broker,
         make_receipts(providers, given.session),
         tickets=_tickets(settings, providers, given.broker),
+        pipeline=runtime.pipeline,
         users=given.users,
         reporter=given.reporter,
         quotes=given.quotes,

@@ -17,7 +17,7 @@ from tidings.delivery.outcome import Ambiguous, Failed, Outcome, Refused, Retry,
 from tidings.kit.broker.port import BrokerUnavailable
 from tidings.push.outbound_message import OutboundPush, PushProvider, app_data
 from tidings.push.providers.sandbox import PushSandboxProvider, is_magic
-from tidings.push.receipts.tickets import Tickets
+from tidings.push.receipts.tickets import Tickets, kept_for_retry
 from tidings.rendering.bounded import BoundedRenderer
 
 log = structlog.get_logger(__name__)
@@ -114,6 +114,7 @@ class PushChannel:
             user_id=outbound.contact.user_id,
             tickets=tickets,
             devices=sum(isinstance(outcome, Sent | Retry | Ambiguous) for outcome in outcomes.values()),
+            message=kept_for_retry(outbound.message),
         )
         try:
             await self._tickets.keep(push)

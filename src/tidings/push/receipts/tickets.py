@@ -5,7 +5,8 @@ from datetime import timedelta
 
 import msgspec
 
-from tidings.contracts.push import TakenPush, TicketReport
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.kit.batching import Batcher
@@ -14,6 +15,14 @@ from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
 
 PUSHES_PER_REPORT = 100
+LARGEST_KEPT_BYTES = 8 * 1024
+"""Twice the size of the largest push. A report with larger messages could be too large for the broker."""
+
+
+def kept_for_retry(message: DeliveryMessage) -> str | None:
+    """The message to keep with its tickets. None if it has secrets, which must be deleted once it is sent."""
+    encoded = msgspec.json.encode(message)
+    return None if message.secrets or len(encoded) > LARGEST_KEPT_BYTES else encoded.decode()
 
 
 class Tickets:
@@ -28,6 +37,10 @@ class Tickets:
     def ticket(self, taken: ProviderAccepted) -> str | None:
         """The ticket from a provider; None if it has no receipts."""
         return taken.provider_ref if taken.provider in self._providers else None
+
+    def first_wait(self, ticket: PushTicket) -> float:
+        """The seconds until a ticket's receipt is first requested. They double with each retry."""
+        return self._wait.total_seconds() * (1 << ticket.retries)
 
     async def keep(self, push: TakenPush) -> None:
         """Publish a push's tickets, and return when they are durable.

@@ -4,8 +4,10 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from datetime import timedelta
+from typing import Any
 from uuid import UUID
 
+import msgspec
 import structlog
 from prometheus_client import Counter
 
@@ -15,6 +17,7 @@ from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.pipeline import Pipeline
 from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.reporter import Reporter
 from tidings.kit.broker.port import (
@@ -30,6 +33,7 @@ from tidings.kit.broker.port import (
 from tidings.kit.ids import now
 from tidings.push.receipts.client import GivesReceipts, NoReceipts, ReceiptsClient
 from tidings.push.receipts.events import events_of, outcome_label, still_open
+from tidings.push.receipts.retries import ThrottledPushes
 from tidings.push.receipts.tickets import Tickets
 
 CONCURRENCY = 10
@@ -79,13 +83,16 @@ class TicketsConsumer:
         self,
         asking: Mapping[str, ReceiptsClient],
         tickets: Tickets,
+        *,
         devices: DeviceNotes,
+        throttled: ThrottledPushes,
         reporter: Reporter,
         quotes: QuotedSecrets,
     ) -> None:
         self._asking = asking
         self._tickets = tickets
         self._devices = devices
+        self._throttled = throttled
         self._reporter = reporter
         self._quotes = quotes
 
@@ -112,6 +119,7 @@ class TicketsConsumer:
 
     async def _apply(self, pushes: Sequence[TakenPush]) -> None:
         receipts = await self._receipts([ticket for push in pushes for ticket in push.tickets])
+        pushes = [await self._retried(push, receipts) for push in pushes]
         known = [
             (push, ticket, receipts[ticket.id])
             for push in pushes
@@ -128,11 +136,25 @@ class TicketsConsumer:
         if left and timedelta(seconds=2 * age) < KEPT:
             # Wait as long again as the push is old: late receipts are found soon, and missing ones cost few
             # requests.
-            await self._tickets.keep_for(max(age, SHORTEST_WAIT), left)
+            first = max(self._tickets.first_wait(ticket) for push in left for ticket in push.tickets)
+            await self._tickets.keep_for(max(age, first, SHORTEST_WAIT), left)
         else:
             _give_up(left)
         for _, ticket, receipt in known:
             RECEIPTS.labels(ticket.provider, outcome_label(receipt)).inc()
+
+    async def _retried(self, push: TakenPush, receipts: dict[str, Answer]) -> TakenPush:
+        """The push with the tickets of its retries. Only final outcomes stay in `receipts`."""
+        tickets = []
+        for ticket in push.tickets:
+            receipt = receipts.get(ticket.id)
+            after = ticket if receipt is None else await self._throttled.after(push, ticket, receipt)
+            if isinstance(after, PushTicket):
+                receipts.pop(ticket.id, None)
+            else:
+                receipts[ticket.id] = after
+            tickets.append(after if isinstance(after, PushTicket) else ticket)
+        return msgspec.structs.replace(push, tickets=tickets)
 
     async def _receipts(self, tickets: Sequence[PushTicket]) -> dict[str, Answer]:
         """All available receipts, by ticket. A provider that was removed from the settings has none."""
@@ -154,6 +176,7 @@ def consuming_tickets(
     providers: Sequence[GivesReceipts],
     *,
     tickets: Tickets,
+    pipeline: Pipeline[Any, Any],
     users: UsersClient,
     reporter: Reporter,
     quotes: QuotedSecrets,
@@ -161,7 +184,10 @@ def consuming_tickets(
 ) -> AbstractAsyncContextManager[None]:
     """Request receipts for as long as the block runs. At its end, the last requests have `limit` seconds."""
     asking = {provider.name: ReceiptsClient(provider) for provider in providers}
-    handler = TicketsConsumer(asking, tickets, DeviceNotes(users), reporter, quotes)
+    throttled = ThrottledPushes(pipeline, tickets, reporter)
+    handler = TicketsConsumer(
+        asking, tickets, devices=DeviceNotes(users), throttled=throttled, reporter=reporter, quotes=quotes
+    )
     return consuming(broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, limit=limit)
 
 

@@ -22,9 +22,10 @@ from tidings.simulator.providers.requests import MisshapenBody, UnreadableBody, 
 
 MAX_IDS = 1000
 MAX_REMEMBERED = 100_000
-NEVER, SECOND = "never", "second"
+NEVER, SECOND, ONCE = "never", "second", "once"
 """`ExponentPushToken[later-never...]` never gets a receipt. `[later-second...]`, such as
-`[later-second-dead...]`, gets it at the second request."""
+`[later-second-dead...]`, gets it at the second request. `[later-once-...]` has its error only in the receipt
+of its first push."""
 
 _LATER = re.compile(r"\[later-([^\[\]]+)\]")
 
@@ -66,6 +67,9 @@ class ExpoTickets:
         wish = later[1] if later else ""
         if wish.startswith(NEVER) or (wish.startswith(SECOND) and not before):
             return None
+        if wish.startswith(ONCE):
+            first = next(one for one, its in self._tokens.items() if its == token)
+            wish = wish.removeprefix(f"{ONCE}-") if ticket == first else ""
         return push_error(wish.removeprefix(f"{SECOND}-"), token) or {"status": "ok"}
 
 
