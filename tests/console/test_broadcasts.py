@@ -14,7 +14,7 @@ from tidings.contracts.broadcasts import BroadcastNotification, BroadcastStatus,
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
-from tidings.contracts.templates import NewTemplate
+from tidings.contracts.templates import NewTemplate, TemplateContent
 from tidings.contracts.users import NewUser
 from tidings.kit.ids import now
 
@@ -130,6 +130,20 @@ async def test_pausing_and_stopping_a_broadcast(stack, page, audience):
         await page.get_by_text("Stopped").wait_for()
         await expect(page.get_by_role("button", name="Pause")).to_have_count(0)
         assert (await tidings.broadcasts.read(broadcast.id)).status is BroadcastStatus.STOPPED
+
+
+async def test_publishing_names_broadcasts_that_keep_their_version(stack, page, audience):
+    """Before a template is corrected, the page says that its scheduled broadcast will not change."""
+    content = {"en": LocalContent(email=EmailContent(subject="News", text="News"))}
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        await tidings.authoring.create(NewTemplate(id=audience, content=content))
+        news = BroadcastNotification(channel=Channel.EMAIL, template_id=audience)
+        later = now() + timedelta(days=1)
+        new = NewBroadcast(request_id=audience, audience=audience, notification=news, send_at=later)
+        await tidings.broadcasts.send(new)
+        await tidings.authoring.save_draft(audience, TemplateContent(content=content))
+    await page.goto(f"/templates/{audience}/publish")
+    await expect(page.get_by_role("note").filter(has_text="keep their version")).to_contain_text(audience)
 
 
 async def test_preview_is_in_the_language_of_its_reader(stack, page):

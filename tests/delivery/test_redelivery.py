@@ -34,14 +34,15 @@ async def test_sent_message_is_not_sent_again(
     attempt: int,
     redelivered: bool,
 ) -> None:
-    """A copy in another process is acknowledged. The first send is reported again, but without its trace."""
+    """A copy in another process is acknowledged. It reports the first send, but cannot know its address."""
     message = new_message()
     await desk.deliver(message)
     async with open_desk(settings) as other:
         assert await other.deliver(message, attempt=attempt, redelivered=redelivered) == Acknowledge()
     first = await reports.next_of(message.notification_id)
     second = await reports.next_of(message.notification_id, after=1)
-    assert replace(second, trace=[]) == replace(first, trace=[])
+    assert replace(second, trace=[], recipient=None) == replace(first, trace=[], recipient=None)
+    assert [one.recipient.address for one in (first, second)] == [address, None]
     assert len(await emails_to(simulator, address)) == 1
 
 

@@ -14,6 +14,7 @@ from litestar.types import ControllerRouterHandler
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.forms import form_of
+from tidings.console.layout.optional import optional
 from tidings.console.layout.pages import Pages
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.templates.beginning import words_of
@@ -23,6 +24,7 @@ from tidings.console.templates.plain_text import outdated_plain_texts
 from tidings.console.templates.previews import Appearance, as_typed, email_page, look, person_of
 from tidings.console.templates.unshown import unshown_in
 from tidings.contracts.base import is_slug
+from tidings.contracts.broadcasts import Broadcast, Broadcasts, BroadcastStatus
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.scopes import Scope
@@ -120,11 +122,12 @@ async def _review(
 ) -> Response[str]:
     if not is_slug(template_id):
         raise NotFoundException
-    draft, newest, difference, rejections = await gather(
+    draft, newest, difference, rejections, broadcasts = await gather(
         context.tidings.authoring.draft(template_id),
         context.tidings.authoring.template(template_id),
         _difference(context, template_id),
         _rejections(context, template_id),
+        _unfinished_broadcasts(context, template_id),
     )
     shown = draft or newest
     languages = _languages(shown.value, difference) if shown else []
@@ -140,6 +143,7 @@ async def _review(
         tag=shown.etag if shown else "",
         difference=difference,
         rejections=rejections,
+        broadcasts=broadcasts,
         outdated=[*outdated_plain_texts(newest.value.content, draft.value.content)]
         if draft and newest
         else [],
@@ -152,6 +156,14 @@ async def _review(
         fault=fault,
         person_of=person_of,
     )
+
+
+async def _unfinished_broadcasts(context: RequestContext, template_id: str) -> list[Broadcast]:
+    """The broadcasts that will still send an earlier version of a template."""
+    states = (BroadcastStatus.SCHEDULED, BroadcastStatus.RUNNING, BroadcastStatus.PAUSED)
+    asked = (context.tidings.broadcasts.find(status=state).page() for state in states)
+    pages = await gather(*(optional(one, Broadcasts(broadcasts=[])) for one in asked))
+    return [one for page in pages for one in page.broadcasts if one.notification.template_id == template_id]
 
 
 def _languages(template: Template, difference: TemplateDifference | None) -> list[str]:
