@@ -30,6 +30,7 @@ class Cell:
         number = next(system.numbers)
         self.word, self.code, self.external_id = (f"{kind}{number:05}" for kind in ("word", "code", "person"))
         self.address = self.new_address()
+        self.has_address = True
         self.user_id = self.id = ""
         self.ids: list[str] = []
         self.paths: list[str] = []  # of the schedules, broadcasts and dead letters that the way has made
@@ -59,6 +60,7 @@ class Cell:
     async def move_to(self, address: str | None) -> None:
         """Give the person this address instead of the old one."""
         user = f"/v1/users/{self.user_id}"
+        self.has_address = address is not None or not self.traits.address
         if self.traits.field == "token":
             for device in (await self.system.call("GET", user))["tokens"]:
                 await self.system.call("DELETE", f"{user}/tokens/{device['id']}")

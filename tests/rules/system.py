@@ -33,7 +33,10 @@ class NotSent(Exception):
 
 @dataclass
 class System:
-    """`keys` are `live`, `test`, and `bakery`, which is limited to that sender. `since`: the rule's start."""
+    """`keys` are `live`, `test`, `bakery` (limited to that sender) and `hooked`, the only one with callbacks.
+
+    `since` is the start of the current rule.
+    """
 
     stack: Stack
     http: aiohttp.ClientSession
@@ -62,9 +65,10 @@ class System:
                 "schema": {"properties": {"code": {"type": "string", "writeOnly": secret}}},
             }
             await self.call("POST", "/v1/templates", template)
-        limited = {"name": "bakery", "scopes": ["*"], "senders": ["bakery"]}
-        self.keys["bakery"] = (await self.call("POST", "/v1/api-keys", limited))["key"]
-        await self.call("POST", "/v1/callback-endpoints", {"url": self.callbacks.url})
+        for name, senders in (("bakery", ["bakery"]), ("hooked", None)):
+            key = {"name": name, "scopes": ["*"], "senders": senders}
+            self.keys[name] = (await self.call("POST", "/v1/api-keys", key))["key"]
+        await self.call("POST", "/v1/callback-endpoints", {"url": self.callbacks.url}, "hooked")
         form, origin = {"key": self.keys["live"]}, {"Origin": self.console}
         async with self.http.post(f"{self.console}/sign-in", data=form, headers=origin) as answer:
             assert answer.ok, await answer.text()

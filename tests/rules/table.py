@@ -41,10 +41,10 @@ class Case:
         return self.unless.get((channel, way.name)) or self.unless.get(way.name) or self.unless.get(channel)
 
 
-async def holds_everywhere(system: System, *cases: Case) -> None:
+async def holds_everywhere(system: System, *cases: Case, **request: object) -> None:
     """Check each case on each channel and way. After that, no log may contain personal data of a cell.
 
-    `pytest -rP` shows the cells that do not apply.
+    `request` applies to all cases. `pytest -rP` shows the cells that do not apply.
     """
     system.since = datetime.now(UTC)
     cells: dict[str, Cell] = {}
@@ -55,7 +55,7 @@ async def holds_everywhere(system: System, *cases: Case) -> None:
         sys.stdout.write(f"{name}: {reason or 'applies'}\n")
         if reason is None:
             cell = cells[name] = Cell(system, channel, way, cells.values())
-            vars(cell).update(case.request)
+            vars(cell).update(request | case.request)
             checks.append((case, cell))
     errors = await asyncio.gather(*(_error(case, cell) for case, cell in checks))
     faults = [f"{name}: {error}" for name, error in zip(cells, errors, strict=True) if error]

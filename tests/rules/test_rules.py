@@ -46,30 +46,30 @@ async def suppress(cell: Cell, address: str | None = None) -> None:
 
 
 async def test_secrets(system):
-    """A secret arrives unchanged, and only its recipient can read it. Broadcasts reject secrets."""
+    """A secret arrives unchanged, and only its recipient can read it, even if a provider quotes it."""
 
     async def arrives_and_stays_hidden(cell):
         if cell.way.name in BROADCASTS:
-            await is_stopped(cell, "invalid_request")
+            await is_stopped(cell, "invalid_request")  # they take no secrets
             return
         assert await cell.outcome() == SENT
         await arrives_once(cell)
-        assert_hidden(await readers.everything(cell), cell.code)
-
-    async def is_hidden_in_a_refusal(cell):
-        async with cell.refused_by_provider():
-            await is_stopped(cell, "content_refused")
+        # A replay has used up its secret. With own content, its dead letter quotes one.
+        if cell.traits.refusal and cell.id and not cell.own_content and cell.way.name != "replay":
+            assert_hidden(await readers.records(cell), cell.code)
+            async with cell.refused_by_provider():
+                assert await cell.outcome() == "content_refused"
         assert_hidden(await readers.everything(cell), cell.code)
 
     no_mark = {"SMTP": "an email cannot mark a secret"}
     no_content = {"template test": "it sends a template"}
     no_content |= {(one, "replay"): "own content cannot fail without a provider" for one in NO_PROVIDER}
-    not_sent = NO_PROVIDER | dict.fromkeys(BROADCASTS, "it rejects secrets")
     await holds_everywhere(
         system,
-        Case("variable", arrives_and_stays_hidden, no_mark, secret=True),
-        Case("confidential", arrives_and_stays_hidden, no_mark | no_content, secret=True, own_content=True),
-        Case("quoted by a provider", is_hidden_in_a_refusal, no_mark | not_sent, secret=True),
+        Case("variable", arrives_and_stays_hidden, no_mark),
+        Case("confidential", arrives_and_stays_hidden, no_mark | no_content, own_content=True),
+        secret=True,
+        key="hooked",
     )
 
 
@@ -118,9 +118,11 @@ async def test_test_keys(system):
 async def test_opt_outs_and_suppressions(system):
     """Nothing arrives that a person has turned off, or at an address on the suppression list."""
 
-    async def is_turned_off(choice, cell):
-        switch = {cell.channel: False}
-        await cell.prefer(**({"categories": {choice: switch}} if choice else switch))
+    async def is_turned_off(cell):
+        off = {cell.channel: False}
+        choices = [off, {"categories": {"bank-news": off}}, {"categories": {"sender:bank": off}}]
+        # The cells take turns, so that each channel meets every choice in several ways.
+        await cell.prefer(**choices[(list(TRAITS).index(cell.channel) + WAYS.index(cell.way)) % len(choices)])
         await is_stopped(cell, "channel_switched_off", "category_switched_off")
 
     async def is_suppressed(cell):
@@ -129,9 +131,7 @@ async def test_opt_outs_and_suppressions(system):
 
     await holds_everywhere(
         system,
-        Case("channel", partial(is_turned_off, None), NO_PREFERENCES),
-        Case("category", partial(is_turned_off, "news"), NO_PREFERENCES),
-        Case("sender", partial(is_turned_off, "sender:bank"), NO_PREFERENCES, category="bank-news"),
+        Case("opt-out", is_turned_off, NO_PREFERENCES, category="bank-news"),
         Case("suppression", is_suppressed, NO_ADDRESS),
     )
 
@@ -184,7 +184,8 @@ async def test_export_and_erasure(system):
                 await is_stopped(cell, "content_refused")
         assert await cell.outcome() == SENT
         _, export = await system.ask("GET", f"/v1/users/{cell.user_id}/export")
-        assert [one for one in (*cell.personal_data, *cell.ids) if one not in export] == []
+        assert [one for one in cell.personal_data if one not in export] == []
+        assert {one["notification_id"] for one in json.loads(export)["contents"]} == set(cell.ids)
         async with cell.workers_paused():
             await cell.send()
             await system.call("DELETE", f"/v1/users/{cell.user_id}")
@@ -297,4 +298,5 @@ async def test_address_of_record(system):
         Case("address", arrives_and_is_recorded, named, by_address=True),
         Case("user", arrives_and_is_recorded, unless | {"SMTP": "it names an address"}),
         Case("suppressed", is_still_suppressed, named | {"schedule": "it follows the user"}, by_address=True),
+        key="hooked",
     )

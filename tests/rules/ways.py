@@ -107,14 +107,16 @@ async def _broadcast(cell: Cell) -> None:
     path = f"/broadcasts/{(await cell.post('/v1/broadcasts', _broadcast_of(cell)))['id']}"
     cell.paths.append(path)
 
-    async def is_decided() -> bool:
-        for one in (await cell.system.call("GET", f"/v1{path}/recipients"))["recipients"]:
-            if one["outcome"] == "skipped" and not one["notification_id"]:
-                raise NotSent(one["reason"])
-            return bool(one["notification_id"])
-        return False
+    if not cell.has_address:  # the broadcast makes no notification
 
-    await eventually(is_decided)
+        async def recipients() -> list[dict[str, Any]]:
+            return (await cell.system.call("GET", f"/v1{path}/recipients"))["recipients"]
+
+        async def is_skipped() -> bool:
+            return [one["outcome"] for one in await recipients()] == ["skipped"]
+
+        await eventually(is_skipped)
+        raise NotSent((await recipients())[0]["reason"])
 
 
 async def _dry_broadcast(cell: Cell) -> str:
