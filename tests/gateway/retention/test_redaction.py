@@ -52,6 +52,15 @@ async def add_callback(stored: Stored, notification_id: UUID, said: str, *, atte
     )
 
 
+async def test_redacted_failure_has_no_advice_to_replay(opened: Opened, stored: Stored) -> None:
+    """`explain` says that a failed notification without content cannot be sent again."""
+    old = await stored.notification(OLD, status="failed")
+    async with opened(redact_after_days=30) as gateway:
+        await eventually(lambda: _nothing_secret(stored))
+        explained = (await gateway.get(f"/v1/notifications/{old}/explain")).json()
+    assert "cannot be sent again" in explained["advice"]
+
+
 async def test_redaction_deletes_content(opened: Opened, stored: Stored) -> None:
     """It deletes variables, metadata, files, responses, dead letters and callbacks, but not the timeline."""
     old = await stored.notification(OLD)

@@ -41,6 +41,8 @@ _BY_REASON: Final[Mapping[Reason, Remedy]] = {
 
 def remedy(one: Notification, explained: Explanation, recipient: User | None) -> Remedy | None:
     """The best page to start with; None if there is none."""
+    if one.redacted_at is not None:
+        return None
     reason = explained.reason or one.reason
     known = _BY_REASON.get(reason) if reason else None
     if known is not None and (recipient is not None or known is _PROVIDERS):

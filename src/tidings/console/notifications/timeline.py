@@ -136,7 +136,7 @@ def _detail(step: ExplainedStep) -> str:
     message = step.detail or ""
     match step.step:
         case Step.DEAD_LETTER:
-            return "You can fix and replay it"
+            return "It is kept as a dead letter"
         case Step.REPLAY:  # the id comes first, then the reason, if there is one
             return message.partition(": ")[2]
         case Step.SUPPRESSION if message in SUPPRESSED:

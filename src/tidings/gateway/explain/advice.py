@@ -56,6 +56,8 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
 
 def advice(found: Notification, reason: Reason | None) -> str | None:
     """The advice for a `reason`; None if there is nothing to do."""
+    if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
+        return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
     if found.status is Status.SENT and reason is None:
         return "Nothing. Some providers report later whether it has arrived."
     if found.status is Status.EXPIRED:
