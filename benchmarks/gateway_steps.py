@@ -69,7 +69,7 @@ async def measure_steps(runtime: Works) -> Steps:
                 runtime.people[number % len(runtime.people)], request.channels
             ),
             "resolve, with user and template kept": lambda _: resolve(),
-            "commit, in PostgreSQL": lambda _: desk.store.commit(_fresh(resolved)),
+            "commit, in PostgreSQL": lambda _: desk.store.commit([_fresh(resolved)])[0],
             "publish with confirms, to RabbitMQ": lambda _: publishes.submit(Message(str(new_id()), body)),
             "mark as queued, in PostgreSQL": lambda _: marks.submit(new_id()),
         }

@@ -75,7 +75,9 @@ async def test_send_prints_warnings(stack: Stack, more: tuple[str, ...]) -> None
     command = ("send", "--home", str(stack.home), "--user", stack.ready["user_id"], "--category", "securty")
     code, shown = await run_command(*command, "--subject", "News", "--text", "{{ unsubscribe_url }}", *more)
     assert (code, "Warning: There is no category securty" in shown) == (0, True), shown
-    assert ("unfilled_unsubscribe_url" in shown) is ("--fill-unsubscribe-url" not in more)
+    assert ("add --fill-unsubscribe-url (unfilled_unsubscribe_url)" in shown) is (
+        "--fill-unsubscribe-url" not in more
+    )
 
 
 async def test_wait_prints_the_cause_of_a_delay() -> None:

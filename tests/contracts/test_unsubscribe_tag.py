@@ -6,7 +6,7 @@ import pytest
 from tidings.contracts.base import UnfitText
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE, InlineContent, MessageContent
-from tidings.contracts.unsubscribe_tag import TAG, has_tag, with_link
+from tidings.contracts.unsubscribe_tag import TAG, has_tag, tag_warnings, with_link
 from tidings.gateway.accept.inline_content import content_faults, content_for, edited_content
 
 URL = "https://example.com/a&b/unsubscribe/" + "x" * 150
@@ -59,3 +59,40 @@ def test_edited_content_keeps_filling_in_the_tag(*, given: bool | None, fills: b
     new = msgspec.structs.replace(old, fill_unsubscribe_url=given)
     edited = edited_content(new, content_for(old, None, Channel.SMS), Channel.SMS)
     assert edited.fill_unsubscribe_url is fills
+
+
+@pytest.mark.parametrize(
+    "tag",
+    [
+        "{{{ unsubscribe_url }}}",
+        "{{ unsubscribe_url }}}",
+        "{unsubscribe_url}",
+        "{{ UNSUBSCRIBE_URL }}",
+        "{{ unsubscribeUrl }}",
+        "{{ unsubscribe-url }}",
+        "{{ unsubscribe_url | safe }}",
+        "{{&nbsp;unsubscribe_url&nbsp;}}",
+        "&#123;&#123; unsubscribe_url &#125;&#125;",
+        "&#x7B;&#x7B; unsubscribe_url &#x7D;&#x7D;",
+        "%7B%7B+unsubscribe_url+%7D%7D",
+        "%7b%7b%20unsubscribe%5Furl%20%7d%7d",
+    ],
+)
+def test_warning_quotes_a_misspelt_tag(tag: str) -> None:
+    """The warning quotes only the tag, also beside a correct one."""
+    (warning,) = tag_warnings(asking(Channel.EMAIL, subject="News", html=f'{TAG} <a href="{tag}">'))
+    assert (warning.code, warning.message.split("`")[1]) == ("unfilled_unsubscribe_url", tag)
+
+
+def test_name_without_braces_is_not_a_tag() -> None:
+    """A link of your own can contain the name."""
+    text = f"https://example.com/?unsubscribe_url=1 {TAG}{TAG}"
+    assert not list(tag_warnings(asking(Channel.EMAIL, subject="News", text=text)))
+
+
+@pytest.mark.parametrize(("parts", "warns"), [(1, True), (2, False)])
+def test_warning_if_the_link_may_not_fit(*, parts: int, warns: bool) -> None:
+    """A text message that fits only without the link gets a warning."""
+    content = asking(Channel.SMS, text=f"{'x' * 100} {TAG}", manner={"max_parts": parts})
+    found = [(one.code, one.field) for one in tag_warnings(content)]
+    assert found == [("unsubscribe_url_may_not_fit", "$.content.sms.text")] * warns

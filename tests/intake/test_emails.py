@@ -41,6 +41,23 @@ async def test_email_becomes_a_batch(intake: Intake) -> None:
     assert {one.headers["authorization"] for one in intake.remote.asked} == {f"Bearer {KEY}"}
 
 
+async def test_reply_names_each_warning_once(intake: Intake) -> None:
+    """The reply is still 250, and begins with the id."""
+    warning = {"code": "unknown_category", "field": "$.category", "message": "There is no category securty"}
+    item = {"id": "01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a", "status": "accepted", "warnings": [warning]}
+    answer = Reply({"accepted": 2, "refused": 0, "items": [item | {"index": n} for n in range(2)]}, 202)
+
+    def send(smtp: smtplib.SMTP) -> tuple[int, bytes]:
+        smtp.mail("hello@shop.example.com")
+        smtp.rcpt("ada@example.com")
+        smtp.rcpt("grace@example.com")
+        return smtp.data(new_email(X_Tidings_Category="securty").as_bytes())
+
+    code, text = await intake.talk(send, NO_SENDERS, answer)
+    assert (code, text.decode().startswith(f"2.0.0 Ok: accepted as {item['id']}")) == (250, True)
+    assert text.decode().split(". Warning: ")[1:] == ["There is no category securty (unknown_category)"]
+
+
 async def test_sender_with_the_address_in_from(intake: Intake) -> None:
     """From selects a sender of the API key. Then replies go where the sender says."""
     sender = {"id": "shop", "address": "hello@shop.example.com", "name": "Shop"}

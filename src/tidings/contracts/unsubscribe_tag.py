@@ -13,13 +13,22 @@ from tidings.contracts.contents import INLINE, InlineContent, MessageContent
 from tidings.contracts.warnings import RequestWarning
 
 TAG: Final = "{{ unsubscribe_url }}"
-_NAME: Final = "unsubscribe_url"
-_ANY_SPELLING: Final = re.compile(r"(?:\{\{|%7[Bb]%7[Bb])(?:\s|%20|&nbsp;){0,9}unsubscribe_url")
-"""The tag with other spaces, or as tools encode it in a link."""
-_NOT_ASKED: Final = (
-    f"`{TAG}` is sent unchanged. To replace it with the recipient's link, set `content.fill_unsubscribe_url`"
+FILL: Final = "set `content.fill_unsubscribe_url`"
+"""The advice in a warning about a tag that the request does not ask to fill in."""
+LINK_CHARS: Final = 150
+"""The length of a long link. Only the worker knows the real one."""
+
+# Tags as people misspell them, and as tools encode them in HTML or in a link.
+_SPACE: Final = r"(?:[\s+-]|%20|&nbsp;|&#(?:32|160);){0,9}"
+_NAME: Final = re.compile(r"unsubscribe(?:[ _.-]|%5f|&#95;)?url", re.IGNORECASE)
+_OPENING: Final = re.compile(
+    rf"(?:\{{|%(?:25)?7b|&#0?123;|&#x7b;|&lbrace;|&lcub;){{1,4}}{_SPACE}\Z", re.IGNORECASE
 )
-_MISSPELT: Final = f"A tag is sent unchanged, because only exactly `{TAG}` is filled in"
+_CLOSING: Final = re.compile(
+    rf"(?:{_SPACE}(?:\| ?\w{{1,12}} ?)?(?:\}}|%(?:25)?7d|&#0?125;|&#x7d;|&rbrace;|&rcub;){{1,4}})?",
+    re.IGNORECASE,
+)
+_OPENING_CHARS: Final = 90
 
 
 def with_link(content: MessageContent, channel: Channel, url: str) -> MessageContent:
@@ -61,14 +70,42 @@ def has_tag(content: InlineContent, channel: Channel) -> bool:
 
 
 def tag_warnings(content: InlineContent) -> Iterator[RequestWarning]:
-    """A warning for each field in which the recipient would see the tag instead of a link."""
+    """A warning for each field in which a tag does not become a working link, or the link may not fit."""
     for field, text in _texts(msgspec.to_builtins(content), "$.content"):
-        if _NAME not in text:
+        tags = list(_tags(text))
+        if misspelt := next((tag for tag in tags if tag != TAG), None):
+            message = f"`{misspelt}` does not become a working link. Write exactly `{TAG}`"
+            message += "" if content.fill_unsubscribe_url else f", and {FILL}"
+        elif tags and not content.fill_unsubscribe_url:
+            message = f"`{TAG}` is sent unchanged. To replace it with the recipient's link, {FILL}"
+        else:
             continue
-        if TAG in text and not content.fill_unsubscribe_url:
-            yield RequestWarning(code="unfilled_unsubscribe_url", field=field, message=_NOT_ASKED)
-        elif _ANY_SPELLING.search(text.replace(TAG, "")):
-            yield RequestWarning(code="unfilled_unsubscribe_url", field=field, message=_MISSPELT)
+        yield RequestWarning(code="unfilled_unsubscribe_url", field=field, message=message)
+    if content.fill_unsubscribe_url:
+        yield from _length_warnings(content)
+
+
+def _length_warnings(content: InlineContent) -> Iterator[RequestWarning]:
+    link = "https://example.com/".ljust(LINK_CHARS, "x")
+    for channel in Channel:
+        if has_tag(content, channel):
+            for place, fault in part_with_link(content.on(channel), link).faults():
+                message = (
+                    "The notification may fail, because the link to unsubscribe makes it longer. A dry run "
+                    f"checks the real link. With a link of {LINK_CHARS} characters: {fault}"
+                )
+                field = f"$.content.{channel}{place}"
+                yield RequestWarning(code="unsubscribe_url_may_not_fit", field=field, message=message)
+
+
+def _tags(text: str) -> Iterator[str]:
+    """Each tag in a text, as it is spelt there."""
+    if "unsubscribe" not in text.lower():  # This is much faster than the pattern.
+        return
+    for name in _NAME.finditer(text):
+        opening = _OPENING.search(text, max(0, name.start() - _OPENING_CHARS), name.start())
+        if opening and (closing := _CLOSING.match(text, name.end())):
+            yield text[opening.start() : closing.end()]
 
 
 def _texts(value: object, path: str) -> Iterator[tuple[str, str]]:

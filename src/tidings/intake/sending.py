@@ -12,6 +12,7 @@ from structlog.contextvars import bound_contextvars, clear_contextvars
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
+from tidings.contracts.batches import BatchItem
 from tidings.contracts.keys import ApiKey
 from tidings.intake.mime.parts import UnreadableEmail
 from tidings.intake.replies import Rejected, later, rejection, reply
@@ -49,7 +50,7 @@ class Sending:
             answer.raise_for_status()
 
     async def take(self, key: str, recipients: Sequence[str], raw: bytes) -> str:
-        """Send an email to all recipients, or to none. The reply says that they are committed.
+        """Send an email to all recipients, or to none. The reply confirms the commit, with any warnings.
 
         Raises:
             Rejected: nothing was accepted, or it is not known.
@@ -59,7 +60,7 @@ class Sending:
             correlation_id, _ = continue_trace({})
             with bound_contextvars(recipients=len(recipients), size=len(raw)):
                 try:
-                    ids = await self._send(key, recipients, raw)
+                    items = await self._send(key, recipients, raw)
                 except Rejected as rejected:
                     EMAILS.labels("rejected" if rejected.code >= 500 else "later").inc()  # noqa: PLR2004 - SMTP's classes
                     log.info(
@@ -67,11 +68,14 @@ class Sending:
                     )
                     raise
                 EMAILS.labels("accepted").inc()
-                log.info("email_accepted", notifications=ids)
-        accepted = f"as {ids[0]}" if ids else "before"
-        return reply(250, "2.0.0", f"Ok: accepted {accepted} ({correlation_id})")
+                log.info("email_accepted", notifications=[str(item.id) for item in items])
+        accepted = f"as {items[0].id}" if items else "before"
+        warnings = dict.fromkeys(
+            f". Warning: {one.message} ({one.code})" for item in items for one in item.warnings
+        )
+        return reply(250, "2.0.0", f"Ok: accepted {accepted} ({correlation_id}){''.join(warnings)}")
 
-    async def _send(self, key: str, recipients: Sequence[str], raw: bytes) -> list[str]:
+    async def _send(self, key: str, recipients: Sequence[str], raw: bytes) -> list[BatchItem]:
         try:
             async with self._reading:
                 email = await asyncio.to_thread(read_email, raw)
@@ -83,8 +87,8 @@ class Sending:
         except RemoteUnavailable as error:
             raise later(error) from error
 
-    async def _send_once(self, email: ReadEmail, key: str, recipients: Sequence[str]) -> list[str]:
-        """Send an email. Returns the ids, except those that an earlier attempt sent from another sender."""
+    async def _send_once(self, email: ReadEmail, key: str, recipients: Sequence[str]) -> list[BatchItem]:
+        """Send an email. Returns the results, except for those that were sent before from another sender."""
         sender, own_key = await self._sender_of(email, key), await self._own_key(key)
         while recipients:
             batch = email.batch(recipients, sender, own_key)
@@ -99,7 +103,7 @@ class Sending:
                     one for n, one in enumerate(recipients) if f"$.notifications[{n}]" not in repeated
                 ]
             else:
-                return [str(item.id) for item in answer.items]
+                return answer.items
         return []
 
     async def _own_key(self, key: str) -> ApiKey | None:

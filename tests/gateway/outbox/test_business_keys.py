@@ -298,6 +298,25 @@ async def test_warning_if_another_recipient_has_the_key(gateway: httpx.AsyncClie
     assert (again, dry["warnings"]) == (second, second["warnings"])
 
 
+@pytest.mark.parametrize("others", [0, 1], ids=["first of its batch", "second of its batch"])
+async def test_warning_if_another_address_has_the_key(
+    gateway: httpx.AsyncClient, keyed: NewBody, others: int
+) -> None:
+    """A user's other address gets a warning, in the batch and later. The same address or none does not."""
+    user, old, new = {"external_id": str(new_id())}, fresh_address(), fresh_address()
+    recipients = [user | {"email": one} for one in (old, new, old.upper())] + [user]
+    before = [keyed() for _ in range(others)]
+    told = (await batch_of(gateway, before + [keyed(user_id=None, to=to) for to in recipients]))[others:]
+    expected = [False, True, False, False]
+    assert ["warnings" in item for item in told] == expected
+    for to, warns in zip(recipients, expected, strict=True):
+        body = keyed(user_id=None, to=to)
+        for dry_run in (True, False, False):
+            answer = await gateway.post("/v1/notifications", json=body, params={"dry_run": dry_run})
+            codes = [one["code"] for one in answer.json().get("warnings", [])]
+            assert codes == ["deduplicated_for_other_recipient"] * warns
+
+
 async def test_deduplicated_request_is_refunded(
     world: World, open_gateway: OpenGateway, keyed: NewBody, admin: asyncpg.Connection
 ) -> None:

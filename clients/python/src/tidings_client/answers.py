@@ -32,13 +32,21 @@ class Accepted(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True):
-    """One step in a notification's life."""
+    """One step in a notification's life. `address` is the email address or phone number that it used."""
 
     status: str
     at: datetime
     reason: str | None = None
     detail: str | None = None
     provider: str | None = None
+    address: str | None = None
+
+
+class Recipient(msgspec.Struct, frozen=True, kw_only=True):
+    """The recipient as recorded: the address that was used or named, and the user's id in your system."""
+
+    address: str | None = None
+    external_id: str | None = None
 
 
 class Notification(msgspec.Struct, frozen=True, kw_only=True):
@@ -48,6 +56,7 @@ class Notification(msgspec.Struct, frozen=True, kw_only=True):
     request_id: str
     channel: str
     user_id: str
+    recipient: Recipient | None = None
     template_id: str
     status: str
     settled: bool

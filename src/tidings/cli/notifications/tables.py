@@ -9,6 +9,7 @@ from tidings.cli.output import moment, out, table
 from tidings.contracts.codes import Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Explanation, Would
 from tidings.contracts.notifications import Accepted, Notification, TimelineEvent
+from tidings.contracts.unsubscribe_tag import FILL
 from tidings.contracts.warnings import RequestWarning
 
 _WOULD = {
@@ -42,7 +43,8 @@ def show_remarks(accepted: Accepted) -> None:
 def show_warnings(warnings: Sequence[RequestWarning]) -> None:
     """Print warnings to stderr, where scripts do not take them for the result."""
     for one in warnings:
-        click.secho(f"Warning: {one.message} ({one.code})", fg="yellow", err=True)
+        message = one.message.replace(FILL, "add --fill-unsubscribe-url")
+        click.secho(f"Warning: {message} ({one.code})", fg="yellow", err=True)
 
 
 def show_notification(notification: Notification) -> None:

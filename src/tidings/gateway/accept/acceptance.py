@@ -14,6 +14,7 @@ from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.fingerprints import fingerprint_as_written, fingerprint_of
+from tidings.gateway.accept.recipients import UserTurns
 from tidings.gateway.accept.resolver import RequestResolver, sibling_id
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.limits.usage import CountedNotifications, RateLimitUsage, count_together
@@ -96,7 +97,7 @@ class Acceptance:
     async def accept_together(
         self, submissions: Sequence[Submission], *, known: bool = False
     ) -> list[Outcome]:
-        """Accept requests that share each step. Each has its own outcome.
+        """Accept requests that share each step. Each has its own outcome. A common key goes to the earliest.
 
         If one of them has to wait for another service, all others wait for it. If all are `known`, none has
         to wait, and they need no tasks.
@@ -114,7 +115,8 @@ class Acceptance:
                 for one in unresolved:
                     await self._resolve(one)
             else:
-                await asyncio.gather(*map(self._resolve, unresolved))
+                turns = UserTurns(one.request for one in unresolved)
+                await asyncio.gather(*(turns.run(one.request, self._resolve(one)) for one in unresolved))
             await self._count(_open(unknown))
             await self._commit(_open(submissions))
             # A repeated request gets its first response, even if its template has changed or a limit is used
@@ -148,7 +150,7 @@ class Acceptance:
 
     async def _commit(self, submissions: Sequence[Submission]) -> None:
         with span("commit"):
-            commits = [self._store.commit(one.resolved) for one in submissions if one.resolved]
+            commits = self._store.commit([one.resolved for one in submissions if one.resolved])
             await _add_receipts(submissions, commits)
         for one in submissions:
             if one.resolved and one.receipt and one.receipt.made:

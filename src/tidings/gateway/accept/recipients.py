@@ -1,5 +1,9 @@
 """Finds the recipient of a notification: the user whom a request names with `user_id` or `to`."""
 
+import asyncio
+from collections.abc import Awaitable, Iterable
+from contextlib import nullcontext
+from typing import TypeVar
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -24,6 +28,8 @@ from tidings.kit.ids import in_one_form
 from tidings.kit.wall_clock import zone_named
 
 DEFAULT_ZONE = ZoneInfo("UTC")
+
+T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
 
@@ -120,6 +126,24 @@ class RecipientFinder:
             )
             raise invalid_field("$.to.external_id", text, code="unknown_user")
         return str(found.user_id), found
+
+
+class UserTurns:
+    """Turns for concurrent requests with different details of one user, so that the last details stay."""
+
+    def __init__(self, requests: Iterable[NewNotification]) -> None:
+        first: dict[str, Recipient] = {}
+        self._locks = {
+            to.external_id: asyncio.Lock()
+            for to in (request.to for request in requests)
+            if isinstance(to, Recipient) and to.external_id and first.setdefault(to.external_id, to) != to
+        }
+
+    async def run(self, request: NewNotification, work: Awaitable[T]) -> T:
+        """Do the work for a request after that for earlier requests to its user."""
+        external_id = request.to.external_id if isinstance(request.to, Recipient) else None
+        async with self._locks.get(external_id or "") or nullcontext():
+            return await work
 
 
 def zone_in(contact: Contact) -> ZoneInfo:

@@ -351,5 +351,12 @@ def _business_key(
     seconds = DEDUPE_SECONDS if request.dedupe_seconds is None else request.dedupe_seconds
     until = message.accepted_at + timedelta(seconds=seconds)
     return BusinessKeyClaim(
-        caller.owner, request.dedupe_key, key, message.notification_id, until, message.user_id, batch_keys
+        caller.owner,
+        request.dedupe_key,
+        key,
+        message.notification_id,
+        until,
+        message.user_id,
+        message.address,
+        batch_keys,
     )

@@ -9,8 +9,8 @@ from tidings.contracts.warnings import RequestWarning
 OTHER_RECIPIENT: Final = RequestWarning(
     code="deduplicated_for_other_recipient",
     field="$.dedupe_key",
-    message="This recipient gets nothing, because a notification to another recipient has the `dedupe_key`. "
-    "Add the recipient to the key, or send to all recipients in one batch",
+    message="This recipient gets nothing, because a notification to another user or address has the "
+    "`dedupe_key`. Add the recipient or the address to the key. Different users can share a key in one batch",
 )
 
 

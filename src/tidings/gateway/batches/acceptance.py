@@ -2,18 +2,23 @@
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
+from contextlib import nullcontext
+from functools import partial
 from typing import Any
 
 from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem, NewBatch
 from tidings.contracts.notifications import Accepted
 from tidings.gateway.accept.acceptance import Acceptance, Outcome, Submission
-from tidings.gateway.batches.rules import key_within, keys_of, read_item, shared_members
+from tidings.gateway.batches.rules import key_within, keys_of, order_matters, read_item, shared_members
 from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.kit.auth import Principal
 from tidings.kit.errors import ProblemError, Unavailable
 
 WITHOUT_PAUSE = 25
 """How many notifications are started before other requests get a turn: 25 take about 2 ms."""
+
+IN_ORDER = 100
+"""How many notifications are accepted at a time if their order matters."""
 
 PART_BYTES = 2 * 1024 * 1024
 """How much of a batch is committed together. Small requests share the transaction, so it has to be short."""
@@ -62,11 +67,12 @@ async def take_batch(
         )
 
     items = batch.notifications
-    if size <= PART_BYTES:
-        outcomes = await _together(take, 0, items)
-    else:
-        async with acceptance.large_batch:
-            outcomes = await _in_parts(take, items, max(1, len(items) * PART_BYTES // size))
+    count = max(1, len(items) * PART_BYTES // size)
+    async with acceptance.large_batch if size > PART_BYTES else nullcontext():
+        if order_matters(items, shared):
+            outcomes = await _in_parts(take, items, min(count, IN_ORDER))
+        else:
+            outcomes = await _in_parts(partial(_together, take), items, count)
     _raise_if_away(outcomes)
     results = [_answered(index, outcome) for index, outcome in enumerate(outcomes)]
     accepted = sum(result.problem is None for result in results)
@@ -86,7 +92,7 @@ async def _in_parts(take: Take, items: Sequence[object], count: int) -> list[Out
     """Accept `count` notifications at a time. If the database is not responding, the rest is not tried."""
     outcomes: list[Outcome] = []
     while len(outcomes) < len(items):
-        part = await _together(take, len(outcomes), items[len(outcomes) : len(outcomes) + count])
+        part = await take(len(outcomes), items[len(outcomes) : len(outcomes) + count])
         outcomes += part
         if all(isinstance(one, Unavailable) for one in part):
             outcomes += part[-1:] * (len(items) - len(outcomes))

@@ -1,7 +1,7 @@
 """Reads the notifications of a batch one by one, so that a malformed one does not refuse the others."""
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -76,6 +76,18 @@ def keys_of(batch: NewBatch, idempotency_key: str | None) -> frozenset[str]:
         if isinstance(item, dict)
     )
     return frozenset(key for key in keys if isinstance(key, str))
+
+
+def order_matters(items: Sequence[object], shared: Mapping[str, Any]) -> bool:
+    """Whether two notifications, which need not be valid, have a common key or `external_id`."""
+    names = []
+    for item in items:
+        if isinstance(item, dict):
+            to = item.get("to", shared.get("to"))
+            external_id = to.get("external_id") if isinstance(to, dict) else None
+            own = enumerate((item.get("request_id"), item.get("dedupe_key"), external_id))
+            names += [(kind, str(name)) for kind, name in own if isinstance(name, str | int)]
+    return len(set(names)) < len(names)
 
 
 def _merged(item: object, shared: Mapping[str, Any]) -> object:

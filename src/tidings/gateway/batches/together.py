@@ -14,6 +14,7 @@ from tidings.contracts.notifications import NewNotification
 from tidings.gateway.accept.acceptance import Acceptance, key_of, reused_key
 from tidings.gateway.accept.email_options import Enclosed, enclosed
 from tidings.gateway.accept.fingerprints import fingerprint_of, with_digests
+from tidings.gateway.accept.recipients import UserTurns
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.batches.acceptance import PART_BYTES, accepted_item
 from tidings.gateway.batches.rules import key_within, keys_of, read_item
@@ -97,8 +98,12 @@ class JointAcceptance:
             return {}
         sharing = [item.request.channels for item in items.values() if item.request.email is email]
         shared = enclosed(email, set.intersection(*map(set, sharing))) if email and sharing else None
+        turns = UserTurns(item.request for item in items.values())
         resolved = await _all(
-            {number: self._resolve(item, email, shared, caller) for number, item in items.items()}
+            {
+                number: turns.run(item.request, self._resolve(item, email, shared, caller))
+                for number, item in items.items()
+            }
         )
         counted: list[CountedNotifications] = []
         receipts: Sequence[AcceptReceipt] = ()

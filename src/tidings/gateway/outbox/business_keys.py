@@ -20,7 +20,7 @@ class BusinessKeyClaim(NamedTuple):
     """The claim of a notification to be the only one with its owner's `dedupe_key` `until` a time.
 
     `request_key` is the idempotency key of its request, and `batch_keys` are those of its whole batch. They
-    stay the same if the batch is sent again.
+    stay the same if the batch is sent again. `address` is the one that the request names.
     """
 
     owner: str
@@ -29,11 +29,12 @@ class BusinessKeyClaim(NamedTuple):
     notification_id: UUID
     until: datetime
     user_id: str
+    address: str | None
     batch_keys: frozenset[str]
 
 
 class DedupeHolder(NamedTuple):
-    """The notification that is sent instead of a later one, and whether it is for another recipient."""
+    """The notification that is sent instead of a later one, and whether it is for another user or address."""
 
     notification_id: UUID
     other_recipient: bool
@@ -41,17 +42,26 @@ class DedupeHolder(NamedTuple):
 
 @dataclass(slots=True)
 class _HeldKey:
-    """A business key in use. `by_user` contains the first notification, unless that was deleted."""
+    """A business key in use. `by_user` contains the first notification, unless that was deleted.
+
+    `addresses` are those that the requests of these notifications named, by user.
+    """
 
     first_id: UUID
     request_key: str | None
     until: datetime
     by_user: dict[str, UUID] = field(default_factory=dict)
+    addresses: dict[str, str | None] = field(default_factory=dict)
+
+    def add(self, user_id: str, notification_id: UUID, address: str | None) -> None:
+        """Record the notification that a user holds the key with."""
+        self.by_user[user_id], self.addresses[user_id] = notification_id, address
 
     def holder_for(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
         """The notification that replaces that of a claim; None if the claim's own is sent."""
         if claim.user_id in self.by_user:
-            return DedupeHolder(self.by_user[claim.user_id], other_recipient=False)
+            named = {one.lower() for one in (claim.address, self.addresses[claim.user_id]) if one}
+            return DedupeHolder(self.by_user[claim.user_id], other_recipient=len(named) > 1)
         if self.request_key in claim.batch_keys:
             return None
         return DedupeHolder(self.first_id, other_recipient=self.first_id in self.by_user.values())
@@ -62,7 +72,7 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
 
     The idempotency keys of such requests, which are claimed already, then refer to the earlier notification.
     """
-    # Two requests with one key can meet in a transaction. The common order prevents deadlocks.
+    # Of two claims to one key, the earlier wins. Keys are locked in sorted order, which prevents deadlocks.
     first: dict[tuple[str, str], BusinessKeyClaim] = {}
     for one in claims:
         first.setdefault((one.owner, one.dedupe_key), one)
@@ -74,7 +84,7 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
         key = held[one.owner, one.dedupe_key]
         holder = key.holder_for(one)
         if holder is None:
-            key.by_user[one.user_id] = one.notification_id
+            key.add(one.user_id, one.notification_id, one.address)
             joined.append((key.first_id, one.user_id, one.notification_id, key.until))
         elif holder.notification_id != one.notification_id:
             late.append((one, holder))
@@ -105,11 +115,15 @@ async def _held(
     earlier = {key.first_id: key for key in held.values()}
     for one in claims:
         if key := earlier.pop(one.notification_id, None):
-            key.by_user[one.user_id] = one.notification_id
+            key.add(one.user_id, one.notification_id, one.address)
     if earlier:
         users = [one.user_id for one in claims]
-        for row in await connection.fetch(_READ_RECIPIENTS, *span_of(earlier), users):
-            earlier[row["first_id"]].by_user[row["user_id"]] = row["notification_id"]
+        joined = await connection.fetch(_READ_JOINED, list(earlier), users)
+        keys = earlier | {row["notification_id"]: earlier[row["first_id"]] for row in joined}
+        for row in joined:  # They hold the key even if their notifications were deleted.
+            earlier[row["first_id"]].add(row["user_id"], row["notification_id"], None)
+        for row in await connection.fetch(_READ_RECIPIENTS, *span_of(keys)):
+            keys[row["id"]].add(row["user_id"], row["id"], row["address"])
     return held
 
 
@@ -134,11 +148,12 @@ select owner, key, notification_id, request_key, expires_at from dedupe_keys
 where owner = $1 and key = $2 and expires_at > $3
 """
 _READ_RECIPIENTS = """
-select id as first_id, user_id, id as notification_id from notifications
+select id, user_id, message ->> 'address' as address from notifications
 where id = any($1::uuid[]) and id between $2 and $3
-union all
+"""
+_READ_JOINED = """
 select first_id, user_id, notification_id from dedupe_recipients
-where first_id = any($1::uuid[]) and user_id = any($4::text[])
+where first_id = any($1::uuid[]) and user_id = any($2::text[])
 """
 _JOIN = """
 insert into dedupe_recipients (first_id, user_id, notification_id, expires_at)

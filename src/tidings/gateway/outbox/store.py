@@ -97,7 +97,7 @@ class AcceptReceipt:
     """The notification that an idempotency key belongs to: a new one, or that of an earlier request.
 
     `fresh`: no earlier request had the key. `deduplicated`: the notification belongs to another request,
-    which had the business key, and `other_recipient`: that request was for another recipient.
+    which had the business key, and `other_recipient`: that request was for another user or address.
     """
 
     notification_id: UUID
@@ -158,14 +158,18 @@ class OutboxStore:
         )
         self._look_ups: Batcher[tuple[str, str], AcceptReceipt | None] = Batcher(self._look_up)
 
-    def commit(self, request: ResolvedRequest) -> asyncio.Future[AcceptReceipt]:
-        """Commit the notifications of a request with its key. A used key gives its first request's receipt.
+    def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[AcceptReceipt]]:
+        """Commit each request with its key. A used key gives its first request's receipt.
 
         Requests that come at the same time share a transaction. Those with attachments have transactions of
         their own, which hold up no others. A key older than `lifetime` is free again.
         """
-        commits = self._commits_with_files if request.files else self._commits
-        return commits.add(request)
+        # Requests with a common key wait in one line, so that the earlier one gets the key.
+        slow = {key for one in requests if one.files for key in _keys_of(one)}
+        return [
+            (self._commits_with_files if slow and slow & _keys_of(one) else self._commits).add(one)
+            for one in requests
+        ]
 
     async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[AcceptReceipt]:
         """Commit all requests in one transaction, or none. Each has a key of its own.
@@ -173,11 +177,9 @@ class OutboxStore:
         Raises:
             KeyTaken: meanwhile, another request has used one of the keys.
         """
-        # The same order as in `_commit`.
-        ordered = sorted(requests, key=lambda one: (one.owner, one.key))
         async with self._database.transaction(limit=ATTACHMENTS_TIMEOUT) as connection:
-            earlier = await self._take(connection, ordered)
-            for one in ordered:
+            earlier = await self._take(connection, requests)
+            for one in requests:
                 receipt = earlier.get((one.owner, one.key))
                 if receipt is not None and receipt.fingerprint != one.fingerprint:
                     raise KeyTaken(one.key, receipt)
@@ -197,8 +199,7 @@ class OutboxStore:
         first: dict[tuple[str, str], ResolvedRequest] = {}
         for one in batch:
             first.setdefault((one.owner, one.key), one)
-        # The same order everywhere, so that two batches with common keys cannot deadlock.
-        ordered = [first[key] for key in sorted(first)]
+        ordered = list(first.values())
         fresh = await self._take_at_once(ordered)
         rest = [one for one in ordered if one.first.notification_id not in fresh]
         earlier = await self._take_in_steps(rest) if rest else {}
@@ -306,6 +307,10 @@ async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> N
     await connection.execute(_INSERT_NOTIFICATIONS, *_notification_columns(rows))
 
 
+def _keys_of(request: ResolvedRequest) -> set[str]:
+    return {request.key, request.dedupe.dedupe_key} if request.dedupe else {request.key}
+
+
 def _queue_of(row: asyncpg.Record) -> str:
     return work_queue(Channel(row["channel"]), Priority(row["priority"]))
 
@@ -350,6 +355,8 @@ def _fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
 
 
 def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> list[Any]:
+    # The same order everywhere, so that two transactions with common keys cannot deadlock.
+    requests = sorted(requests, key=lambda one: (one.owner, one.key))
     return [
         [one.owner for one in requests],
         [one.key for one in requests],
