@@ -102,3 +102,19 @@ def test_an_old_callback() -> None:
     }
     with pytest.raises(Refused, match="five minutes"):
         verify_callback(BODY.encode(), headers, SECRET)
+
+
+def test_notification_has_the_address_of_record() -> None:
+    """The client reads the recipient, and the address of each step."""
+    at, recipient = "2026-01-31T12:00:00Z", {"address": "ada@example.com", "external_id": "customer-4711"}
+    names = dict.fromkeys(("request_id", "user_id", "template_id"), "a") | {
+        "id": "0" * 32,
+        "channel": "email",
+    }
+    state = {"status": "sent", "settled": True, "priority": "normal", "accepted_at": at, "updated_at": at}
+    step = {"status": "sent", "at": at, "address": recipient["address"]}
+    sent = msgspec.convert(
+        names | state | {"recipient": recipient, "timeline": [step]}, notifications.Notification
+    )
+    read = msgspec.json.decode(msgspec.json.encode(sent), type=answers.Notification)
+    assert (read.recipient, read.timeline[0].address) == (answers.Recipient(**recipient), "ada@example.com")
