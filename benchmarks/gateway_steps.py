@@ -22,6 +22,7 @@ from tidings.gateway.accept.senders import SenderChecks
 from tidings.gateway.accept.templates import TemplateChecks
 from tidings.gateway.limits.middleware import open_limits
 from tidings.gateway.limits.usage import CallerLimits, RateLimitUsage
+from tidings.gateway.outbox.dispatch_store import DispatchStore
 from tidings.gateway.outbox.store import OutboxStore, ResolvedRequest
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.auth import Principal, ServiceTokens
@@ -47,6 +48,7 @@ class Desk:
     resolver: RequestResolver
     limits: CallerLimits
     store: OutboxStore
+    dispatches: DispatchStore
     broker: Broker
 
 
@@ -63,7 +65,7 @@ async def measure_steps(runtime: Works) -> Steps:
         resolve = partial(desk.resolver.resolve, request, "benchmark", b"benchmark", CALLER)
         resolved = await resolve()
         publishes: Batcher[Message, None] = Batcher(partial(_publish, desk.broker))
-        marks: Batcher[UUID, None] = Batcher(partial(_mark, desk.store))
+        marks: Batcher[UUID, None] = Batcher(partial(_mark, desk.dispatches))
         calls = {
             "count limits, in Redis": lambda number: RateLimitUsage(desk.limits, CALLER).count_notifications(
                 runtime.people[number % len(runtime.people)], request.channels
@@ -108,7 +110,7 @@ async def _desk(runtime: Works) -> AsyncIterator[Desk]:
         users = UsersClient(https["users"])
         templates = TemplateChecks(TemplatesClient(https["templates"]))
         resolver = RequestResolver(RecipientFinder(users), templates, SenderChecks(users))
-        yield Desk(resolver, limits, OutboxStore(database), broker)
+        yield Desk(resolver, limits, OutboxStore(database), DispatchStore(database), broker)
 
 
 def _fresh(request: ResolvedRequest) -> ResolvedRequest:
@@ -124,6 +126,6 @@ async def _publish(broker: Broker, messages: list[Message]) -> Sequence[None]:
     return [None] * len(messages)
 
 
-async def _mark(store: OutboxStore, ids: list[UUID]) -> Sequence[None]:
+async def _mark(store: DispatchStore, ids: list[UUID]) -> Sequence[None]:
     await store.mark_queued(ids, at=[now()] * len(ids))
     return [None] * len(ids)

@@ -28,7 +28,7 @@ from tidings.contracts.dead_letters import DeadLetterFilter, NewReplayJob
 from tidings.gateway.callbacks.delivery_store import DeliveryStore
 from tidings.gateway.dead_letters.replays.store import ReplayStore
 from tidings.gateway.dead_letters.store import DeadLetterStore
-from tidings.gateway.outbox.store import OutboxStore
+from tidings.gateway.outbox.dispatch_store import DispatchStore
 from tidings.gateway.schedules.worker_store import WorkingStore
 from tidings.gateway.search.filters import NotificationFilter
 from tidings.gateway.search.store import ReadingStore
@@ -46,7 +46,7 @@ Work = Callable[[], Awaitable[object]]
 def runtime(database: Any) -> dict[str, Work]:  # noqa: ANN401 - a database, or what watches one
     """What is measured, by name."""
     reading, letters = ReadingStore(database), DeadLetterStore(database, None)  # type: ignore[arg-type]
-    replays, outbox = ReplayStore(database), OutboxStore(database)
+    replays, outbox = ReplayStore(database), DispatchStore(database)
     deliveries, schedules = DeliveryStore(database, None), WorkingStore(database)  # type: ignore[arg-type]
     person = str(BUSY_PERSON)
 

@@ -25,7 +25,8 @@ from tidings.gateway.callbacks.store import EndpointStore
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.dead_letters.store import DeadLetterStore, FailedMessage
-from tidings.gateway.outbox.store import NewRow, OutboxStore, add_notifications
+from tidings.gateway.outbox.dispatch_store import DispatchStore
+from tidings.gateway.outbox.store import NewRow, add_notifications
 from tidings.gateway.retention.erasures import HistoryErasures
 from tidings.gateway.retention.redaction import RedactionStore
 from tidings.gateway.retention.secrets import SecretsStore
@@ -44,7 +45,7 @@ class Stores:
     """The stores that change several notifications at the same time."""
 
     database: Database
-    sending: OutboxStore
+    sending: DispatchStore
     tracking: TrackingStore
     cancelling: CancelStore
     letters: DeadLetterStore
@@ -81,7 +82,7 @@ async def opened(url: str) -> AsyncIterator[Stores]:
         outbox = CallbackOutbox(Subscriptions(EndpointStore(database)), lambda: None)
         yield Stores(
             database,
-            OutboxStore(database),
+            DispatchStore(database),
             TrackingStore(database, outbox),
             CancelStore(database, outbox),
             DeadLetterStore(database, outbox),

@@ -7,7 +7,7 @@ import click
 
 from tidings.cli.migrate import MigrationSettings
 from tidings.cli.output import counted
-from tidings.gateway.outbox.store import OutboxStore
+from tidings.gateway.outbox.dispatch_store import DispatchStore
 from tidings.gateway.restore.store import leave_out_restored_steps
 from tidings.kit.database import open_database
 from tidings.kit.settings import load_settings
@@ -27,7 +27,7 @@ async def requeue() -> None:
     count, last = 0, UUID(int=0)
     url = settings.database_direct_url or settings.database_url
     async with open_database(url, schema="gateway", package="tidings.gateway", pool_size=1) as database:
-        store = OutboxStore(database)
+        store = DispatchStore(database)
         while ids := await store.requeue(after=last, limit=STEP):
             count, last = count + len(ids), max(ids)
         await leave_out_restored_steps(database)

@@ -19,7 +19,8 @@ from gateway.conftest import NewBody, OpenGateway
 from support.polling import eventually
 from support.servers import PATIENCE, open_schema
 from support.world import World
-from tidings.gateway.outbox.store import BATCH_TIMEOUT, OutboxStore
+from tidings.gateway.outbox.dispatch_store import DispatchStore
+from tidings.gateway.outbox.store import BATCH_TIMEOUT
 from tidings.gateway.settings import GatewaySettings
 
 JSON = {"Content-Type": "application/json"}
@@ -195,7 +196,7 @@ async def test_deletion_of_expired_keys_skips_locked_ones(
         await connection.execute("select from idempotency_keys where key = $1 for key share", keys[0])
         await admin.execute("update idempotency_keys set expires_at = now() where key = any($1)", keys)
         async with asyncio.timeout(PATIENCE * 2 / 3):  # before the transaction is cut, which would end a wait
-            while await OutboxStore(database).drop_expired_keys(limit=1_000):
+            while await DispatchStore(database).drop_expired_keys(limit=1_000):
                 pass
         # While it is still locked: afterwards any gateway that sweeps deletes it.
         left = await admin.fetch("select key from idempotency_keys where key = any($1)", keys)

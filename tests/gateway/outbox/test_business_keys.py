@@ -2,7 +2,6 @@
 
 import asyncio
 from collections import defaultdict
-from datetime import timedelta
 from typing import Any
 
 import asyncpg
@@ -18,7 +17,7 @@ from gateway.keys import add_key
 from support.polling import eventually
 from support.servers import PATIENCE, open_schema
 from support.world import World, fresh_address
-from tidings.gateway.outbox.store import OutboxStore
+from tidings.gateway.outbox.dispatch_store import DispatchStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import new_id
 
@@ -180,7 +179,7 @@ async def test_expired_business_keys_are_deleted(
         await gateway.post("/v1/notifications", json=body)
     await admin.execute("update dedupe_keys set expires_at = now() where key = $1", over["dedupe_key"])
     async with open_schema(settings.database_url, "gateway") as database:
-        store = OutboxStore(database, lifetime=timedelta(hours=24))
+        store = DispatchStore(database)
         while await store.drop_expired_keys(limit=1_000):
             pass
 

@@ -14,9 +14,9 @@ from support.servers import open_schema
 from support.world import World
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
+from tidings.gateway.outbox.dispatch_store import Dispatch, DispatchStore
 from tidings.gateway.outbox.dispatcher import open_dispatcher
 from tidings.gateway.outbox.marks import MANY, QueuedMarks
-from tidings.gateway.outbox.store import Dispatch, OutboxStore
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.background import background
 from tidings.kit.broker import open_broker
@@ -37,7 +37,7 @@ async def test_old_backlog_is_left_to_sweepers(settings: GatewaySettings, world:
         open_schema(settings.database_url, "gateway", pool_size=2) as database,
         open_broker(world.broker_url, topology()) as broker,
         taking(world.broker_url, QUEUE) as taken,
-        open_dispatcher(OutboxStore(database), broker, bundled=False) as dispatcher,
+        open_dispatcher(DispatchStore(database), broker, bundled=False) as dispatcher,
     ):
         dispatcher.hand_over(published(old, seconds=1))
         dispatcher.hand_over(published(new, seconds=60))
@@ -65,7 +65,7 @@ async def test_late_confirms_are_marked_first(
         return bool(await admin.fetchval(query, ids))
 
     async with open_schema(settings.database_url, "gateway", pool_size=2) as database:
-        marks = QueuedMarks(OutboxStore(database))
+        marks = QueuedMarks(DispatchStore(database))
         marks.add([published(one, seconds=60) for one in others], at=now())
         marks.add([published(late, seconds=1)], at=now())
         async with background(marks.write()):

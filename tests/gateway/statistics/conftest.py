@@ -12,7 +12,7 @@ from tidings.gateway.callbacks.store import EndpointStore
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.cancel.store import CancelStore
 from tidings.gateway.dead_letters.store import DeadLetterStore
-from tidings.gateway.outbox.store import OutboxStore
+from tidings.gateway.outbox.dispatch_store import DispatchStore
 from tidings.gateway.statistics.store import OutcomeStore
 from tidings.gateway.tracking.store import TrackingStore
 from tidings.kit.database import Database
@@ -23,7 +23,7 @@ class Stores:
     """The stores that change states, and the one that counts them."""
 
     database: Database
-    sending: OutboxStore
+    sending: DispatchStore
     tracking: TrackingStore
     cancelling: CancelStore
     letters: DeadLetterStore
@@ -38,7 +38,7 @@ async def stores(postgres_admin_url: str) -> AsyncIterator[Stores]:
         outbox = CallbackOutbox(Subscriptions(EndpointStore(database)), lambda: None)
         yield Stores(
             database,
-            OutboxStore(database),
+            DispatchStore(database),
             TrackingStore(database, outbox),
             CancelStore(database, outbox),
             DeadLetterStore(database, outbox),

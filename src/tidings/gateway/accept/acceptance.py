@@ -18,8 +18,9 @@ from tidings.gateway.accept.recipients import UserTurns
 from tidings.gateway.accept.resolver import RequestResolver, sibling_id
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.limits.usage import CountedNotifications, RateLimitUsage, count_together
+from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.store import AcceptReceipt, Dispatch, NewRow, OutboxStore, ResolvedRequest
+from tidings.gateway.outbox.store import AcceptReceipt, NewRow, OutboxStore, ResolvedRequest
 from tidings.kit.auth import Principal
 from tidings.kit.errors import TooManyRequests, Unprocessable, invalid_field
 from tidings.kit.ids import in_one_form

@@ -16,7 +16,7 @@ from uuid import UUID
 
 import structlog
 
-from tidings.gateway.outbox.store import Dispatch, OutboxStore
+from tidings.gateway.outbox.dispatch_store import Dispatch, DispatchStore
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
 
@@ -36,7 +36,7 @@ log = structlog.get_logger(__name__)
 class QueuedMarks:
     """The marks that are not written yet."""
 
-    def __init__(self, store: OutboxStore) -> None:
+    def __init__(self, store: DispatchStore) -> None:
         self._store = store
         self._waiting: OrderedDict[UUID, tuple[datetime, float]] = OrderedDict()
 

@@ -1,4 +1,4 @@
-"""The SQL of the outbox: storing notifications, and leasing those that are due for the broker."""
+"""SQL that commits notifications with their idempotency keys."""
 
 import asyncio
 from collections.abc import Iterator, Sequence
@@ -10,20 +10,17 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
-from tidings.contracts.codes import Channel, Priority, Status
+from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.queues import work_queue
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.outbox.attachments import KeptFile, add_files
 from tidings.gateway.outbox.business_keys import (
     BusinessKeyClaim,
     DedupeHolder,
-    drop_expired,
     find_holder,
     fold,
 )
-from tidings.gateway.outbox.id_spans import span_of
 from tidings.kit.batching import Batcher
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.ids import now
@@ -36,9 +33,6 @@ WITH_FILES_AT_ONCE = 4
 """How many requests with attachments share a transaction: up to 40 MiB."""
 DISPATCH_GRACE = timedelta(seconds=10)
 """How long the fast path has before the sweeper publishes a row as well."""
-
-_WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
-"""In these states a notification is a message on a queue."""
 
 
 class NewRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -124,30 +118,8 @@ class KeyTaken(Exception):
         self.receipt = receipt
 
 
-@dataclass(frozen=True, slots=True)
-class Dispatch:
-    """A committed notification that the broker does not have yet.
-
-    At `due_at`, a sweeper publishes it, unless it was marked as queued before.
-    """
-
-    notification_id: UUID
-    queue: str
-    body: bytes
-    headers: dict[str, str]
-    due_at: datetime
-
-    @classmethod
-    def of(cls, row: NewRow) -> "Dispatch":
-        """The message for the broker of a row that was just committed."""
-        message = row.message
-        queue = work_queue(message.channel, message.priority)
-        due_at = message.accepted_at + DISPATCH_GRACE
-        return cls(message.notification_id, queue, row.body, row.headers, due_at)
-
-
 class OutboxStore:
-    """Notifications on their way in and out, and idempotency keys, which are remembered for `lifetime`."""
+    """New notifications and their idempotency keys, which are remembered for `lifetime`."""
 
     def __init__(self, database: Database, *, lifetime: timedelta = timedelta(hours=24)) -> None:
         self._database = database
@@ -254,50 +226,6 @@ class OutboxStore:
         late = [one for one in new if one.first.notification_id in folded]
         return await _earlier_receipts(connection, taken, late) if taken or late else {}
 
-    async def mark_queued(self, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
-        """Mark notifications that the broker got `at` these times or soon after."""
-        _, first, last = span_of(ids)
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            await connection.execute(_MARK_QUEUED, ids, first, last, at)
-
-    async def due_priorities(self) -> list[Priority]:
-        """The priorities with notifications that are due."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_NEXT_DUE)
-        return [Priority(row["priority"]) for row in rows if row["due_at"] and row["due_at"] <= now()]
-
-    async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
-        """Committed notifications that should have been published. No other gateway gets them for `lease`.
-
-        Those on channels of a newer release are left to its gateways.
-        """
-        until = now() + lease
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_LEASE_DUE, now(), until, limit, priority, list(Channel))
-        return [
-            Dispatch(row["id"], _queue_of(row), row["body"].encode(), row["headers"], until) for row in rows
-        ]
-
-    async def release(self, ids: Sequence[UUID], *, after: timedelta) -> None:
-        """Return the lease of notifications that could not be published. They are due again soon."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            await connection.execute(_RELEASE, *span_of(ids), now() + after)
-
-    async def requeue(self, *, after: UUID, limit: int) -> list[UUID]:
-        """Make notifications due again that the broker had; returns their ids, which all come after `after`.
-
-        This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
-        long as the delivery ledger contains them.
-        """
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            return [row["id"] for row in await connection.fetch(_REQUEUE, after, limit, now(), _WITH_BROKER)]
-
-    async def drop_expired_keys(self, *, limit: int) -> int:
-        """Delete expired idempotency keys and business keys; returns how many of each."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            business_keys = await drop_expired(connection, limit=limit)
-            return max(business_keys, len(await connection.fetch(_DROP_EXPIRED, now(), limit)))
-
 
 async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> None:
     """Store notifications in the transaction of `connection`.
@@ -309,10 +237,6 @@ async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> N
 
 def _keys_of(request: ResolvedRequest) -> set[str]:
     return {request.key, request.dedupe.dedupe_key} if request.dedupe else {request.key}
-
-
-def _queue_of(row: asyncpg.Record) -> str:
-    return work_queue(Channel(row["channel"]), Priority(row["priority"]))
 
 
 async def _earlier_receipts(
@@ -446,63 +370,3 @@ with claimed as ({_CLAIM.format(*(f"${number}" for number in range(20, 27)))})
 where coalesce(group_id, id) in (select notification_id from claimed)
 returning id
 """  # noqa: S608 - both parts are texts of ours
-# Rows are locked in the order of their ids, as everywhere, because two transactions could deadlock otherwise.
-# Notifications that a worker has reported are marked already. The commit does not wait for the disk, because
-# the commits of callers would wait for it, too. Marks that a power failure takes are written again.
-_MARK_QUEUED = """
-with locked as (
-    select id from notifications
-    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
-), unhurried as (
-    select set_config('synchronous_commit', 'off', true)
-)
-update notifications n
-set dispatch_at = null, queued_at = coalesce(n.queued_at, queued.at),
-    status = case when n.status in ('accepted', 'scheduled') then 'queued' else n.status end,
-    updated_at = case when n.queued_at is null then greatest(n.updated_at, queued.at) else n.updated_at end
-from unhurried, locked join unnest($1::uuid[], $4::timestamptz[]) as queued (id, at) using (id)
-where n.id = locked.id and n.id between $2 and $3
-"""
-# Without parameters, PostgreSQL plans this once for each connection. Otherwise it would plan it for all
-# partitions four times a second, which takes ten times as long as to run it.
-_NEXT_DUE = f"""
-select priority, (
-    select dispatch_at from notifications
-    where message ->> 'priority' = priority and dispatch_at is not null
-        and channel = any('{{{",".join(Channel)}}}'::text[])
-    order by dispatch_at limit 1
-) as due_at
-from unnest('{{{",".join(Priority)}}}'::text[]) as priorities (priority)
-"""  # noqa: S608 - constants of ours
-_LEASE_DUE = """
-with due as materialized (
-    select id from notifications
-    where message ->> 'priority' = $4 and dispatch_at <= $1 and channel = any($5::text[])
-    order by dispatch_at limit $3 for update skip locked
-)
-update notifications set dispatch_at = $2
-where id = any(array(select id from due))
-    and id between (select id from due order by id limit 1) and (select id from due order by id desc limit 1)
-returning id, channel, message ->> 'priority' as priority, headers,
-    (case when send_at is null then message
-        else message || jsonb_build_object('due_at', send_at) end)::text as body
-"""
-_RELEASE = """
-with locked as (
-    select id from notifications
-    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
-)
-update notifications n set dispatch_at = $4 from locked where n.id = locked.id and n.id between $2 and $3
-"""
-_REQUEUE = """
-with lost as (
-    select id from notifications where id > $1 and status = any($4::text[]) and dispatch_at is null
-    order by id limit $2 for update
-)
-update notifications n set dispatch_at = $3 from lost where n.id = lost.id returning n.id
-"""
-_DROP_EXPIRED = """
-delete from idempotency_keys where ctid = any(array(
-    select ctid from idempotency_keys where expires_at <= $1 limit $2 for update skip locked
-)) returning 1
-"""

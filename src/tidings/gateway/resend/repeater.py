@@ -24,8 +24,9 @@ from tidings.gateway.accept.inline_content import edited_content
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.gateway.outbox.attachments import with_own_files
+from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.store import Dispatch, NewRow
+from tidings.gateway.outbox.store import NewRow
 from tidings.gateway.resend.addresses import readdressed
 from tidings.gateway.resend.store import KeptNotification, RepeatStore
 from tidings.gateway.search.store import NOTIFICATION

@@ -15,8 +15,8 @@ from tidings.gateway.dead_letters.editor import found, revised
 from tidings.gateway.dead_letters.replays.store import Replay, ReplayStore, Slice
 from tidings.gateway.dead_letters.store import BATCH_TIMEOUT, DeadLetterStore, StoredDeadLetter
 from tidings.gateway.outbox.attachments import with_own_files
+from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.store import Dispatch
 from tidings.gateway.resend.addresses import readdressed
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import new_id, now

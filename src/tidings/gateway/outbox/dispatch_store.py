@@ -1,0 +1,160 @@
+"""SQL of the dispatcher: leases and marks notifications for the broker, and deletes expired keys."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from uuid import UUID
+
+import asyncpg
+
+from tidings.contracts.codes import Channel, Priority, Status
+from tidings.contracts.queues import work_queue
+from tidings.gateway.outbox.business_keys import (
+    drop_expired,
+)
+from tidings.gateway.outbox.id_spans import span_of
+from tidings.gateway.outbox.store import BATCH_TIMEOUT, DISPATCH_GRACE, NewRow
+from tidings.kit.database import Database
+from tidings.kit.ids import now
+
+_WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
+"""In these states a notification is a message on a queue."""
+
+
+@dataclass(frozen=True, slots=True)
+class Dispatch:
+    """A committed notification that the broker does not have yet.
+
+    At `due_at`, a sweeper publishes it, unless it was marked as queued before.
+    """
+
+    notification_id: UUID
+    queue: str
+    body: bytes
+    headers: dict[str, str]
+    due_at: datetime
+
+    @classmethod
+    def of(cls, row: NewRow) -> "Dispatch":
+        """The message for the broker of a row that was just committed."""
+        message = row.message
+        queue = work_queue(message.channel, message.priority)
+        due_at = message.accepted_at + DISPATCH_GRACE
+        return cls(message.notification_id, queue, row.body, row.headers, due_at)
+
+
+class DispatchStore:
+    """Committed notifications on their way to the broker."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def mark_queued(self, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
+        """Mark notifications that the broker got `at` these times or soon after."""
+        _, first, last = span_of(ids)
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(_MARK_QUEUED, ids, first, last, at)
+
+    async def due_priorities(self) -> list[Priority]:
+        """The priorities with notifications that are due."""
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            rows = await connection.fetch(_NEXT_DUE)
+        return [Priority(row["priority"]) for row in rows if row["due_at"] and row["due_at"] <= now()]
+
+    async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
+        """Committed notifications that should have been published. No other gateway gets them for `lease`.
+
+        Those on channels of a newer release are left to its gateways.
+        """
+        until = now() + lease
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            rows = await connection.fetch(_LEASE_DUE, now(), until, limit, priority, list(Channel))
+        return [
+            Dispatch(row["id"], _queue_of(row), row["body"].encode(), row["headers"], until) for row in rows
+        ]
+
+    async def release(self, ids: Sequence[UUID], *, after: timedelta) -> None:
+        """Return the lease of notifications that could not be published. They are due again soon."""
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(_RELEASE, *span_of(ids), now() + after)
+
+    async def requeue(self, *, after: UUID, limit: int) -> list[UUID]:
+        """Make notifications due again that the broker had; returns their ids, which all come after `after`.
+
+        This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
+        long as the delivery ledger contains them.
+        """
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            return [row["id"] for row in await connection.fetch(_REQUEUE, after, limit, now(), _WITH_BROKER)]
+
+    async def drop_expired_keys(self, *, limit: int) -> int:
+        """Delete expired idempotency keys and business keys; returns how many of each."""
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            business_keys = await drop_expired(connection, limit=limit)
+            return max(business_keys, len(await connection.fetch(_DROP_EXPIRED, now(), limit)))
+
+
+def _queue_of(row: asyncpg.Record) -> str:
+    return work_queue(Channel(row["channel"]), Priority(row["priority"]))
+
+
+# Rows are locked in the order of their ids, as everywhere, because two transactions could deadlock otherwise.
+# Notifications that a worker has reported are marked already. The commit does not wait for the disk, because
+# the commits of callers would wait for it, too. Marks that a power failure takes are written again.
+_MARK_QUEUED = """
+with locked as (
+    select id from notifications
+    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
+), unhurried as (
+    select set_config('synchronous_commit', 'off', true)
+)
+update notifications n
+set dispatch_at = null, queued_at = coalesce(n.queued_at, queued.at),
+    status = case when n.status in ('accepted', 'scheduled') then 'queued' else n.status end,
+    updated_at = case when n.queued_at is null then greatest(n.updated_at, queued.at) else n.updated_at end
+from unhurried, locked join unnest($1::uuid[], $4::timestamptz[]) as queued (id, at) using (id)
+where n.id = locked.id and n.id between $2 and $3
+"""
+# Without parameters, PostgreSQL plans this once for each connection. Otherwise it would plan it for all
+# partitions four times a second, which takes ten times as long as to run it.
+_NEXT_DUE = f"""
+select priority, (
+    select dispatch_at from notifications
+    where message ->> 'priority' = priority and dispatch_at is not null
+        and channel = any('{{{",".join(Channel)}}}'::text[])
+    order by dispatch_at limit 1
+) as due_at
+from unnest('{{{",".join(Priority)}}}'::text[]) as priorities (priority)
+"""  # noqa: S608 - constants of ours
+_LEASE_DUE = """
+with due as materialized (
+    select id from notifications
+    where message ->> 'priority' = $4 and dispatch_at <= $1 and channel = any($5::text[])
+    order by dispatch_at limit $3 for update skip locked
+)
+update notifications set dispatch_at = $2
+where id = any(array(select id from due))
+    and id between (select id from due order by id limit 1) and (select id from due order by id desc limit 1)
+returning id, channel, message ->> 'priority' as priority, headers,
+    (case when send_at is null then message
+        else message || jsonb_build_object('due_at', send_at) end)::text as body
+"""
+_RELEASE = """
+with locked as (
+    select id from notifications
+    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
+)
+update notifications n set dispatch_at = $4 from locked where n.id = locked.id and n.id between $2 and $3
+"""
+_REQUEUE = """
+with lost as (
+    select id from notifications where id > $1 and status = any($4::text[]) and dispatch_at is null
+    order by id limit $2 for update
+)
+update notifications n set dispatch_at = $3 from lost where n.id = lost.id returning n.id
+"""
+_DROP_EXPIRED = """
+delete from idempotency_keys where ctid = any(array(
+    select ctid from idempotency_keys where expires_at <= $1 limit $2 for update skip locked
+)) returning 1
+"""
