@@ -1,6 +1,7 @@
 """`tidings after-restore`: pauses and lists the work that a restored backup would do again."""
 
 import os
+from functools import partial
 
 from tidings.cli.broadcasts import tables as broadcasts
 from tidings.cli.errors import CannotContinue
@@ -9,7 +10,9 @@ from tidings.cli.output import counted, moment, out
 from tidings.cli.schedules import tables as schedules
 from tidings.gateway.restore.store import HeldWork, hold_work
 from tidings.kit.database import open_database
+from tidings.kit.database_urls import connect
 from tidings.kit.errors import Unavailable
+from tidings.kit.migrations import CONNECT_TIMEOUT, DIRECT_URL_SETTING, URL_SETTING, when_there
 from tidings.kit.settings import load_settings
 from tidings.kit.telemetry import configure_logging
 
@@ -22,11 +25,19 @@ async def after_restore() -> None:
 
     Raises:
         SettingsError: the gateway's database URL is missing or invalid.
-        CannotContinue: PostgreSQL stopped responding.
+        CannotContinue: nothing was restored, or PostgreSQL stopped responding.
     """
     settings = load_settings(MigrationSettings, "gateway", os.environ)
     configure_logging("after-restore", settings.log_level, settings.log_format)
     url = settings.database_direct_url or settings.database_url
+    setting = DIRECT_URL_SETTING if settings.database_direct_url else URL_SETTING
+    # This comes first, because opening the database would create the tables.
+    if not await when_there(partial(_has_tables, url), url, "gateway", setting):
+        raise CannotContinue(
+            "The schema gateway has no tables of Tidings, so the backup has not been restored. Nothing was "
+            "changed. Do not start the services. Check the errors of pg_restore and "
+            f"TIDINGS_GATEWAY_{setting}, then restore again. The steps are in docs/backup.md."
+        )
     try:
         async with open_database(
             url, schema="gateway", package="tidings.gateway", pool_size=1, patience=PATIENCE
@@ -37,6 +48,14 @@ async def after_restore() -> None:
             "PostgreSQL stopped responding. Run this command again before you start the services."
         ) from error
     _show(held)
+
+
+async def _has_tables(url: str) -> bool:
+    connection = await connect(url, timeout=CONNECT_TIMEOUT)
+    try:
+        return await connection.fetchval("select to_regclass('gateway.notifications')") is not None
+    finally:
+        await connection.close()
 
 
 def _show(held: HeldWork) -> None:
@@ -61,5 +80,8 @@ def _show(held: HeldWork) -> None:
         out("If no gateway runs, run this command again before you start the services.", style="yellow")
     if held.newest_accepted_at:
         out(f"The newest notification in the database was accepted at {moment(held.newest_accepted_at)}.")
-    out("Next, start the services, and repeat the opt-outs, erasures and key revocations since the backup.")
+    else:
+        out("The database has no notifications. If the backup has some, the restore failed.", style="yellow")
+    out("Next, copy the opt-outs from the old database if you can still read it, and start the services.")
+    out("Repeat the other changes since the backup, such as erasures and key revocations.")
     out("Then run `tidings requeue`. The steps are in docs/backup.md.")

@@ -94,6 +94,17 @@ async def test_restore_command_beside_a_gateway(caster: Caster, audience: Audien
     assert timeline[-1]["detail"].startswith("The broadcast was paused")
 
 
+@pytest.mark.parametrize("schema_exists", [True, False])
+async def test_restore_command_rejects_an_empty_database(database, tmp_path, schema_exists):
+    """After a failed restore, the command fails too, and creates nothing that would block the next one."""
+    url, admin = database
+    if not schema_exists:
+        await admin.execute("drop schema gateway")
+    code, shown = await run_process(tmp_path, "after-restore", env={"TIDINGS_GATEWAY_DATABASE_URL": url})
+    assert (code, "has not been restored" in shown, "paused" in shown) == (1, True, False), shown
+    assert await admin.fetch("select tablename from pg_tables where schemaname = 'gateway'") == []
+
+
 async def until_disconnected(admin: asyncpg.Connection) -> None:
     """Wait until PostgreSQL has ended the sessions that were closed."""
     sessions = "select count(*) = 1 from pg_stat_activity where datname = current_database()"
