@@ -36,7 +36,10 @@ ABOUT_ONE_CHANNEL = {
     "users/categories/store.py": "columns of the first release",
     "users/imports/consent.py": "lists of other email services",
     "users/opt_outs/store.py": "opt-outs of devices",
-    "users/unsubscribe/preference_centre.py": "links in emails",
+    "client/internal/links.py": "links of earlier releases, which are about email",
+    "templates/previews/rendered.py": "the length of links in text messages",
+    "users/unsubscribe/api.py": "the texts about emails",
+    "users/unsubscribe/words/__init__.py": "the same",
 }
 """Files about features that only one channel has."""
 

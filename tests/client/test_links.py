@@ -9,12 +9,15 @@ from hypothesis import strategies as st
 from tidings.client.internal.links import (
     PREFERENCES,
     UNSUBSCRIBE,
+    LinkOfTest,
     RecipientLink,
     preferences_path,
     read_link,
     unsubscribe_path,
+    with_inert_links,
 )
-from tidings.kit.signed_links import InvalidLink, sign
+from tidings.contracts.codes import Channel
+from tidings.kit.signed_links import InvalidLink, parts_of, read, sign
 
 SECRET = "a secret that is long enough for tests"
 SLUGS = st.none() | st.from_regex(r"[a-z0-9][a-z0-9_.-]{0,99}", fullmatch=True)
@@ -48,3 +51,48 @@ def test_link_without_a_user_is_rejected(claims: dict[str, str]) -> None:
     """A link without a user is rejected, even with a valid signature."""
     with pytest.raises(InvalidLink):
         read_link([SECRET], UNSUBSCRIBE, sign(SECRET, UNSUBSCRIBE, claims))
+
+
+USER = UUID("0198c0de-0000-7000-8000-000000000001")
+ADDRESSES = {Channel.EMAIL: "zoë@example.com", Channel.SMS: "+447700900123"}
+
+
+@pytest.mark.parametrize("channel", Channel)
+@pytest.mark.parametrize("sender", [None, "bank"])
+def test_link_has_channel_and_encrypted_address(channel: Channel, sender: str | None) -> None:
+    """Only the service can read the address, also after its secret was replaced."""
+    address = ADDRESSES.get(channel)
+    token = token_of(unsubscribe_path(SECRET, USER, "news", sender, channel=channel, address=address))
+    link = read_link(["the next secret", SECRET], UNSUBSCRIBE, token)
+    assert link == RecipientLink(USER, "news", sender, channel, address)
+    for readable in (b"example", b"7700900", (447700900123).to_bytes(5)):
+        assert readable not in parts_of(token)[1]
+
+
+def test_earlier_releases_can_read_links_in_emails() -> None:
+    """They read named claims, and ignore those that they do not know."""
+    old, new = (
+        read([SECRET], UNSUBSCRIBE, token_of(unsubscribe_path(SECRET, USER, "news", address=address)))
+        for address in (None, "ada@example.com")
+    )
+    assert old == {"u": "AZjA3gAAcACAAAAAAAAAAQ", "c": "news"}
+    assert old.items() < new.items()
+
+
+def test_links_in_text_messages_are_short() -> None:
+    """With the channel and the phone number, a token has at most 80 characters."""
+    path = unsubscribe_path(SECRET, USER, "marketing", channel=Channel.SMS, address=ADDRESSES[Channel.SMS])
+    assert len(token_of(path)) <= 80
+
+
+@pytest.mark.parametrize("channel", Channel)
+def test_links_in_a_copy_are_inert(channel: Channel) -> None:
+    """Similar links of the application stay as they are."""
+    own = f"https://shop.example/unsubscribe/{'0123456789abcdef' * 4}"
+    path = unsubscribe_path(SECRET, USER, "news", channel=channel)
+    texts = [own, path, path.replace("/", "%2F"), preferences_path(SECRET, USER)]
+    kept, inert, encoded, preferences = with_inert_links(texts)
+    assert (kept, len(inert), encoded) == (own, len(path), inert.replace("/", "%2F"))
+    for purpose, one in ((UNSUBSCRIBE, inert), (PREFERENCES, preferences)):
+        with pytest.raises(LinkOfTest):
+            read_link([SECRET], purpose, token_of(one))

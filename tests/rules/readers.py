@@ -25,7 +25,7 @@ async def api(cell: Cell, key: str = "live") -> dict[str, str]:
 
 async def records(cell: Cell) -> dict[str, str]:
     """The places outside the API that show the recipient of the last notification."""
-    return await _read(cell, RECORDS) | await _callbacks(cell)
+    return await _read(cell, RECORDS) | await callbacks(cell)
 
 
 async def everything(cell: Cell) -> dict[str, str]:
@@ -34,7 +34,7 @@ async def everything(cell: Cell) -> dict[str, str]:
         return {}
     if await cell.ending() != SENT:
         await cell.find_dead_letter()
-    return await api(cell) | await _read(cell, [*CONSOLE, *cell.paths]) | await _callbacks(cell)
+    return await api(cell) | await _read(cell, [*CONSOLE, *cell.paths]) | await callbacks(cell)
 
 
 def containing(places: Mapping[str, str], texts: Iterable[str]) -> list[str]:
@@ -59,7 +59,9 @@ async def _read(cell: Cell, paths: Iterable[str], key: str = "live") -> dict[str
     return places
 
 
-async def _callbacks(cell: Cell) -> dict[str, str]:
+async def callbacks(cell: Cell) -> dict[str, str]:
+    """The callbacks about the last notification, as soon as there is one."""
+
     def received() -> list[str]:
         return [got.body.decode() for got in cell.system.callbacks.got if cell.id.encode() in got.body]
 

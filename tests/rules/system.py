@@ -21,10 +21,12 @@ from support.stack import Stack
 from tidings.contracts.codes import Channel
 
 BRANDS = {"bakery": "Bakery", "bank": "Bank"}
-CATEGORIES = {"news": None, "bank-news": "bank"}
+CATEGORIES = {"news": None, "bank-news": "bank", "offers": None}
 """Categories that people can turn off, with their senders."""
 SOURCE = "{{ code }} for {{ word }}, part {{ 1 // parts }}"
 """The text of every template. With 0 `parts`, it is accepted, but cannot be rendered."""
+SOURCES = {"offers": SOURCE + " {{ unsubscribe_url }}"}
+"""The categories whose templates say more."""
 
 
 class NotSent(Exception):
@@ -58,10 +60,11 @@ class System:
         for category, sender in CATEGORIES.items():
             await self.call("PUT", f"/v1/categories/{category}", {"name": category, "sender": sender})
         for category, secret in product(CATEGORIES, (False, True)):
+            source = SOURCES.get(category, SOURCE)
             template = {
                 "id": f"{category}-secret" if secret else category,
                 "category": category,
-                "content": {"en": {channel: traits_of(channel).content(SOURCE) for channel in Channel}},
+                "content": {"en": {channel: traits_of(channel).content(source) for channel in Channel}},
                 "schema": {"properties": {"code": {"type": "string", "writeOnly": secret}}},
             }
             await self.call("POST", "/v1/templates", template)

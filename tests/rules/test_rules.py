@@ -1,6 +1,7 @@
 """The rules that hold on every channel and in every way to send. Each exception says why it is one."""
 
 import json
+import re
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
@@ -136,6 +137,31 @@ async def test_opt_outs_and_suppressions(system):
     )
 
 
+async def test_unsubscribe_links(system):
+    """A link stops its category on the channel and at the address that got it. Only the recipient has it."""
+    link = re.compile(r"/unsubscribe/[\w-]+")
+
+    async def stops_the_next(cell):
+        assert await cell.outcome() == SENT
+        (path,) = set(link.findall(json.dumps(await arrives_once(cell))))
+        if cell.way is SINGLE:
+            places = await readers.everything(cell)
+            assert_hidden(places, path[:50])
+            for shown in set(link.findall(places["/v1/notifications/{id}/content"])):
+                assert "or a copy" in (await system.ask("POST", shown))[1]
+        if cell.traits.is_named:
+            await cell.move_to(new := cell.new_address())
+            assert new not in (await system.ask("GET", path))[1]
+        assert "You have unsubscribed" in (await system.ask("POST", path))[1]
+        assert await cell.outcome(SINGLE) == "category_switched_off"
+        if cell.traits.is_named:
+            cell.user_id = (await system.call("POST", "/v1/users", {cell.traits.field: cell.address}))["id"]
+            assert await cell.outcome(SINGLE) == "category_switched_off"
+
+    unless = NO_NOTIFICATION | {"SMTP": "it sends no template"}
+    await holds_everywhere(system, Case("link", stops_the_next, unless), category="offers", key="hooked")
+
+
 async def test_expiry(system):
     """A notification that expires while it waits is not sent. An expired one is not sent again."""
     tomorrow = datetime.now(UTC) + timedelta(days=1)
@@ -192,6 +218,7 @@ async def test_export_and_erasure(system):
         assert await cell.ending() in {"unknown_user", "user_erased", "cancelled"}
         if cell.address:
             await arrives_once(cell)
+            assert_hidden(await readers.callbacks(cell), cell.address)
         # The content of a broadcast is the same for everyone, so it stays.
         shared = {cell.word, cell.code} if cell.way.name == "broadcast" else set()
         kept = []
@@ -205,7 +232,9 @@ async def test_export_and_erasure(system):
         finally:
             assert not kept, kept
 
-    await holds_everywhere(system, Case("erased", is_exported_and_erased, NO_NOTIFICATION, by_address=True))
+    await holds_everywhere(
+        system, Case("erased", is_exported_and_erased, NO_NOTIFICATION), by_address=True, key="hooked"
+    )
 
 
 async def test_caps(system):

@@ -9,7 +9,8 @@ import msgspec
 import pytest
 
 from support.servers import SERVICE_SECRET, client_of
-from tidings.client.internal.links import TEST_USER, unsubscribe_path
+from tidings.client.internal.links import TEST_USER, preferences_path, unsubscribe_path
+from tidings.contracts.codes import Channel
 from tidings.users.app import open_app
 from tidings.users.settings import UsersSettings
 from users.pages import page_of
@@ -103,6 +104,61 @@ async def test_subscribing_again(
     assert "Unsubscribe" in undone.words
     assert after["email"] == before["email"]
     assert after["categories"].get(news, {}).get("email") in {None, True}
+
+
+@pytest.mark.parametrize("category", ["news", None])
+@pytest.mark.parametrize(
+    ("channel", "name"),
+    [(Channel.SMS, "Text messages"), (Channel.PUSH, "Push notifications"), (Channel.INBOX, "In the app")],
+)
+@pytest.mark.usefixtures("news")
+async def test_link_turns_off_its_own_channel(
+    users: httpx.AsyncClient, add_user: AddUser, channel: Channel, name: str, category: str | None
+) -> None:
+    """Each page names the channel, and none speaks of emails. Undoing turns it on again."""
+    user_id = await add_user()
+    path = unsubscribe_path(SERVICE_SECRET, UUID(user_id), category, channel=channel)
+    for method, form, off in (("GET", None, []), ("POST", None, [channel]), ("POST", {"resume": "1"}, [])):
+        words = page_of(await users.request(method, path, data=form)).words
+        assert name in words
+        assert "email" not in words.lower()
+        opt_outs = (await users.get(f"/users/{user_id}")).json()["opt_outs"]
+        assert [one["channel"] for one in opt_outs] == off
+
+
+@pytest.mark.parametrize(
+    ("channel", "field", "old", "new"),
+    [
+        (Channel.EMAIL, "email", "Former@example.com", "present@example.com"),
+        (Channel.SMS, "phone", "+447911123401", "+447911123402"),
+    ],
+)
+@pytest.mark.usefixtures("news")
+async def test_link_at_a_former_address(
+    users: httpx.AsyncClient, add_user: AddUser, *, channel: Channel, field: str, old: str, new: str
+) -> None:
+    """No page shows the user's new address. Choices also apply to whoever has the old one, now or later."""
+    user_id, successor = await add_user(**{field: new}), await add_user(**{field: old.lower()})
+    path = unsubscribe_path(SERVICE_SECRET, UUID(user_id), "news", channel=channel, address=old)
+    centre = page_of(await users.get(path)).links[0].removeprefix("..")
+    for one in (path, centre, link(user_id, "news"), preferences_path(SERVICE_SECRET, UUID(user_id))):
+        words = page_of(await users.get(one)).words
+        assert (old in words, new in words) == (one in {path, centre}, False)
+
+    async def is_off(one: str) -> bool:
+        return (await wishes(users, one))["categories"].get("news", {}).get(channel) is False
+
+    assert not await is_off(successor)  # the contact is cached from here on
+    await users.post(path, data=ONE_CLICK)
+    assert [await is_off(user_id), await is_off(successor)] == [True, True]
+    await users.post(path, data={"resume": "1"})
+    assert [await is_off(user_id), await is_off(successor)] == [False, False]
+    assert (await users.delete(f"/users/{successor}")).is_success
+    # The preference centre has no switches for text messages, because this installation sends none.
+    await users.post(
+        centre if channel is Channel.EMAIL else path, data={"was": "news/email", "shown": "news"}
+    )
+    assert await is_off(await add_user(**{field: old}))
 
 
 async def test_subscribing_again_to_one_category(

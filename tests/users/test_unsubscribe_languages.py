@@ -106,8 +106,8 @@ async def test_pages_name_sender_and_address(users: httpx.AsyncClient, add_user:
     """Users with several addresses see which one the page is about. Special characters in names stay text."""
     user_id = UUID(await add_user(locale="de", email="ada+b@example.com"))
     for path in (
-        unsubscribe_path(SERVICE_SECRET, user_id, "marketing"),
-        preferences_path(SERVICE_SECRET, user_id),
+        unsubscribe_path(SERVICE_SECRET, user_id, "marketing", address="ada+b@example.com"),
+        preferences_path(SERVICE_SECRET, user_id, address="ada+b@example.com"),
     ):
         page = page_of(await users.get(path))
         assert page.words.endswith("Von: Example & Sons An: ada+b@example.com")

@@ -1,27 +1,38 @@
 """Signed links for recipients, who need no login: their content, and their paths at the gateway."""
 
+import re
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
+from typing import TypeVar
 from uuid import UUID
 
+import msgspec
+
+from tidings.contracts.codes import Channel
+from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.kit.ids import now
-from tidings.kit.signed_links import InvalidLink, read, sign
+from tidings.kit.signed_links import InvalidLink, parts_of, read, read_bytes, seal, sign, sign_bytes, unseal
 
 UNSUBSCRIBE = "unsubscribe"
 PREFERENCES = "preferences"
 ENGAGEMENT = "engagement"
 
 TEST_USER = UUID(int=0)
-"""The user in the links of test notifications. A test key can read these links, so they open no real user."""
+"""The user in links that API keys can read, in test notifications and shown content. They open no one."""
 
 ENGAGEMENT_LIFETIME = timedelta(days=30)
 """A push service keeps a message for at most 28 days. Later clicks are of no interest."""
 
-# One letter each, and ids of 22 characters, so that links stay short. Earlier releases ignore `s`.
-_USER, _CATEGORY, _SENDER = "u", "c", "s"
+# One letter each, and ids of 22 characters, so that links stay short. Earlier releases ignore `s` and `a`.
+_USER, _CATEGORY, _SENDER, _ADDRESS = "u", "c", "s", "a"
 _NOTIFICATION, _DEVICE, _EXPIRES = "n", "d", "x"
+
+_IN_TEXT = re.compile(rf"((?:{UNSUBSCRIBE}|{PREFERENCES})(?:/|%2[Ff]))([A-Za-z0-9_-]{{40,}})")
+_BLANK = re.compile("x{40,}")
+
+Shown = TypeVar("Shown")
 
 
 class ExpiredLink(InvalidLink):
@@ -29,18 +40,35 @@ class ExpiredLink(InvalidLink):
 
 
 class LinkOfTest(InvalidLink):
-    """A valid token from a notification that was sent with a test key."""
+    """A token from a test notification, or from a copy of a message that is not the recipient's."""
 
 
 @dataclass(frozen=True, slots=True)
 class RecipientLink:
-    """The user of a link, and the category to unsubscribe from. Without a category, it is all email.
+    """The user of a link, and the category to unsubscribe from. Without a category, it is the whole channel.
 
-    `sender` is the id of the sender of the message. Links of earlier releases have none.
+    `sender` is the id of the sender of the message, and `address` is the email address or phone number that
+    got it. Links of earlier releases have neither, and their channel is email.
     """
 
     user_id: UUID
     category: str | None = None
+    sender: str | None = None
+    channel: Channel = Channel.EMAIL
+    address: str | None = None
+
+
+class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
+    """The content of a token, without names, because text messages are paid by their length.
+
+    Links in emails name their claims instead, so that earlier releases can read them. These releases would
+    turn off email for the link of another channel, so they must not be able to read it.
+    """
+
+    user: bytes
+    channel: Channel
+    category: str | None = None
+    sealed_address: bytes | None = None
     sender: str | None = None
 
 
@@ -52,37 +80,66 @@ class EngagementLink:
     device_id: UUID
 
 
-def unsubscribe_path(secret: str, user_id: UUID, category: str | None, sender: str | None = None) -> str:
-    """The path for unsubscribing from a category, or from all email, below the gateway's public URL.
+def unsubscribe_path(
+    secret: str,
+    user_id: UUID,
+    category: str | None,
+    sender: str | None = None,
+    *,
+    channel: Channel = Channel.EMAIL,
+    address: str | None = None,
+) -> str:
+    """The path for turning off a category on a channel, or the whole channel, below the gateway's public URL.
 
     GET shows a page and changes nothing. POST unsubscribes immediately (RFC 8058), so the URL can be used in
-    `List-Unsubscribe`. `sender` is the id of the sender of the message; None is the category's.
+    `List-Unsubscribe`. `sender` is the id of the sender of the message; None is the category's. The `address`
+    that gets the message is encrypted.
     """
-    return f"/unsubscribe/{sign(secret, UNSUBSCRIBE, _claims(user_id, category, sender))}"
+    return _path(secret, UNSUBSCRIBE, RecipientLink(user_id, category, sender, channel, address))
 
 
-def preferences_path(secret: str, user_id: UUID, sender: str | None = None) -> str:
+def preferences_path(
+    secret: str,
+    user_id: UUID,
+    sender: str | None = None,
+    *,
+    channel: Channel = Channel.EMAIL,
+    address: str | None = None,
+) -> str:
     """The path of a user's preferences page, below the gateway's public URL.
 
     The page shows the name and the categories of `sender`; None is the installation's own sender.
     """
-    return f"/preferences/{sign(secret, PREFERENCES, _claims(user_id, None, sender))}"
+    # The channel only says what kind of address it is. Without one, earlier releases can read the link.
+    link = RecipientLink(user_id, None, sender, channel if address else Channel.EMAIL, address)
+    return _path(secret, PREFERENCES, link)
 
 
 def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink:
     """Read the token in the last part of a path. `secrets`: the current secret, then earlier ones.
 
     Raises:
-        LinkOfTest: the token is from a test notification.
+        LinkOfTest: the token is from a test notification, or from a copy of a message.
         InvalidLink: the token was changed, or is for another purpose.
     """
-    claims = read(secrets, purpose, token)
-    if claims.get(_USER) == _short(TEST_USER):
-        raise LinkOfTest("The token is from a test notification")
-    try:
-        return RecipientLink(_long(claims[_USER]), claims.get(_CATEGORY), claims.get(_SENDER))
-    except (KeyError, ValueError) as error:
-        raise InvalidLink("The token is ours and names no user") from error
+    if _BLANK.fullmatch(token):
+        raise LinkOfTest("The token is from a copy of a message")
+    encoded, secret = read_bytes(secrets, purpose, token)
+    content = _decoded(encoded)
+    if content.user == TEST_USER.bytes:
+        raise LinkOfTest("The token is from a test notification, or from a copy of a message")
+    address = None
+    if content.sealed_address:
+        plain = unseal(secret, content.user, content.sealed_address)
+        address = f"+{int.from_bytes(plain)}" if _is_by_phone(content.channel) else plain.decode()
+    return RecipientLink(UUID(bytes=content.user), content.category, content.sender, content.channel, address)
+
+
+def with_inert_links(shown: Shown) -> Shown:
+    """A copy of a text or a structure for anyone but its recipient, in which the links open no user."""
+    encoded = msgspec.json.encode(shown).decode()
+    inert = _IN_TEXT.sub(_blanked, encoded)
+    return shown if inert == encoded else msgspec.json.decode(inert, type=type(shown))
 
 
 def engagement_path(secret: str, notification_id: UUID, device_id: UUID, *, at: datetime) -> str:
@@ -113,9 +170,54 @@ def read_engagement(secrets: Sequence[str], token: str) -> EngagementLink:
     return link
 
 
-def _claims(user_id: UUID, category: str | None, sender: str | None) -> dict[str, str]:
-    claims = {_USER: _short(user_id), _CATEGORY: category, _SENDER: sender}
-    return {name: value for name, value in claims.items() if value is not None}
+def _path(secret: str, purpose: str, link: RecipientLink) -> str:
+    sealed = _sealed(secret, link, link.address) if link.address else None
+    if link.channel is Channel.EMAIL:
+        claims = {
+            _USER: _short(link.user_id),
+            _CATEGORY: link.category,
+            _SENDER: link.sender,
+            _ADDRESS: None if sealed is None else urlsafe_b64encode(sealed).rstrip(b"=").decode("ascii"),
+        }
+        token = sign(secret, purpose, {name: value for name, value in claims.items() if value is not None})
+    else:
+        content = _Content(link.user_id.bytes, link.channel, link.category, sealed, link.sender)
+        token = sign_bytes(secret, purpose, msgspec.msgpack.encode(content))
+    return f"/{purpose}/{token}"
+
+
+def _sealed(secret: str, link: RecipientLink, address: str) -> bytes:
+    if _is_by_phone(link.channel):
+        number = int(re.sub("[^0-9]", "", address) or 0)
+        plain = number.to_bytes((number.bit_length() + 7) // 8)
+    else:
+        plain = address.encode()
+    # An inert link is as long as the real one, and says nothing else about the address.
+    return seal(secret, link.user_id.bytes, bytes(len(plain)) if link.user_id == TEST_USER else plain)
+
+
+def _is_by_phone(channel: Channel) -> bool:
+    return ADDRESS_FIELDS[channel].address == "phone"
+
+
+def _decoded(encoded: bytes) -> _Content:
+    try:
+        found = msgspec.msgpack.decode(encoded, type=_Content | dict[str, str])
+        if isinstance(found, _Content):
+            return found
+        sealed = urlsafe_b64decode(f"{found.get(_ADDRESS, '')}==")
+        user = _long(found[_USER]).bytes
+        return _Content(user, Channel.EMAIL, found.get(_CATEGORY), sealed, found.get(_SENDER))
+    except (KeyError, ValueError, msgspec.DecodeError) as error:
+        raise InvalidLink("The token names no user") from error
+
+
+def _blanked(found: re.Match[str]) -> str:
+    try:
+        _decoded(parts_of(found[2])[1])
+    except InvalidLink:  # a link of the application's own
+        return found[0]
+    return found[1] + "x" * len(found[2])
 
 
 def _short(identifier: UUID) -> str:

@@ -10,6 +10,7 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
+from tidings.client.internal.links import with_inert_links
 from tidings.contracts.codes import Reason
 from tidings.contracts.inbox import KeptInbox
 from tidings.contracts.inboxes import (
@@ -82,7 +83,8 @@ class ItemStore:
     ) -> ListedPage:
         """At most `limit` messages that arrived `before` a position, with the counts of the same moment.
 
-        Without a `selection`, archived messages are included. Only the recipient reads `with_secrets`.
+        Without a `selection`, archived messages are included. Only the recipient reads `with_secrets`,
+        which include their links to unsubscribe.
         """
         statement = _PAGE.format(selected="true" if selection is None else _SELECTED[selection])
         async with self._database.connection() as connection:
@@ -181,7 +183,7 @@ def _counts_in(row: asyncpg.Record) -> InboxCounts:
 
 def _item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
     kept = msgspec.json.decode(row["content"], type=KeptInbox)
-    content = kept if with_secrets else kept.without_secrets or kept
+    content = kept if with_secrets else with_inert_links(kept.without_secrets or kept)
     times = ("created_at", "expires_at", "seen_at", "read_at", "archived_at")
     return InboxItem(
         id=row["id"],

@@ -5,11 +5,10 @@ It has no side effects, so that it can run in a separate process.
 
 from collections.abc import Mapping, Sequence
 from typing import Any
-from uuid import UUID
 
 import msgspec
 
-from tidings.client.internal.links import preferences_path, unsubscribe_path
+from tidings.client.internal.links import TEST_USER, preferences_path, unsubscribe_path
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import RENDERED, Rendered
 from tidings.contracts.email import RenderedEmail
@@ -20,10 +19,10 @@ from tidings.rendering import Fault, Renderer, RenderError, check_variables, pic
 from tidings.templates.compiling.rules import field_faults
 from tidings.templates.previews.advice import render_warnings
 
-_NO_ONE = UUID(int=0)
+_BY_SMS: dict[str, Any] = {"channel": Channel.SMS, "address": "+447700900123"}
 PLACEHOLDERS = {
-    "unsubscribe_url": f"https://example.com{unsubscribe_path('example', _NO_ONE, 'marketing')}",
-    "preferences_url": f"https://example.com{preferences_path('example', _NO_ONE)}",
+    "unsubscribe_url": f"https://example.com{unsubscribe_path('example', TEST_USER, 'marketing', **_BY_SMS)}",
+    "preferences_url": f"https://example.com{preferences_path('example', TEST_USER, **_BY_SMS)}",
     "recipient_time_zone": "Europe/Lisbon",
 }
 """Examples of the values that depend on the recipient.

@@ -103,6 +103,26 @@ _SAME_ADDRESS = """
     where users.id = any($1) and twin.erased_at is null
 """
 
+_WITH_ADDRESS = """
+    select id, true as by_email from users where lower(email) = lower($1) and erased_at is null
+    union all
+    select id, false from users where phone = $1 and erased_at is null
+"""
+
+_REFUSE_AT_ADDRESS = f"""
+    insert into opt_outs (subject, channel, category)
+    select {DIGEST.format(pads="($2::bytea[])[1]", address="$1::text")}, * from unnest($3::text[], $4::text[])
+    order by 1, 2, 3
+    on conflict do nothing
+"""  # noqa: S608 - the same
+
+_LIFT_AT_ADDRESS = f"""
+    delete from opt_outs using unnest($3::text[], $4::text[]) as said (channel, category)
+    where opt_outs.channel = said.channel and opt_outs.category = said.category and subject in (
+        select {DIGEST.format(pads="pads", address="$1::text")} from unnest($2::bytea[]) as pads
+    )
+"""  # noqa: S608 - the same
+
 _FORGET_PERSON = "delete from opt_outs where subject = uuid_send($1)"
 
 _TAKE_UNSPREAD = """
@@ -129,9 +149,17 @@ class OptOuts:
         row = await connection.fetchrow(_READ, user_id, self.keys)
         return [] if row is None else refusals(row["refused"], row["devices"])
 
-    async def note(self, connection: Connection, user_id: UUID, said: Collection[Choice]) -> None:
-        """Store choices of a recipient: opt-outs or opt-ins. The newest one applies."""
+    async def note(
+        self, connection: Connection, user_id: UUID, said: Collection[Choice], address: str | None = None
+    ) -> None:
+        """Store choices of a recipient: opt-outs or opt-ins. The newest one applies.
+
+        They also apply to `address`, an email address or a phone number that the user may not have any more.
+        """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
+        if address:
+            rows += await connection.fetch(_WITH_ADDRESS, address)
+            await self._note_at(connection, address, said)
         ids = {user_id, *(row["id"] for row in rows)}
         by_email = {user_id, *(row["id"] for row in rows if row["by_email"])}
         if refused := [choice for choice in said if not choice.wanted]:
@@ -175,6 +203,14 @@ class OptOuts:
                 await self.spread(connection, ids)
             if len(ids) < SPREAD_AT_ONCE:
                 return
+
+    async def _note_at(self, connection: Connection, address: str, said: Collection[Choice]) -> None:
+        for statement, wanted in ((_REFUSE_AT_ADDRESS, False), (_LIFT_AT_ADDRESS, True)):
+            choices = [
+                one for one in said if one.wanted == wanted and ("@" in address or one.channel in BY_PHONE)
+            ]
+            if choices:
+                await connection.execute(statement, address, self.keys, *_columns(choices))
 
     async def _lift(
         self, connection: Connection, ids: Collection[UUID], wanted: Collection[Choice], *, by: UUID

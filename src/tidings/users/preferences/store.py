@@ -83,11 +83,13 @@ class PreferencesStore:
         *,
         actor: str,
         edit: Callable[[Preferences], NewPreferences] | None = None,
+        address: str | None = None,
         if_match: str | None = None,
     ) -> Preferences:
         """Turn switches as the recipient chose them; returns the new preferences.
 
-        `edit` is for callers who change more than these. Raises the same errors as `change`.
+        `edit` is for callers who change more than these. `address` got the message whose link the recipient
+        followed. Raises the same errors as `change`.
         """
         async with self._database.transaction() as connection:
             row = await lock_user(connection, user_id)
@@ -98,7 +100,7 @@ class PreferencesStore:
             # Recipients can only make valid choices. An opt-out is stored even if its category or sender is
             # deleted at the same time.
             new = await _checked(connection, edit(held), held) if edit else chosen(held, choices)
-            await self._opt_outs.note(connection, user_id, choices)
+            await self._opt_outs.note(connection, user_id, choices, address)
             stored = chosen(new, await self._opt_outs.read(connection, user_id))
             # Without this field, the entry would look like one of the first release, which did not store it.
             detail = {"refused": [_name(one) for one in choices if not one.wanted and one not in refused]}

@@ -8,6 +8,7 @@ from litestar.params import FromPath
 from litestar.types import ControllerRouterHandler
 
 from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, LinkOfTest
+from tidings.contracts.codes import Channel
 from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
@@ -41,9 +42,9 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
     form = await request.form()
     visit = await preference_centre.open(UNSUBSCRIBE, token)
     if RESUME in form:
-        after = await preference_centre.resume_email(visit)
-        return _unsubscribe_page(request, after, preference_centre, resumed=after.gets_email)
-    after = await preference_centre.stop_email(visit, one_click=form.get("List-Unsubscribe") == "One-Click")
+        after = await preference_centre.resume(visit)
+        return _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
+    after = await preference_centre.stop(visit, one_click=form.get("List-Unsubscribe") == "One-Click")
     return _unsubscribe_page(request, after, preference_centre, 409 if after.always_gets else 200)
 
 
@@ -75,14 +76,15 @@ def _unsubscribe_page(
     *,
     resumed: bool = False,
 ) -> Response[str]:
-    language = _language(request, visit.user.locale)
+    language = _language(request, visit.user.locale).about(visit.channel)
     heading, text = (language.words.resumed, None) if resumed else _said(visit, language.words)
     values = {
         "heading": _naming(visit.sender, heading),
         "text": text and _naming(visit.sender, text),
-        "address": visit.user.email,
+        "address": visit.address,
+        "channel": None if visit.channel is Channel.EMAIL else language.channels[visit.channel],
         "category": named(visit.category, language, visit.user.locale) if visit.category else None,
-        "asks": visit.gets_email and not visit.always_gets,
+        "asks": visit.gets_them and not visit.always_gets,
         "offers_undo": visit.can_resume and not visit.always_gets,
         "resume": RESUME,
         # Relative, so that it is also right where a proxy serves the gateway below a path of its own.
@@ -96,7 +98,7 @@ def _said(visit: RecipientVisit, message: Words) -> tuple[str, str]:
     if visit.always_gets:
         return message.always_sent, message.always_sent_explained
     only_sender = _is_one_of_several(visit.sender)
-    match visit.gets_email, visit.category:
+    match visit.gets_them, visit.category:
         case True, None if only_sender:
             return message.stop_sender, message.sender_explained
         case True, None:
@@ -125,7 +127,7 @@ def _preferences_page(request: PageRequest, visit: RecipientVisit, *, saved: boo
     labels = [(channel, language.channels[channel]) for channel in visit.channels]
     values = {
         "saved": saved,
-        "address": visit.user.email or visit.user.phone,
+        "address": visit.address,
         "channels_legend": _naming(visit.sender, legend),
         "channels": [
             {"name": channel, "label": label, "id": channel, "on": chosen.allow(visit.sender.id, channel)}

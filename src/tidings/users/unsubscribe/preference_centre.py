@@ -26,9 +26,10 @@ log = structlog.get_logger(__name__)
 
 
 class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
-    """A recipient who followed a link. Without a `category`, the link is about all emails of the `sender`.
+    """A recipient who followed a link. Without a `category`, the link is about the whole `channel`.
 
-    If the category was deleted, the link is also about all emails, so that unsubscribing still works.
+    If the category was deleted, the link is also about the whole channel, so that unsubscribing still works.
+    `address` got the message. Pages show no other, because the user's current one may be someone else's.
     `categories` are those of the sender, and those that belong to no sender. `channels` have switches.
     """
 
@@ -37,27 +38,29 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     sender: PageSender
     categories: Sequence[Category]
     channels: Sequence[Channel]
+    channel: Channel
+    address: str | None
     category: Category | None = None
 
     @property
     def always_gets(self) -> bool:
-        """Whether the emails that the link is about cannot be turned off."""
+        """Whether the messages that the link is about cannot be turned off."""
         return self.category is not None and self.category.required
 
     @property
-    def gets_email(self) -> bool:
-        """Whether the recipient currently gets the emails that the link is about."""
-        allowed = self.preferences.allow(self.sender.id, Channel.EMAIL)
-        return allowed and (self.category is None or self.category.wanted(self.preferences, Channel.EMAIL))
+    def gets_them(self) -> bool:
+        """Whether the recipient currently gets the messages that the link is about."""
+        allowed = self.preferences.allow(self.sender.id, self.channel)
+        return allowed and (self.category is None or self.category.wanted(self.preferences, self.channel))
 
     @property
     def can_resume(self) -> bool:
-        """Whether one click brings the emails back.
+        """Whether one click brings the messages back.
 
-        It does not if both the category and all emails are off.
+        It does not if both the category and the whole channel are off.
         """
-        allowed = self.preferences.allow(self.sender.id, Channel.EMAIL)
-        return not self.gets_email and (self.category is None or allowed)
+        allowed = self.preferences.allow(self.sender.id, self.channel)
+        return not self.gets_them and (self.category is None or allowed)
 
 
 class PreferenceCentre:
@@ -109,6 +112,8 @@ class PreferenceCentre:
                 key=lambda category: (category.required, category.id),
             ),
             channels=self._channels,
+            channel=link.channel,
+            address=link.address,
             category=category,
         )
 
@@ -125,8 +130,8 @@ class PreferenceCentre:
             id=sender_id, name=found.name, logo_url=found.logo_url, color=found.color, others=others
         )
 
-    async def stop_email(self, visit: RecipientVisit, *, one_click: bool) -> RecipientVisit:
-        """Turn off the emails that the link is about, immediately. Repeating it is harmless.
+    async def stop(self, visit: RecipientVisit, *, one_click: bool) -> RecipientVisit:
+        """Turn off the messages that the link is about, immediately. Repeating it is harmless.
 
         `one_click`: the email program sent the request (RFC 8058), and the user saw none of our pages.
         """
@@ -139,12 +144,13 @@ class PreferenceCentre:
             user_id=str(visit.user.id),
             category=category,
             sender=visit.sender.id,
+            channel=visit.channel,
             one_click=one_click,
         )
         return msgspec.structs.replace(visit, preferences=preferences)
 
-    async def resume_email(self, visit: RecipientVisit) -> RecipientVisit:
-        """Turn the emails that the link is about on again, for recipients who stopped them by mistake."""
+    async def resume(self, visit: RecipientVisit) -> RecipientVisit:
+        """Turn the messages that the link is about on again, for recipients who stopped them by mistake."""
         if not visit.can_resume:
             return visit
         preferences = await self._choose(visit, wanted=True)
@@ -153,14 +159,14 @@ class PreferenceCentre:
         return msgspec.structs.replace(visit, preferences=preferences)
 
     async def _choose(self, visit: RecipientVisit, *, wanted: bool) -> Preferences:
-        """Turn the emails that the link is about on or off."""
+        """Turn the messages that the link is about on or off."""
 
         def said(held: Preferences) -> list[Choice]:
             if visit.category is None:
-                return visit.sender.everything(held, Channel.EMAIL, wanted=wanted)
-            return [Choice(channel=Channel.EMAIL, category=visit.category.id, wanted=wanted)]
+                return visit.sender.everything(held, visit.channel, wanted=wanted)
+            return [Choice(channel=visit.channel, category=visit.category.id, wanted=wanted)]
 
-        return await self._preferences.choose(visit.user.id, said, actor=RECIPIENT)
+        return await self._preferences.choose(visit.user.id, said, actor=RECIPIENT, address=visit.address)
 
     async def save(self, visit: RecipientVisit, sent: Submitted) -> RecipientVisit:
         """Store the choices from the preference centre."""
@@ -168,6 +174,7 @@ class PreferenceCentre:
             visit.user.id,
             lambda held: turned(held, visit.categories, visit.channels, sent, visit.sender),
             actor=RECIPIENT,
+            address=visit.address,
         )
         log.info("preferences_saved", user_id=str(visit.user.id))
         return msgspec.structs.replace(visit, preferences=preferences)
@@ -175,4 +182,6 @@ class PreferenceCentre:
     def preferences_path(self, visit: RecipientVisit) -> str:
         """The path of the visitor's preference centre."""
         sender = None if visit.sender.id == DEFAULT_SENDER else visit.sender.id
-        return preferences_path(self._secrets[0], visit.user.id, sender)
+        return preferences_path(
+            self._secrets[0], visit.user.id, sender, channel=visit.channel, address=visit.address
+        )

@@ -18,6 +18,18 @@ MAX_ACCEPTED = 20
 """Number of languages that are read from `Accept-Language`; browsers send fewer than ten."""
 
 
+class MessageWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The texts of the unsubscribe page that fit every channel. The page names the channel below them."""
+
+    stop: str
+    explained: str
+    stopped: str
+    resume: str
+    resumed: str
+    always_sent: str
+    always_sent_explained: str
+
+
 class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """All texts of the pages. If a language file lacks one, it does not load.
 
@@ -57,6 +69,7 @@ class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     failed_explained: str
     sender: str
     address: str
+    messages: MessageWords
     built_in: dict[str, CategoryWords]
 
 
@@ -67,6 +80,23 @@ class Language(msgspec.Struct, frozen=True, kw_only=True):
     direction: Literal["ltr", "rtl"]
     words: Words
     channels: dict[Channel, str]
+
+    def about(self, channel: Channel) -> "Language":
+        """The language with the texts for unsubscribing on a channel. Only email has its own."""
+        if channel is Channel.EMAIL:
+            return self
+        general = self.words.messages
+        words = msgspec.structs.replace(
+            self.words,
+            **dict.fromkeys(("stop_category", "stop_email", "stop_sender"), general.stop),
+            **dict.fromkeys(("category_explained", "email_explained", "sender_explained"), general.explained),
+            **dict.fromkeys(("category_stopped", "email_stopped", "sender_stopped"), general.stopped),
+            resume=general.resume,
+            resumed=general.resumed,
+            always_sent=general.always_sent,
+            always_sent_explained=general.always_sent_explained,
+        )
+        return msgspec.structs.replace(self, words=words)
 
 
 def language_for(locale: str | None, accept_language: str) -> Language:
