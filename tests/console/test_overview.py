@@ -221,3 +221,14 @@ def test_overview_lists_warnings_after_errors_and_each_provider_once():
         ("ses is unavailable", "", True),
         ("An email domain has a problem", "DKIM: There is no key. Set one", False),
     ]
+
+
+def test_overview_links_to_a_paused_broadcast():
+    """The doctor's finding about a broadcast leads to the page of the broadcast."""
+    paused = Subject(Area.SERVICES, "broadcast 0199").warning("“Sale” was paused automatically", "Resume it")
+    (need,) = of_diagnosis(Diagnosis(severity=Severity.WARNING, checked_at=NOON, findings=[paused]))
+    assert (need.words, need.link, need.detail) == (
+        "A broadcast is paused",
+        "/broadcasts/0199",
+        paused.detail,
+    )

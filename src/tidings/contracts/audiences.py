@@ -175,6 +175,12 @@ class Reachable(Outgoing, frozen=True, kw_only=True):
     address_keys: dict[UUID, str]
 
 
+class AddressKeysQuery(Incoming, frozen=True, kw_only=True):
+    """A request for the `address_key` of each of these email addresses or phone numbers."""
+
+    addresses: Annotated[list[str], Meta(max_length=MAX_SLICE)]
+
+
 class AudienceReachQuery(Incoming, frozen=True, kw_only=True):
     """A request to count the users of an audience who can get notifications of a category on a channel.
 

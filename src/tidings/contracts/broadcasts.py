@@ -76,6 +76,9 @@ class BroadcastOutcome(StrEnum):
     SKIPPED = "skipped"
 
 
+PAUSED_SUBJECT: Final = "broadcast "
+"""The doctor's finding about a paused broadcast has this subject, followed by the id."""
+
 OUTCOMES: Final[Mapping[Status, BroadcastOutcome]] = {
     Status.ACCEPTED: BroadcastOutcome.WAITING,
     Status.SCHEDULED: BroadcastOutcome.WAITING,
@@ -164,8 +167,9 @@ class NewBroadcast(Incoming, frozen=True, kw_only=True):
         Meta(
             ge=0,
             le=1,
-            description="The broadcast is paused if more than this share of the first 1,000 notifications "
-            "bounce, are rejected, cannot be rendered or are reported as spam. 1 turns this off",
+            description="The broadcast is paused if more than this share of the notifications with an "
+            "outcome bounce, are rejected, cannot be rendered or are reported as spam, among the first or "
+            "the latest 1,000. At least 10 must fail, or more than this share of 1,000. 1 turns this off",
         ),
     ] = 0.05
     confirm_required: Annotated[

@@ -16,7 +16,7 @@ from support.polling import eventually
 from support.servers import PATIENCE
 from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
-from tidings.contracts.messages import StatusReport
+from tidings.contracts.messages import RecordedRecipient, StatusReport
 from tidings.contracts.queues import STATUS_QUEUE, topology
 from tidings.delivery.ledger import open_ledger
 from tidings.kit.broker import open_broker
@@ -149,9 +149,13 @@ class Caster:
         notifications: Sequence[dict[str, Any]],
         status: Status = Status.SENT,
         reason: Reason | None = None,
+        address: str | None = None,
     ) -> None:
-        """Report the same outcome for all notifications."""
+        """Report the same outcome for all notifications, and the address that was used."""
         events = [step(UUID(one["id"]), status, reason=reason) for one in notifications]
+        if address is not None:
+            used = RecordedRecipient(address=address)
+            events = [msgspec.structs.replace(one, recipient=used) for one in events]
         body = msgspec.json.encode(StatusReport(events=events))
         await self.broker.publish(STATUS_QUEUE, [Message(str(UUID(int=next(_numbers))), body)])
 

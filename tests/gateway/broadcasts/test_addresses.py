@@ -5,8 +5,10 @@ from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import asyncpg
+import pytest
 
 from gateway.broadcasts.conftest import Audience, Caster
+from support.polling import eventually
 from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
 
@@ -111,3 +113,74 @@ async def test_holder_of_a_shared_address_is_erased(
     await caster.report([made])
     await caster.wait_for(broadcast_id, "finished", people=2, sent=1, skipped=1)
     assert made["user_id"] == other
+
+
+async def test_next_users_take_over_a_shared_address(caster: Caster, audience: Audience, world: World):
+    """After a frequency cap and an email to a new address, the third user gets it at the old one."""
+    shared, new = fresh_address(), fresh_address()
+    capped, moving, third, _ = await audience.join(*[{"email": shared}] * 4)
+    broadcast_id = await caster.send(audience)
+    await caster.report(await caster.created(broadcast_id, 1), Status.SUPPRESSED, Reason.FREQUENCY_CAPPED)
+    newest, _ = await caster.created(broadcast_id, 2)
+    await move(world, moving, new)
+    await caster.report([newest], address=new)
+    made = await caster.created(broadcast_id, 3)
+    assert [one["user_id"] for one in made] == [third, moving, capped]
+    await caster.report(made[:1], address=shared.upper())
+    await caster.wait_for(broadcast_id, "finished", people=4, sent=2, skipped=2)
+
+
+async def test_users_of_a_shared_address_move_together(caster: Caster, audience: Audience, world: World):
+    """If both users move while the notification waits, their new address gets one email."""
+    new, ids = fresh_address(), await audience.join(*[{"email": fresh_address()}] * 2)
+    broadcast_id = await caster.send(audience)
+    made = await caster.created(broadcast_id, 1)
+    for user_id in ids:
+        await move(world, user_id, new)
+    await caster.report(made, address=new)
+    await caster.wait_for(broadcast_id, "finished", people=2, sent=1, skipped=1)
+
+
+@pytest.mark.parametrize(
+    "events",
+    [
+        [(Status.RETRYING, Reason.OUTCOME_UNKNOWN), (Status.SUPPRESSED, Reason.CATEGORY_SWITCHED_OFF)],
+        [(Status.FAILED, Reason.RECIPIENT_REFUSED)],
+        [(Status.CANCELLED, None)],
+    ],
+)
+async def test_shared_address_is_not_tried_again(caster: Caster, audience: Audience, events: list):
+    """No user takes over if the email may have arrived, the address rejects it, or a person cancels it."""
+    shared = fresh_address()
+    await audience.join(*[{"email": shared}] * 2)
+    broadcast_id = await caster.send(audience)
+    made = await caster.created(broadcast_id, 1)
+    for status, reason in events:
+        await caster.report(made, status, reason, shared)
+        await eventually(lambda status=status: caster.notifications(broadcast_id, status=status.value))
+    await caster.wait_for(broadcast_id, "finished", people=2)
+    assert len(await caster.notifications(broadcast_id)) == 1
+
+
+async def test_holders_are_erased_after_their_notifications_were_created(
+    caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection
+):
+    """The next user takes over from an erased user, unless the email was sent before the erasure."""
+    ids = await audience.join(*[{"email": fresh_address()} for _ in range(3)] * 2)
+    holders, others = ids[:3], ids[3:]
+    broadcast_id = await caster.send(audience)
+    made = {one["user_id"]: one for one in await caster.created(broadcast_id, 3)}
+    sent, capped, waiting = (made[user_id] for user_id in holders)
+    await caster.report([sent])
+    await caster.report([capped], Status.SUPPRESSED, Reason.FREQUENCY_CAPPED)
+    await caster.report([waiting], Status.PARKED, Reason.QUIET_HOURS)
+    await caster.wait_for(broadcast_id, sent=1, on_hold=1, skipped=4)
+    for user_id in holders:
+        assert (await world.users.http.delete(f"/users/{user_id}")).is_success
+    forgotten = "select not exists (select from broadcast_recipients where user_id = any($1::uuid[]))"
+    await eventually(lambda: admin.fetchval(forgotten, holders))
+    await caster.report([waiting], Status.FAILED, Reason.UNKNOWN_USER)
+    later = (await caster.created(broadcast_id, 5))[:2]
+    assert {one["user_id"] for one in later} == set(others[1:])
+    await caster.report(later)
+    await caster.wait_for(broadcast_id, "finished", people=6, sent=3, failed=1, skipped=2)

@@ -8,6 +8,7 @@ import asyncpg
 import httpx
 
 from gateway.broadcasts.conftest import Audience, Caster, people
+from support.polling import eventually
 from support.servers import PATIENCE, open_schema, provision
 from support.world import World
 from tidings.client.http import ServiceHttp, open_session
@@ -215,7 +216,7 @@ async def test_users_service_rejects_the_gateway(
 
 
 async def test_too_many_refusals(caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection):
-    """If over 5 % of its first 1,000 notifications fail, a broadcast is paused until a person resumes it."""
+    """If over 5 % of its notifications fail, a broadcast is paused until a person resumes it."""
     broadcast_id = await caster.send(audience, send_at=TOMORROW)
     # An earlier pause for another reason makes no difference.
     path = f"/audiences/{audience.id}"
@@ -230,15 +231,57 @@ async def test_too_many_refusals(caster: Caster, audience: Audience, world: Worl
     await caster.change(broadcast_id, "resume")
     await admin.execute(START, UUID(broadcast_id))
     made = await caster.created(broadcast_id, 53)
-    await caster.report(made[:10], Status.FAILED, Reason.RECIPIENT_REFUSED)
-    await caster.report(made[10:15], Status.FAILED, Reason.CONTENT_REFUSED)
-    await caster.report(made[15:20], Status.FAILED, Reason.RENDER_FAILED)
-    await caster.report(made[20:40], Status.BOUNCED, Reason.HARD_BOUNCE)
-    await caster.report(made[40:51])
-    await caster.report(made[40:51], Status.SENT, Reason.COMPLAINED)
+    await caster.report(made[:2], Status.FAILED, Reason.RECIPIENT_REFUSED)
+    await caster.report(made[2:4], Status.FAILED, Reason.CONTENT_REFUSED)
+    await caster.report(made[4:6], Status.FAILED, Reason.RENDER_FAILED)
+    await caster.report(made[6:9], Status.BOUNCED, Reason.HARD_BOUNCE)
+    await caster.report(made[9:20])
+    await caster.wait_for(broadcast_id, "running", failed=9, sent=11)
+    await caster.report(made[9:10], Status.SENT, Reason.COMPLAINED)
     found = await caster.wait_for(broadcast_id, "paused")
-    assert found["status_because"].startswith("51 of the first 1,000 notifications bounced")
+    assert found["status_because"].startswith("10 of the first 20 notifications with an outcome bounced")
+    findings = (await caster.http.get("/v1/diagnosis")).json()["findings"]
+    (named,) = [one for one in findings if one["subject"] == f"broadcast {broadcast_id}"]
+    assert (named["severity"], found["status_because"] in named["detail"]) == ("warning", True)
+    assert broadcast_id not in (await caster.http.get("/metrics")).text
+    await caster.created(broadcast_id, 20)
     await caster.change(broadcast_id, "resume")
     made = await caster.created(broadcast_id, 53)
     await caster.report([one for one in made if not one["settled"]])
-    await caster.wait_for(broadcast_id, "finished", people=53, failed=40, sent=13)
+    await caster.wait_for(broadcast_id, "finished", people=53, failed=9, sent=44)
+
+
+async def test_refusals_after_the_first_thousand(
+    caster: Caster, audience: Audience, admin: asyncpg.Connection
+):
+    """A block that begins late pauses a broadcast, too."""
+    await audience.fill(*people(1_061))
+    broadcast_id = await caster.send(audience)
+    every = (
+        "select array_agg(id order by id) from notifications where broadcast_id = $1 having count(*) = 1061"
+    )
+    await eventually(lambda: admin.fetchval(every, UUID(broadcast_id)))
+    made = [{"id": str(one)} for one in await admin.fetchval(every, UUID(broadcast_id))]
+    await caster.report(made[:1_000])
+    await caster.wait_for(broadcast_id, sent=1_000)
+    await caster.report(made[1_000:-1], Status.FAILED, Reason.CONTENT_REFUSED)
+    found = await caster.wait_for(broadcast_id, "paused")
+    assert found["status_because"].startswith("60 of the latest 1,000 notifications")
+
+
+async def test_paused_broadcast_with_nothing_left_finishes(
+    caster: Caster, audience: Audience, admin: asyncpg.Connection
+):
+    """If workers were already sending the last notifications at the pause, the broadcast finishes."""
+    await audience.join(*people(1) * 2)
+    broadcast_id = await caster.send(audience)
+    made = await caster.created(broadcast_id, 1)
+    # As if a worker had kept the notification during the pause.
+    pause = (
+        "update broadcasts set status = 'paused', status_because = 'Failures', due_at = null where id = $1"
+    )
+    await admin.execute(pause, UUID(broadcast_id))
+    await caster.report(made, Status.FAILED, Reason.CONTENT_REFUSED)
+    await caster.wait_for(broadcast_id, "paused", failed=1)
+    await admin.execute("update broadcasts set due_at = now() where id = $1", UUID(broadcast_id))
+    assert (await caster.wait_for(broadcast_id, "finished", skipped=1))["status_because"] is None

@@ -43,6 +43,13 @@ async def warnings(caster: Caster, audience: Audience, notification: dict[str, A
         (email(text=LINK), []),
         (email(html=f'<a href="{LINK}">Unsubscribe</a>'), []),
         (email(text=LINK, html="<p>Sale</p>"), [(NO_LINK, "content.email.html")]),
+        (email(html=f"<p>Sale</p><!-- {LINK} -->"), [(NO_LINK, "content.email.html")]),
+        (email(html=f'<!--[if !mso]><!--><a href="{LINK}">Stop</a><!--<![endif]-->'), []),
+        (
+            email(html=f'<a href="http://{LINK}">Stop</a>'),
+            [("broken_unsubscribe_link", "content.email.html")],
+        ),
+        (email(text=f"{{% if vip %}}Hello{{% endif %}} {LINK}"), [("unfilled_tag", "content.email.text")]),
         (email("security", text="Change your password"), []),
         (email(None, text=LINK), [("default_category", "category")]),
         (
@@ -64,6 +71,7 @@ async def test_warnings_about_own_content(
     [
         ("marketing", "{{ preferences_url }}", []),
         ("marketing", "Angebot", [(NO_LINK, "template_id")]),
+        ("marketing", f"https://{LINK}", [("broken_unsubscribe_link", "template_id")]),
         ("general", LINK, [("default_category", "template_id")]),
     ],
 )
@@ -75,6 +83,23 @@ async def test_warnings_about_a_template(
     content = {locale: {"email": {"subject": "News", "text": text}} for locale, text in texts.items()}
     await world.templates.add("/templates", {"id": audience.id, "category": category, "content": content})
     assert await warnings(caster, audience, {"content": None, "template_id": audience.id}) == expected
+
+
+async def test_link_in_a_comment_of_a_template(caster: Caster, audience: Audience, world: World):
+    """A link in an HTML comment is not visible."""
+    content = {"en": {"email": {"subject": "News", "text": LINK, "html": f"<p>Sale</p><!-- {LINK} -->"}}}
+    await world.templates.add("/templates", {"id": audience.id, "category": "marketing", "content": content})
+    notification = {"content": None, "template_id": audience.id}
+    assert await warnings(caster, audience, notification) == [(NO_LINK, "template_id")]
+
+
+async def test_tags_that_need_a_template(caster: Caster, audience: Audience):
+    """The warning about other tags quotes them, on any channel."""
+    content = {"push": {"title": "Sale", "body": "Hello {{ person.name }}: {{ preferences_url }}"}}
+    notification = {"channel": "push", "content": content, "category": "marketing"}
+    (only,) = (await caster.post(audience, dry_run=True, notification=notification)).json()["warnings"]
+    assert (only["code"], only["field"]) == ("unfilled_tag", "$.notification.content.push.body")
+    assert "`{{ person.name }}`, `{{ preferences_url }}`" in only["message"]
 
 
 @pytest.mark.parametrize("field", [{}, {"fill_unsubscribe_url": True}])

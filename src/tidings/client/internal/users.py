@@ -13,6 +13,7 @@ from redis.exceptions import RedisError
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.audiences import (
+    AddressKeysQuery,
     AudienceReach,
     AudienceReachQuery,
     AudienceSlice,
@@ -321,6 +322,15 @@ class UsersClient:
             RemoteUnavailable: the user service is not responding.
         """
         return (await self._http.call("POST", "/reachable-users", body=query)).read(Reachable)
+
+    async def address_keys(self, query: AddressKeysQuery) -> dict[str, str]:
+        """The key of each address.
+
+        Raises:
+            RemoteProblem: a 404 of an earlier release.
+            RemoteUnavailable: the user service is not responding.
+        """
+        return (await self._http.call("POST", "/address-keys", body=query)).read(dict[str, str])
 
     async def _look_up(self, user_ids: Sequence[str]) -> Sequence[Contact | None]:
         wanted = dict.fromkeys(user_ids)

@@ -8,6 +8,7 @@ from typing import Final
 from tidings.console.dead_letters.causes import causes_of
 from tidings.console.layout.words import in_words
 from tidings.console.providers.rules import standing_of
+from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
 from tidings.contracts.codes import Reason
 from tidings.contracts.dead_letters import DeadLetterGroups
@@ -49,7 +50,10 @@ class AttentionItem:
 def of_diagnosis(diagnosis: Diagnosis) -> Iterable[AttentionItem]:
     """The doctor's errors and warnings, each with its remedy."""
     for one in diagnosis.findings:
-        if one.severity in {Severity.ERROR, Severity.WARNING}:
+        if one.subject.startswith(PAUSED_SUBJECT):
+            link = f"/broadcasts/{one.subject.removeprefix(PAUSED_SUBJECT)}"
+            yield AttentionItem("A broadcast is paused", link=link, detail=one.detail, bad=False)
+        elif one.severity in {Severity.ERROR, Severity.WARNING}:
             yield AttentionItem(
                 _HEADINGS[one.area],
                 link=_PAGES.get(one.area),

@@ -1,7 +1,7 @@
 """Gives each address of a broadcast to one recipient who can get the notification there.
 
 The first user with an address holds it, and the others are skipped. Addresses and opt-outs change while a
-broadcast runs, so this is checked again when it is a recipient's turn.
+broadcast runs, so this is checked again when it is a recipient's turn, and at the end (ending.py).
 """
 
 from collections import Counter
@@ -41,6 +41,18 @@ async def settle_addresses(
     return [one for one in due if one["user_id"] not in skipped]
 
 
+async def move_holders(connection: Connection, broadcast_id: UUID, used: Mapping[UUID, UUID | None]) -> None:
+    """Pass on addresses that got no notification from their holders.
+
+    `used` has the address that each holder's notification went to instead, if any. The holder then holds that
+    one, so that it gets no second notification.
+    """
+    released = await connection.fetch(_RELEASE_ADDRESSES, broadcast_id, list(used))
+    moved = {used[row["address"]]: row["user_id"] for row in released if used[row["address"]]}
+    await connection.execute(_CLAIM, broadcast_id, list(moved.values()), list(moved))
+    await pass_on(connection, broadcast_id, list(used))
+
+
 async def pass_on(connection: Connection, broadcast_id: UUID, addresses: Sequence[UUID]) -> None:
     """Make the users due who were skipped for addresses that their holders have released."""
     again = await connection.fetchval(_MAKE_DUE, broadcast_id, addresses)
@@ -57,6 +69,18 @@ async def _count_skipped(connection: Connection, broadcast_id: UUID, change: int
 _RELEASE = """
 insert into broadcast_recipients (broadcast_id, user_id) select $1, unnest($2::uuid[])
 on conflict (user_id, broadcast_id) do update set address = null
+"""
+_RELEASE_ADDRESSES = """
+with holders as materialized (
+    select found.* from unnest($2::uuid[]) as unused (address) cross join lateral (
+        select user_id, address from broadcast_recipients
+        where broadcast_id = $1 and address = unused.address for update
+    ) as found
+), released as (
+    insert into broadcast_recipients (broadcast_id, user_id) select $1, user_id from holders
+    on conflict (user_id, broadcast_id) do update set address = null
+)
+select * from holders
 """
 _CLAIM = """
 insert into broadcast_recipients (broadcast_id, user_id, address)
@@ -87,7 +111,8 @@ with sharing as materialized (
 ), due as (
     insert into broadcast_recipients as r (broadcast_id, user_id) select $1, user_id from sharing
     on conflict (user_id, broadcast_id) do update
-    set skipped = null, due_at = r.shared_due_at, shared_address = null, shared_due_at = null
+    set skipped = null, due_at = r.shared_due_at, shared_address = null, shared_due_at = null,
+        holder_notification = null
 )
 select count(*) from sharing
 """

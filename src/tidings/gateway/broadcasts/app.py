@@ -9,6 +9,7 @@ from tidings.gateway.accept.acceptance import Acceptance
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.broadcasts.checks import RunningChecks
 from tidings.gateway.broadcasts.counts import CountStore
+from tidings.gateway.broadcasts.ending import BroadcastEnding
 from tidings.gateway.broadcasts.halting import BroadcastHalter
 from tidings.gateway.broadcasts.listing import AudienceLister
 from tidings.gateway.broadcasts.planner import BroadcastPlanner
@@ -37,11 +38,12 @@ async def open_broadcasts(
     users: UsersClient,
 ) -> AsyncIterator[list[object]]:
     """Work on broadcasts while the block runs. Yields the objects that the routes need."""
+    ending = BroadcastEnding(users, outbox)
     workers = BroadcastWorkers(
         database,
         AudienceLister(database, users, outbox),
-        BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), outbox),
-        BroadcastHalter(database, canceller, outbox),
+        BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, outbox),
+        BroadcastHalter(database, canceller, ending, outbox),
     )
     async with background(
         *workers.works(),

@@ -9,7 +9,8 @@ from uuid import UUID
 
 from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.gateway.broadcasts.counts import read_counts
-from tidings.gateway.broadcasts.rules import held, untried
+from tidings.gateway.broadcasts.ending import BroadcastEnding
+from tidings.gateway.broadcasts.rules import held, unfinished, untried
 from tidings.gateway.broadcasts.store import finish
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.cancel.canceller import Canceller
@@ -30,10 +31,13 @@ _REASONS: Final[Mapping[BroadcastStatus, str]] = {
 class BroadcastHalter:
     """Works on broadcasts that were paused or stopped."""
 
-    def __init__(self, database: Database, canceller: Canceller, outbox: CallbackOutbox) -> None:
+    def __init__(
+        self, database: Database, canceller: Canceller, ending: BroadcastEnding, outbox: CallbackOutbox
+    ) -> None:
         self._database = database
         self._outbox = outbox
         self._canceller = canceller
+        self._ending = ending
 
     async def work(self) -> bool:
         """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due.
@@ -54,13 +58,16 @@ class BroadcastHalter:
 
     async def _settle(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            if await connection.fetchval(_LOCK, broadcast_id) != status:
+            locked = await connection.fetchrow(_LOCK, broadcast_id)
+            if locked is None or locked["status"] != status:
                 return
             counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
             if untried(counts) + held(counts):
                 await connection.execute(_LOOK_AGAIN, broadcast_id, AGAIN_SECONDS)
             elif status is BroadcastStatus.STOPPED:
                 await finish(connection, self._outbox, broadcast_id, status)
+            elif locked["complete"] and not unfinished(counts):
+                await self._ending.step(connection, broadcast_id, counts)
             else:
                 await connection.execute("update broadcasts set due_at = null where id = $1", broadcast_id)
 
@@ -76,5 +83,5 @@ returning id, status
 _UNSENT = """
 select id from notifications where broadcast_id = $1 and status = any($2::text[]) order by id
 """
-_LOCK = "select status from broadcasts where id = $1 for no key update"
+_LOCK = "select status, listing_at is null as complete from broadcasts where id = $1 for no key update"
 _LOOK_AGAIN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"

@@ -78,7 +78,9 @@ async def forget_recipient(connection: Connection, user_id: UUID) -> None:
 
     The user's rows stay without personal data, so that the numbers still add up. If there is no notification
     yet, the row counts as skipped. Rows that are locked now are left to the next search for the user's data.
+    The user's notifications must not have been redacted yet.
     """
+    await connection.execute(_NOTE_HOLDER, user_id)
     for unused in await connection.fetch(_FORGET, user_id, SkipReason.ERASED):
         await pass_on(connection, unused["broadcast_id"], [unused["address"]])
 
@@ -149,6 +151,24 @@ with due as materialized (
 )
 select user_id, address, details from due
 """
+# A notification that a person has cancelled is not noted, because no other one replaces it.
+_NOTE_HOLDER = """
+with sharing as materialized (
+    select other.user_id, holder.broadcast_id, its.id from broadcast_recipients holder
+    cross join lateral (
+        select user_id from broadcast_recipients
+        where broadcast_id = holder.broadcast_id and shared_address = holder.address for update skip locked
+    ) as other
+    cross join lateral (
+        select id, status, reason from notifications
+        where user_id = holder.user_id::text and broadcast_id is not distinct from holder.broadcast_id
+        order by id desc limit 1
+    ) as its
+    where holder.user_id = $1 and (its.status <> 'cancelled' or its.reason = 'user_erased')
+)
+insert into broadcast_recipients (user_id, broadcast_id, holder_notification) select * from sharing
+on conflict (user_id, broadcast_id) do update set holder_notification = excluded.holder_notification
+"""
 _FORGET = """
 with theirs as materialized (
     select broadcast_id, address, coalesce(skipped, '') as reason,
@@ -157,7 +177,8 @@ with theirs as materialized (
 ), forgotten as (
     update broadcast_recipients r
     set user_id = gen_random_uuid(), address = null, details = null, due_at = null,
-        shared_address = null, shared_due_at = null, skipped = case when theirs.status is not null then $2 end
+        shared_address = null, shared_due_at = null, holder_notification = null,
+        skipped = case when theirs.status is not null then $2 end
     from theirs where r.user_id = $1 and r.broadcast_id = theirs.broadcast_id
 ), counted as (
     insert into broadcast_changes (broadcast_id, status, reason, change)

@@ -130,6 +130,11 @@ def held(counts: Counts) -> int:
     return sum(count for (status, _), count in counts.items() if status in {Status.RETRYING, Status.PARKED})
 
 
+def unfinished(counts: Counts) -> int:
+    """The number of recipients who have no outcome yet."""
+    return counts.get((PENDING, ""), 0) + untried(counts) + held(counts)
+
+
 def room_for(counts: Counts, *, asleep: int) -> int:
     """The number of notifications of a broadcast that can be created now.
 

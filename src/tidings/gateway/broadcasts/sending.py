@@ -12,15 +12,15 @@ import asyncpg
 import msgspec
 import structlog
 
-from tidings.contracts.broadcasts import PERSON, BroadcastStatus, OncePer
+from tidings.contracts.broadcasts import PERSON, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.accept.acceptance import Acceptance
 from tidings.gateway.broadcasts.addresses import settle_addresses
 from tidings.gateway.broadcasts.checks import RunningChecks, Unfit
 from tidings.gateway.broadcasts.counts import change_counts, read_counts
+from tidings.gateway.broadcasts.ending import UNCHECKED_SECONDS, BroadcastEnding
 from tidings.gateway.broadcasts.recipients import next_due, take_due
-from tidings.gateway.broadcasts.rules import CREATED, PENDING, Counts, held, room_for, untried
-from tidings.gateway.broadcasts.store import finish
+from tidings.gateway.broadcasts.rules import CREATED, PENDING, Counts, held, room_for, unfinished, untried
 from tidings.gateway.broadcasts.watching import WATCHED, pause_automatically
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.outbox.store import NewRow, add_notifications
@@ -35,7 +35,6 @@ MOST_AT_ONCE: Final = 1_000
 SLICE_SECONDS: Final = 0.25
 FULL_SECONDS: Final = 0.2
 IDLE_SECONDS: Final = 0.5
-UNCHECKED_SECONDS: Final = 1.0
 
 log = structlog.get_logger(__name__)
 
@@ -48,11 +47,17 @@ class BroadcastSender:
     """Creates notifications for the recipients who are due."""
 
     def __init__(
-        self, database: Database, acceptance: Acceptance, checks: RunningChecks, outbox: CallbackOutbox
+        self,
+        database: Database,
+        acceptance: Acceptance,
+        checks: RunningChecks,
+        ending: BroadcastEnding,
+        outbox: CallbackOutbox,
     ) -> None:
         self._database = database
         self._outbox = outbox
         self._checks = checks
+        self._ending = ending
         self._acceptance = acceptance
 
     async def work(self) -> bool:
@@ -91,11 +96,8 @@ class BroadcastSender:
             await pause_automatically(connection, self._outbox, broadcast_id, present.because)
         elif user_ids:
             return await _create(connection, broadcast, common, user_ids, present)
-        elif locked["complete"] and not _open(counts := await _counts(connection, broadcast_id)):
-            await finish(connection, self._outbox, broadcast_id, BroadcastStatus.FINISHED)
-            log.info(
-                "broadcast_finished", broadcast_id=str(broadcast_id), created=counts.get((CREATED, ""), 0)
-            )
+        elif locked["complete"] and not unfinished(counts := await _counts(connection, broadcast_id)):
+            await self._ending.step(connection, broadcast_id, counts)
         else:
             await connection.execute(_POSTPONE, broadcast_id, FULL_SECONDS if is_full else IDLE_SECONDS)
         return []
@@ -136,10 +138,6 @@ def _size(broadcast: asyncpg.Record) -> int:
 
 async def _counts(connection: Connection, broadcast_id: UUID) -> Counts:
     return (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
-
-
-def _open(counts: Counts) -> int:
-    return counts.get((PENDING, ""), 0) + untried(counts) + held(counts)
 
 
 def _rows(broadcast: asyncpg.Record, common: DeliveryMessage, due: Sequence[asyncpg.Record]) -> list[NewRow]:

@@ -258,7 +258,7 @@ where id = $1 and status in ('scheduled', 'running') returning id
 """  # noqa: S608 - the same
 _FINISH = f"""
 update broadcasts
-set status = $2, finished_at = $3, updated_at = $3, due_at = null, {_REST}
+set status = $2, status_because = null, finished_at = $3, updated_at = $3, due_at = null, {_REST}
 where id = $1
 """  # noqa: S608 - the same
 _RESUME = """

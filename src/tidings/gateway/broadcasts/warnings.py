@@ -1,16 +1,25 @@
 """Warnings about broadcasts that can be sent, but probably should not be sent like this."""
 
+import re
 from collections.abc import Iterator
+from typing import Final
 
 import msgspec
 
-from tidings.contracts.contents import SHORT
+from tidings.contracts.codes import Channel
+from tidings.contracts.contents import SHORT, InlineContent
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import DEFAULT_CATEGORY, CompiledTemplate
 from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
 from tidings.contracts.users import Category
 from tidings.contracts.warnings import RequestWarning
-from tidings.rendering.source import BODIES, TemplateReader
+from tidings.rendering.source import BODIES, PREFERENCE_LINKS, TemplateReader
+
+MOST_QUOTED: Final = 5
+_ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
+_LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
+_PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){_LINK.pattern}")
+_COMMENT: Final = re.compile(r"<!--.*?(?:-->|\Z)", re.DOTALL)
 
 
 def warnings_about(
@@ -18,8 +27,10 @@ def warnings_about(
 ) -> list[RequestWarning]:
     """The warnings about the notification of a broadcast. Reading a long template takes a while."""
     found = [*tag_warnings(request.content)] if request.content else []
+    if request.content:
+        found += _other_tags(request.content, request.channel, {one.field for one in found})
     if not category.required:
-        found += _missing_links(request, template)
+        found += _bad_links(request, template)
     if category.id == DEFAULT_CATEGORY:
         message = (
             f"The broadcast is in the default category, {category.id}. Users who turned off marketing get "
@@ -46,22 +57,66 @@ def in_notification(field: str) -> str:
     return f"$.notification{field.removeprefix('$')}"
 
 
-def _missing_links(request: NewNotification, template: CompiledTemplate | None) -> Iterator[RequestWarning]:
-    lacking: dict[str, str] = {}
+def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> Iterator[RequestWarning]:
+    """A warning for each field with tags that only a template fills in.
+
+    The fields in `warned` already have a warning about the tag to unsubscribe.
+    """
+    for name, value in (msgspec.to_builtins(content.on(channel)) or {}).items():
+        field = f"$.content.{channel}.{name}"
+        text = (value if isinstance(value, str) else msgspec.json.encode(value).decode()).replace(TAG, "")
+        is_warned = any(one.startswith(field) for one in warned)
+        tags = dict.fromkeys(
+            one for one in _ANY_TAG.findall(text) if not (is_warned and "unsub" in one.lower())
+        )
+        if tags:
+            message = (
+                f"Recipients see {', '.join(f'`{one}`' for one in list(tags)[:MOST_QUOTED])} unchanged, "
+                f"because only `{TAG}` is filled in without a template. Use a template for other tags"
+            )
+            yield RequestWarning(code="unfilled_tag", field=field, message=message)
+
+
+def _bad_links(request: NewNotification, template: CompiledTemplate | None) -> Iterator[RequestWarning]:
+    """Warnings about links to unsubscribe that are missing, hidden, or do not work."""
     if template is not None:
         reader = TemplateReader(template.forms, template.partials)
-        forms = ((locale, local.on(request.channel)) for locale, local in template.forms.items())
-        locales = [locale for locale, form in forms if form and reader.without_unsubscribe_link(form)]
+        locales, sources = [], [*template.partials.values()]
+        for locale, local in template.forms.items():
+            if form := local.on(request.channel):
+                fields = form.fields()
+                sources += fields.values()
+                html = fields.get("html", "")
+                is_hidden = not PREFERENCE_LINKS & reader.used_variables(_without_hidden_links(html))
+                if reader.without_unsubscribe_link(form) or (html and is_hidden):
+                    locales.append(locale)
         if locales:
-            lacking["$.template_id"] = f"The template {template.id} ({', '.join(locales)})"
+            yield _missing_link("$.template_id", f"The template {template.id} ({', '.join(locales)})")
+        yield from _broken_link("$.template_id", "\n".join(sources))
     elif request.content is not None and request.channel not in SHORT:
         for name in BODIES:
-            body = getattr(request.content.on(request.channel), name)
-            if body is not None and not (request.content.fill_unsubscribe_url and TAG in body):
-                lacking[f"$.content.{request.channel}.{name}"] = f"The {name}"
-    for field, subject in lacking.items():
-        message = (
-            f"{subject} has no visible link to unsubscribe, which Gmail and Yahoo require in bulk email. "
-            f"Add a link to `{TAG}`"
-        )
-        yield RequestWarning(code="missing_unsubscribe_link", field=field, message=message)
+            field = f"$.content.{request.channel}.{name}"
+            if (body := getattr(request.content.on(request.channel), name)) is not None:
+                visible = _without_hidden_links(body) if name == "html" else body
+                if not (request.content.fill_unsubscribe_url and TAG in visible):
+                    yield _missing_link(field, f"The {name}")
+                yield from _broken_link(field, visible)
+
+
+def _without_hidden_links(html: str) -> str:
+    """The HTML without the tags for links in its comments. Other tags stay, so that a template compiles."""
+    return _COMMENT.sub(lambda comment: _LINK.sub("", comment[0]), html)
+
+
+def _missing_link(field: str, subject: str) -> RequestWarning:
+    message = (
+        f"{subject} has no visible link to unsubscribe, which Gmail and Yahoo require in bulk email. "
+        f"Add a link to `{TAG}`"
+    )
+    return RequestWarning(code="missing_unsubscribe_link", field=field, message=message)
+
+
+def _broken_link(field: str, text: str) -> Iterator[RequestWarning]:
+    if found := _PREFIXED_LINK.search(text):
+        message = f"The link `{found[0]}` does not work, because the tag is a whole URL. Remove `{found[1]}`"
+        yield RequestWarning(code="broken_unsubscribe_link", field=field, message=message)

@@ -8,6 +8,7 @@ from tidings.client.http import ServiceHttp
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import topology
 from tidings.gateway.credentials.recipient_tokens import INBOX
+from tidings.gateway.diagnosis.broadcasts import look_at_broadcasts
 from tidings.gateway.diagnosis.buffering import look_at_stream
 from tidings.gateway.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
 from tidings.gateway.diagnosis.lost import look_for_lost_messages
@@ -43,6 +44,7 @@ def diagnoses(
     own = [
         look_at_settings(concerns),
         *look_at_database(database, settings.database_url, schema="gateway", production=production),
+        look_at_broadcasts(database),
         look_at_broker(broker),
         look_at_queues(broker, queues),
         look_for_lost_messages(

@@ -7,6 +7,7 @@ from typing import Final
 
 from prometheus_client import Gauge
 
+from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.gateway.diagnosis.collector import Diagnoses
 from tidings.kit.background import background, repeat
 from tidings.kit.diagnosis.findings import Severity
@@ -39,7 +40,8 @@ async def open_findings_gauge(diagnoses: Diagnoses) -> AsyncIterator[GaugeReadin
         scraped.set()
         FINDINGS.clear()
         for one in diagnoses.last.findings if diagnoses.last else ():
-            if one.severity in {Severity.WARNING, Severity.ERROR}:
+            has_own_alert = one.subject.startswith(PAUSED_SUBJECT)
+            if one.severity in {Severity.WARNING, Severity.ERROR} and not has_own_alert:
                 FINDINGS.labels(one.area, one.subject, one.severity).inc()
 
     async with background(repeat(diagnose, seconds=PAUSE_SECONDS, failed="diagnosis_failed")):

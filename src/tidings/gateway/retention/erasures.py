@@ -93,12 +93,12 @@ class HistoryErasures:
             chosen = await _choose(connection, names)
             scheduled, settled = await _lock(connection, chosen)
             await self._cancel(connection, scheduled)
+            await forget_recipient(connection, row["user_id"])
             redacted = [*settled, *scheduled]
             await redact(connection, redacted, erased=True)
             # Including notifications that arrived after the others were redacted.
             letters = await connection.fetch(_LETTERS, chosen.letters, names)
             await redact_letters(connection, letters, erased=True)
-            await forget_recipient(connection, row["user_id"])
             await connection.execute(_BROADCASTS, row["user_id"])
             first = chosen.whole and row["applied_at"] is None
             applied = Applied(row["user_id"], len(scheduled), len(redacted), chosen.whole, first)

@@ -12,6 +12,7 @@ from litestar.params import FromPath, JSONBody
 from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.audiences import (
+    AddressKeysQuery,
     AudienceMember,
     AudienceReach,
     AudienceReachQuery,
@@ -58,6 +59,7 @@ _KEYS = "select id, {key} from users where id = any($1::uuid[]) and {has_address
 _DIGEST = """
     encode(sha256((select salt from address_salt) || convert_to(lower({address} collate "C"), 'UTF8')), 'hex')
 """
+_KEYS_OF = "select address, {key} from unnest($1::text[]) as address"
 _DETAILS = """
     users.attributes || jsonb_build_object('name', name, 'locale', locale, 'external_id', external_id)
 """
@@ -116,6 +118,12 @@ class AudienceSlices:
             await connection.execute(BY_KEY)
             rows = await connection.fetch(statement, ids)
         return Reachable(address_keys={UUID(bytes=user_id.bytes): key for user_id, key in rows})
+
+    async def address_keys(self, query: AddressKeysQuery) -> dict[str, str]:
+        """The key that a user with each of these addresses would have."""
+        statement = _KEYS_OF.format(key=_DIGEST.format(address="address"))
+        async with self._database.connection(limit=KEYS_TIMEOUT) as connection:
+            return {row[0]: row[1] for row in await connection.fetch(statement, query.addresses)}
 
     async def reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
         """Count how many of the next users of an audience can get a notification, and why others cannot.
@@ -218,4 +226,17 @@ async def read_reachable(
     return await slices.reachable(data, contact_finder, sender_store)
 
 
-ROUTES: list[ControllerRouterHandler] = [read_slice, read_reach, read_reachable]
+@post(
+    "/address-keys",
+    guards=[requires("audiences:read"), only_services],
+    status_code=200,
+    include_in_schema=False,
+)
+async def read_address_keys(
+    data: JSONBody[AddressKeysQuery], slices: NamedDependency[AudienceSlices]
+) -> dict[str, str]:
+    """Returns the key of each address. Broadcasts use this."""
+    return await slices.address_keys(data)
+
+
+ROUTES: list[ControllerRouterHandler] = [read_slice, read_reach, read_reachable, read_address_keys]
