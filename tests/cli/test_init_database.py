@@ -116,8 +116,8 @@ async def test_roles_are_created_once(database: str, tmp_path: Path, *, is_super
 
 
 async def test_postgresql_as_the_broker(database: str, tmp_path: Path) -> None:
-    """`--broker` adds a role and a schema for the broker. The address of a RabbitMQ is not replaced."""
-    (tmp_path / "broker_url").write_text("amqp://tidings:secret@mq/tidings")
+    """`--broker` adds a role and a schema for the broker. An unknown kind of address is not replaced."""
+    (tmp_path / "broker_url").write_text("redis://tidings:secret@mq/tidings")
     code, shown = await init(tmp_path, database, "--broker")
     assert (code, "broker_url is not an address of PostgreSQL" in shown) == (1, True), shown
     (tmp_path / "broker_url").unlink()

@@ -16,7 +16,7 @@ async def test_watched_metrics_exist(stack: Stack) -> None:
     """A running service exports each metric in a query of an alert or a panel."""
     await stack.wait_settled(await stack.accept())
     known = set()
-    for entry in stack.ready["services"].values():
+    for entry in [*stack.ready["services"].values(), stack.ready["intake"]]:
         text = (await stack.http.get(f"{entry['url']}/metrics")).text
         for family in text_string_to_metric_families(text):
             known |= {family.name, f"{family.name}_total"} if family.type == "counter" else {family.name}

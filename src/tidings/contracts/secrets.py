@@ -28,7 +28,7 @@ _PUNCTUATION: Final = "&?.:+~@-"
 _SHORTEST_WORD: Final = 6
 _PIECE: Final = 16
 """A word with this many characters of a secret quotes it, even if it was cut or has no digit."""
-_QUOTATION: Final = re.compile(r"""(?<!\w)(['"])(?:\\.|(?!\1)[^\\…])*+(?:\1|…|\\?\Z)""", re.DOTALL)
+_QUOTATION: Final = re.compile(r"""(?<!\w)(['"])(?:\\.|(?!\1)[^\\…])*(?:\1|…|\\?\Z)""", re.DOTALL)
 """A text as `repr` writes it, which may be cut."""
 
 Paths = Sequence[Sequence[str]]

@@ -120,8 +120,9 @@ class RequestResolver:
     async def _warnings(
         self, request: NewNotification, category: str | None, *, cached: bool
     ) -> list[RequestWarning]:
-        lacks = category and await self.senders.lacks_category(category, cached=cached)
-        return content_warnings(request, category if lacks else None)
+        named = None if category == DEFAULT_CATEGORY else category
+        unknown = named if named and await self.senders.lacks_category(named, cached=cached) else None
+        return content_warnings(request, unknown) if unknown or request.content else []
 
     async def prototype(self, request: NewNotification, caller: Principal) -> tuple[DeliveryMessage, str]:
         """The common message for all recipients of a broadcast, and its category.

@@ -10,7 +10,6 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
-from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.kit.errors import Forbidden, invalid_field
 
 SENDER_NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
@@ -65,7 +64,7 @@ class SenderChecks:
 
     async def lacks_category(self, category_id: str, *, cached: bool) -> bool:
         """Whether a category surely does not exist. With `cached`, one that was seen last time exists."""
-        if category_id == DEFAULT_CATEGORY or (cached and category_id in self._users.categories):
+        if cached and category_id in self._users.categories:
             return False
         try:
             return await self._users.category(category_id) is None

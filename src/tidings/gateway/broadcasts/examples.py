@@ -33,7 +33,7 @@ _NOTIFICATION_ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5b")
 _NOTIFICATION = BroadcastNotification(
     channel=Channel.EMAIL,
     content=InlineContent(email=InlineEmail(subject="Our new terms", text="They apply from 1 March.")),
-    category="news",
+    category="marketing",
 )
 
 NEW = NewBroadcast(request_id="terms-2027", name="New terms", audience=EVERYONE, notification=_NOTIFICATION)

@@ -1,4 +1,7 @@
-"""Forms that are incomplete or damaged."""
+"""Forms that are incomplete or damaged.
+
+This file runs after `test_overview.py`, which needs a test key that has not sent anything.
+"""
 
 import re
 from pathlib import Path
