@@ -805,6 +805,7 @@ components:
               provider: expo
               device_id: 01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a
               at: '2026-11-20T09:30:00Z'
+              retries: 0
             devices: 1
     CallbackOrder:
       name: CallbackOrder
@@ -1611,7 +1612,8 @@ components:
         The push notifications of one notification without a known receipt.
 
         `devices` counts all devices that have got the notification or may still get it, with any provider.
-        `bounced` counts those whose receipt was negative.
+        `bounced` counts those whose receipt was negative. `message` is the `DeliveryMessage` as JSON, if the
+        notification may be sent again.
       type: object
       properties:
         notification_id:
@@ -1629,6 +1631,11 @@ components:
         bounced:
           type: integer
           default: 0
+        message:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
       required:
       - notification_id
       - user_id
@@ -1639,7 +1646,7 @@ components:
       description: |-
         A push notification that the provider accepted. A later receipt shows its outcome.
 
-        `device_id` is the id of the registered device.
+        `device_id` is the id of the registered device. `retries` counts earlier sends that were throttled.
       type: object
       properties:
         id:
@@ -1651,6 +1658,9 @@ components:
           format: uuid
         at:
           type: string
+        retries:
+          type: integer
+          default: 0
       required:
       - id
       - provider

@@ -246,7 +246,7 @@ tests:
           - exp_labels: { severity: ticket }
             exp_annotations:
               summary: "A broadcast was paused automatically"
-              description: "Too many of its first notifications failed, or its category, sender or audience is gone. Its other recipients wait until you resume or stop the broadcast."
+              description: "Too many of its notifications failed, or its category, sender or audience is gone. Its other recipients wait until you resume or stop the broadcast."
               runbook_url: docs/runbooks.md#tidingsbroadcastpaused
       - eval_time: 30m
         alertname: TidingsBroadcastPaused

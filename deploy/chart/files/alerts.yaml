@@ -386,7 +386,7 @@ groups:
         annotations:
           summary: A broadcast was paused automatically
           description: >-
-            Too many of its first notifications failed, or its category, sender or audience is gone. Its other
+            Too many of its notifications failed, or its category, sender or audience is gone. Its other
             recipients wait until you resume or stop the broadcast.
           runbook_url: docs/runbooks.md#tidingsbroadcastpaused
       - alert: TidingsProviderResting
