@@ -25,7 +25,7 @@ URL = "https://notify.example.com/u/" + "t" * 200
 
 WRITTEN_BY_US = (
     *("From", "sender", "To", "Cc", "Bcc", "Subject", "Date", "Message-ID", "Reply-To", "MIME-Version"),
-    *("Content-Type", "Content-Disposition", "List-Unsubscribe", "List-Unsubscribe-Post", "X-Tidings-Id"),
+    *("Content-Type", "Content-Disposition", "X-Tidings-Id"),
 )
 WRITTEN_BY_SERVERS = ("Return-Path", "Received", "DKIM-Signature", "ARC-Seal", "Resent-To", "X-Spam-Status")
 ACTED_ON = (

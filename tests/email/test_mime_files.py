@@ -104,7 +104,7 @@ def test_no_file_can_add_a_header(name: str, content_type: str) -> None:
         ("image/png", "image/png"),
         ('text/calendar; method=REQUEST; name="a b"', "text/calendar"),
         ("png", "application/octet-stream"),
-        ("message/rfc822", "application/octet-stream"),
+        ("message/rfc822", "message/rfc822"),
         ("multipart/mixed; boundary=x", "application/octet-stream"),
         ("text/plain\r\nBcc: eve@example.com", "application/octet-stream"),
     ],
@@ -112,7 +112,7 @@ def test_no_file_can_add_a_header(name: str, content_type: str) -> None:
 def test_invalid_type_becomes_octet_stream(given_type: str, written_type: str) -> None:
     """An invalid type is replaced by that for unknown data. Parameters of valid ones are kept."""
     raw = written(letter_parcel(SHOWING, files=(AttachedFile("x", given_type, b"x"),)))
-    *_, part = parsed(raw).walk()
+    *_, part = parsed(raw).iter_parts()
     assert part.get_content_type() == written_type
     assert (part.get_param("method") == "REQUEST") == ("method" in given_type)
 

@@ -6,7 +6,7 @@ from typing import Annotated, ClassVar, Self
 from uuid import UUID
 
 import msgspec
-from msgspec import Meta, structs
+from msgspec import UNSET, Meta, UnsetType, structs
 
 from tidings.contracts.base import Html, Incoming, Line, Outgoing, RenderedMessage, Slug
 from tidings.contracts.codes import Channel
@@ -38,7 +38,24 @@ FileUrl = Annotated[
 ]
 CLIPPED_HTML_BYTES = 102_400
 """Gmail shows the first 102 KB of an email's html and hides the rest, unsubscribe link included."""
-_Finished = Annotated[str, Meta(max_length=500_000)]
+MAX_TEXT_CHARS = 500_000
+MAX_SUBJECT_CHARS = 2_000
+MAX_NAME_CHARS = 500
+MAX_FILES = 20
+MAX_FILE_BYTES = 10 * 1024 * 1024
+"""The limit for all files in one request together, decoded."""
+MAX_REPLY_TO = 20
+MAX_SHOWN = 1_000
+FromName = Annotated[
+    str,
+    Meta(
+        max_length=MAX_NAME_CHARS,
+        description="Name in From, instead of the sender's. If the API key is limited to senders, the "
+        "sender's name follows, as in `Bo via Acme`",
+        examples=["Bo"],
+    ),
+]
+_Finished = Annotated[str, Meta(max_length=MAX_TEXT_CHARS)]
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
 
 
@@ -150,7 +167,9 @@ class InlineEmail(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     If you leave out `text`, it is generated from the HTML. Line breaks in the subject become spaces.
     """
 
-    subject: Annotated[str, Meta(min_length=1, max_length=2_000, examples=["Your order is on its way"])]
+    subject: Annotated[
+        str, Meta(min_length=1, max_length=MAX_SUBJECT_CHARS, examples=["Your order is on its way"])
+    ]
     html: _Finished | None = None
     text: _Finished | None = None
 
@@ -188,13 +207,13 @@ class ShownAddress(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """An address in a header. No email is sent to it."""
 
     address: Address
-    name: Annotated[str, Meta(max_length=500, examples=["Ada Lovelace"])] = ""
+    name: Annotated[str, Meta(max_length=MAX_NAME_CHARS, examples=["Ada Lovelace"])] = ""
 
 
 ShownAddresses = Annotated[
     list[ShownAddress],
     Meta(
-        max_length=100,
+        max_length=MAX_SHOWN,
         description="What the email shows in this header, if others have notifications of their "
         "own. Some providers can only show the recipient",
     ),
@@ -209,14 +228,16 @@ class EmailOptions(Incoming, frozen=True, kw_only=True):
     addresses. `sender` is one of your senders. Without it, the category or the API key decides.
     """
 
-    reply_to: Address | Annotated[list[Address], Meta(max_length=20)] | None = None
+    reply_to: Address | Annotated[list[Address], Meta(max_length=MAX_REPLY_TO)] | None = None
     cc: Annotated[list[Address], Meta(max_length=20)] = []
     bcc: Annotated[list[Address], Meta(max_length=20)] = []
     headers: Annotated[dict[str, str], Meta(max_length=50)] = {}
-    attachments: Annotated[list[NewAttachment], Meta(max_length=20)] = []
+    attachments: Annotated[list[NewAttachment], Meta(max_length=MAX_FILES)] = []
     sender: SenderId | None = None
     shown_to: ShownAddresses = []
     shown_cc: ShownAddresses = []
+    # An unset field is not written, so fingerprints and stored requests stay as earlier releases know them.
+    from_name: FromName | UnsetType | None = UNSET
 
 
 class Attachment(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -253,6 +274,9 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The headers To and Cc, if they are not the recipient and `cc`."""
     key_senders: list[str] = []
     """The only senders that the API key can use; none means all."""
+    from_name: str | None = None
+    unsubscribe_headers: dict[str, str] = {}
+    """The caller's `List-Unsubscribe` headers. Workers of an earlier release reject them in `headers`."""
 
     @property
     def replies(self) -> list[str]:

@@ -9,6 +9,7 @@ from msgspec import structs
 
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.channel import OutboundMessage, Provider
+from tidings.email.senders.addresses import NamedAddress
 from tidings.email.senders.sender import EmailSender
 
 
@@ -20,6 +21,16 @@ class AttachedFile:
     content_type: str
     content: bytes
     content_id: str | None = None
+
+    @property
+    def is_message(self) -> bool:
+        """Whether it is a forwarded email or a report."""
+        return self.content_type.lower().startswith("message/")
+
+    @property
+    def base64_type(self) -> str:
+        """The type if the file is sent in base64, which messages must not be (RFC 2046, section 5.2)."""
+        return "application/octet-stream" if self.is_message else self.content_type
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,16 +61,25 @@ _NOTHING_ELSE: Final = EmailParts()
 def parts_of(outbound: OutboundEmail) -> EmailParts:
     """The email without its content, and without the copies that are left out.
 
-    If the request names no address for replies, this is the sender's.
+    If the request names no address for replies, this is the sender's. Its own headers for unsubscribing
+    apply if the email has no link of ours.
     """
     parts, left_out = outbound.message.email or _NOTHING_ELSE, outbound.content.left_out
     reply_to = outbound.content.sender.reply_to
     if reply_to and not parts.replies:
         parts = structs.replace(parts, reply_to=reply_to)
+    if parts.unsubscribe_headers and not outbound.unsubscribe_url:
+        parts = structs.replace(parts, headers=parts.headers | parts.unsubscribe_headers)
     if not left_out:
         return parts
     cc, bcc = ([one for one in asked if one not in left_out] for asked in (parts.cc, parts.bcc))
     return structs.replace(parts, cc=cc, bcc=bcc)
+
+
+def from_of(outbound: OutboundEmail) -> NamedAddress:
+    """The name and the address in From."""
+    parts, shown = outbound.message.email or _NOTHING_ELSE, outbound.content.sender.shown
+    return shown.used_by(parts.from_name, via=bool(parts.key_senders)) if parts.from_name else shown
 
 
 def copies_of(outbound: OutboundEmail) -> dict[str, str]:

@@ -53,7 +53,8 @@ class ReadEmail:
         """
         email = self.defaults.email or EmailOptions()
         if sender is not None:
-            email = msgspec.structs.replace(email, sender=sender)
+            name = self.sender and self.sender.name[:500]
+            email = msgspec.structs.replace(email, sender=sender, from_name=name or msgspec.UNSET)
         elif not email.reply_to and self.sender is not None:
             email = msgspec.structs.replace(email, reply_to=self.sender.address)
         return NewBatch(
@@ -85,7 +86,7 @@ def read_email(raw: bytes) -> ReadEmail:
     if len(content.files) > _MAX_FILES:
         raise UnreadableEmail(f"An email can have up to {_MAX_FILES} attachments and images")
     to, cc = mailboxes(email.headers.get("To")), mailboxes(email.headers.get("Cc"))
-    text = content.text if content.has_body else "\n"  # some providers reject emails without any text
+    text = content.text or (None if content.html else "\n")  # some providers reject emails without any text
     defaults = BatchDefaults(
         channel=Channel.EMAIL,
         priority=_priority(email),

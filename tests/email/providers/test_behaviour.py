@@ -31,7 +31,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.senders import email_sender
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.email import EmailParts
+from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.outcome import Answer, ProviderAccepted
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.email.composed_email import AttachedFile
@@ -131,6 +131,43 @@ async def test_custom_headers_arrive(outside: Outside) -> None:
     assert message["Auto-Submitted"] == "auto-generated"
     if outside.kind in KEEPS_OUR_MESSAGE_ID:
         assert message["Message-ID"] == f"<{given.message.notification_id}@mail.example.com>"
+
+
+@pytest.mark.parametrize(
+    ("name", "key_senders", "shown"),
+    [("Jörg (@joerg)", [], "Jörg (@joerg)"), ('Bo, "B"\r\n\u202e', ["default"], 'Bo, "B" via Tidings')],
+)
+async def test_from_name(outside: Outside, name: str, key_senders: list[str], shown: str) -> None:
+    """The address stays the sender's. With a limited API key, the sender's name follows."""
+    async with sending(outside.config()) as desk:
+        await desk.send(outbound(parts=EmailParts(from_name=name, key_senders=key_senders)))
+    [sender] = (await outside.arrived())[1]["From"].addresses
+    assert (sender.display_name, sender.addr_spec) == (shown, "hello@mail.example.com")
+
+
+@pytest.mark.parametrize("ours", [None, "https://example.com/u/token"])
+async def test_unsubscribe_header_of_the_caller(outside: Outside, ours: str | None) -> None:
+    """The caller's link is written only if the email has no link of ours."""
+    parts = EmailParts(unsubscribe_headers={"list-unsubscribe": "<https://forum.example/leave>"})
+    async with sending(outside.config()) as desk:
+        await desk.send(replace(outbound(parts=parts), unsubscribe_url=ours))
+    _, message = await outside.arrived()
+    assert message.get_all("List-Unsubscribe") == [f"<{ours or 'https://forum.example/leave'}>"]
+
+
+async def test_empty_text_with_forwarded_emails(outside: Outside) -> None:
+    """An email needs no text. A forwarded email keeps its type if it can be sent without base64."""
+    plain, wide = b"Subject: Hi\r\n\r\n.\r\nFrom here", "Subject: Grüße\n\nHi".encode()
+    one = outbound(files=tuple(AttachedFile("letter", "message/rfc822", data) for data in (plain, wide)))
+    empty = replace(one.content, email=RenderedEmail(subject="Backup done", text=""))
+    async with sending(outside.config()) as desk:
+        assert isinstance(await desk.send(replace(one, content=empty)), ProviderAccepted)
+    first, second = (await outside.arrived())[1].iter_attachments()
+    if outside.kind in {"smtp", "ses", "mailgun"}:
+        assert first.get_content().get_content() == ".\r\nFrom here"
+    else:
+        assert first.get_content() == plain
+    assert second.get_content() == wide
 
 
 async def test_copies_arrive_once(outside: Outside) -> None:

@@ -60,6 +60,7 @@ class EmailOptions(TypedDict, total=False):
     """
 
     sender: str
+    from_name: str
     reply_to: str | Sequence[str]
     cc: Sequence[str]
     bcc: Sequence[str]

@@ -5,9 +5,10 @@ from functools import lru_cache
 from typing import Final
 
 from tidings.contracts.email import ShownAddress
-from tidings.email.composed_email import OutboundEmail, parts_of
+from tidings.email.composed_email import OutboundEmail, from_of, parts_of
 from tidings.email.mime.entities import Headers, content_entity
 from tidings.email.mime.fields import custom, mailbox, unstructured
+from tidings.email.senders.addresses import NamedAddress
 from tidings.kit.mail.addresses import ascii_address
 
 _ONE_CLICK: Final = ("List-Unsubscribe-Post", "List-Unsubscribe=One-Click")
@@ -39,7 +40,7 @@ def headers_of(outbound: OutboundEmail) -> Headers:
     message, sender = outbound.message, outbound.content.sender
     parts = parts_of(outbound)
     headers = [
-        ("From", _from(sender.shown.name, sender.address)),
+        ("From", _from(from_of(outbound))),
         (
             "To",
             _shown(parts.shown_to) or mailbox(outbound.contact.name or "", ascii_address(outbound.target)),
@@ -98,8 +99,8 @@ def _angled(url: str) -> str:
 
 
 @lru_cache(maxsize=256)
-def _from(name: str, address: str) -> str:
-    return mailbox(name, address)
+def _from(shown: NamedAddress) -> str:
+    return mailbox(shown.name, shown.address)
 
 
 @lru_cache(maxsize=256)

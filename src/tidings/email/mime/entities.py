@@ -1,5 +1,6 @@
 """The parts of an email, and how they are nested (RFC 2045, 2046, 2387)."""
 
+import re
 from base64 import b64encode
 from binascii import b2a_qp
 from collections.abc import Sequence
@@ -16,12 +17,14 @@ Headers = list[tuple[str, str]]
 _SHORT_CHARS = 100_000
 _LINE_BYTES = 998
 _BASE64_CHARS = 76
+_LINE = rb"[^\0\r\n\x80-\xff]{0,%d}+" % _LINE_BYTES
+_SEVEN_BIT = re.compile(rb"(?:%s\r\n)*+%s" % (_LINE, _LINE))
 _READABLE = bytes([9, 10, 13, *range(32, 127)]).replace(b"=", b"")
 
 
 @dataclass(frozen=True, slots=True)
 class Entity:
-    """A part with its own headers. Every line of the body ends in CRLF."""
+    """A part with its own headers. Lines of the body end in CRLF."""
 
     headers: Headers
     body: bytes
@@ -39,7 +42,7 @@ def content_entity(notification_id: UUID, letter: ComposedEmail) -> Entity:
     attached = [file for file in letter.files if not file.content_id or html is None]
     body = None if html is None else text_entity("html", html)
     if body is not None and shown:
-        images = [_file_entity(file, "inline") for file in shown]
+        images = [_file_entity(file, "inline", boundary) for file in shown]
         body = _multipart('related; type="text/html"', f"{boundary}r", [body, *images])
     text = letter.email.text
     if text is not None or body is None:
@@ -48,7 +51,7 @@ def content_entity(notification_id: UUID, letter: ComposedEmail) -> Entity:
     if not attached:
         return body
     return _multipart(
-        "mixed", f"{boundary}m", [body, *[_file_entity(file, "attachment") for file in attached]]
+        "mixed", f"{boundary}m", [body, *[_file_entity(file, "attachment", boundary) for file in attached]]
     )
 
 
@@ -100,16 +103,21 @@ def _base64(data: bytes) -> bytes:
     return b"\r\n".join((*lines, b""))
 
 
-def _file_entity(file: AttachedFile, disposition: str) -> Entity:
+def _file_entity(file: AttachedFile, disposition: str, boundary: str) -> Entity:
+    plain = file.is_message and _needs_no_encoding(file.content, boundary)
     headers = [
-        ("Content-Type", _content_type(file.content_type)),
-        ("Content-Transfer-Encoding", "base64"),
+        ("Content-Type", _content_type(file.content_type if plain else file.base64_type)),
+        ("Content-Transfer-Encoding", "7bit" if plain else "base64"),
         ("Content-Disposition", disposition + parameter("filename", file.filename)),
     ]
     if file.content_id:
         check_content_id(file.content_id)
         headers.append(("Content-ID", f"<{file.content_id}>"))
-    return Entity(headers, _base64(file.content))
+    return Entity(headers, file.content if plain else _base64(file.content))
+
+
+def _needs_no_encoding(message: bytes, boundary: str) -> bool:
+    return _SEVEN_BIT.fullmatch(message) is not None and boundary.encode() not in message
 
 
 def _content_type(content_type: str) -> str:

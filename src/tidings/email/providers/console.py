@@ -7,7 +7,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers_file import ProviderConfig
-from tidings.email.composed_email import OutboundEmail, parts_of
+from tidings.email.composed_email import OutboundEmail, from_of, parts_of
 from tidings.email.providers.recipients import (
     Unaddressable,
     further_headers,
@@ -62,7 +62,7 @@ class EmailConsoleProvider:
     def _lines(self, outbound: OutboundEmail) -> Iterator[str]:
         whom, email = recipients(outbound), outbound.content.email
         headers = {
-            "From": str(outbound.content.sender.shown),
+            "From": str(from_of(outbound)),
             "To": str(whom.to),
             "Cc": ", ".join(whom.cc),
             "Bcc": ", ".join(whom.bcc),

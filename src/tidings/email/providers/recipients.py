@@ -53,6 +53,12 @@ def subject_of(outbound: OutboundEmail) -> str:
     return on_one_line(outbound.content.email.subject)
 
 
+def plain_text(outbound: OutboundEmail) -> str | None:
+    """The text. An empty email gets a line end, because JSON APIs reject emails without a body."""
+    email = outbound.content.email
+    return email.text or (None if email.html else "\n")
+
+
 def further_headers(outbound: OutboundEmail) -> dict[str, str]:
     """The custom headers and the automatic ones, the same as in MIME, but not folded.
 

@@ -9,6 +9,7 @@ from tidings.kit.mail.headers import on_one_line
 
 _NAMED = re.compile(r'(?:"((?:[^"\\]|\\.)*+)"\s*+|([^<>]*))<([^<>]+)>')
 _NEEDS_QUOTES = re.compile(r"[()<>\[\]:;@\\,.\"]")
+_DIRECTIONS = re.compile(r"[\u202a-\u202e\u2066-\u2069]")
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,6 +27,17 @@ class NamedAddress:
             return f"{self.name} <{self.address}>"
         escaped = self.name.replace("\\", "\\\\").replace('"', '\\"')
         return f'"{escaped}" <{self.address}>'
+
+    def used_by(self, name: str, *, via: bool) -> "NamedAddress":
+        """The address with another name. With `via`, its own name follows, or else its domain."""
+        # Runs of spaces, and characters that reverse the text, could hide what follows the name.
+        name = " ".join(on_one_line(_DIRECTIONS.sub("", name)).split())
+        own = self.name or self.address.rpartition("@")[2]
+        if not name:
+            return self
+        if via and name.casefold() != own.casefold():
+            name = f"{name.removesuffix(f' via {own}')} via {own}"
+        return NamedAddress(name, self.address)
 
 
 def sender_address(sender: str) -> NamedAddress:

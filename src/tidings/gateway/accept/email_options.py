@@ -9,12 +9,18 @@ from typing import Final
 import msgspec
 
 from tidings.contracts.codes import Channel
-from tidings.contracts.email import Attachment, EmailOptions, EmailParts, NewAttachment
+from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, EmailParts, NewAttachment
 from tidings.gateway.outbox.attachments import KeptFile
 from tidings.kit.errors import ContentTooLarge, FieldFault, invalid_fields
 from tidings.kit.ids import new_id
 from tidings.kit.mail.addresses import check_address, normal_email
-from tidings.kit.mail.headers import check_content_id, check_content_type, check_filename, check_headers
+from tidings.kit.mail.headers import (
+    UNSUBSCRIBE_HEADERS,
+    check_content_id,
+    check_content_type,
+    check_filename,
+    check_headers,
+)
 
 ANY_BYTES: Final = "application/octet-stream"
 
@@ -47,9 +53,6 @@ def _types() -> mimetypes.MimeTypes:
 
 _TYPES = _types()
 
-
-MAX_CONTENT_BYTES = 10 * 1024 * 1024
-"""The limit for all files in one request together, decoded."""
 
 Check = tuple[str, Callable[[str], object], str]
 
@@ -93,9 +96,9 @@ def parts_for(channel: Channel, parts: EmailParts | None, key_senders: Sequence[
 
 def _refuse_too_large(attachments: Iterable[NewAttachment]) -> None:
     size = sum(len(one.content) for one in attachments if one.content is not None)
-    if size > MAX_CONTENT_BYTES:
+    if size > MAX_FILE_BYTES:
         message = (
-            f"The attachments have {size:,} bytes together. The limit is {MAX_CONTENT_BYTES:,} "
+            f"The attachments have {size:,} bytes together. The limit is {MAX_FILE_BYTES:,} "
             "(10 MiB), including files given by `url`. Link to larger files instead of attaching "
             "them"
         )
@@ -127,7 +130,8 @@ def _address_checks(options: EmailOptions) -> Iterator[Check]:
             yield f".{name}[{number}]", _usable_address, address
     for name, shown in (("shown_to", options.shown_to), ("shown_cc", options.shown_cc)):
         for number, one in enumerate(shown):
-            yield f".{name}[{number}].address", _usable_address, one.address
+            # Nothing is sent to it, so it may be at a private domain.
+            yield f".{name}[{number}].address", check_address, one.address
 
 
 def _attachment_checks(options: EmailOptions) -> Iterator[Check]:
@@ -150,12 +154,15 @@ def _split(options: EmailOptions) -> Enclosed:
     pairs = [_reference(one) for one in options.attachments]
     given = [options.reply_to] if isinstance(options.reply_to, str) else options.reply_to or []
     replies = list(dict.fromkeys(map(normal_email, given)))
+    leaving = {name: value for name, value in options.headers.items() if name.lower() in UNSUBSCRIBE_HEADERS}
     parts = EmailParts(
         reply_to=replies[0] if replies else None,
         further_reply_to=replies[1:],
         cc=[normal_email(address) for address in options.cc],
         bcc=[normal_email(address) for address in options.bcc],
-        headers=options.headers,
+        headers={name: value for name, value in options.headers.items() if name not in leaving},
+        unsubscribe_headers=leaving,
+        from_name=options.from_name or None,
         attachments=[reference for reference, _ in pairs],
         sender=options.sender,
         shown_to=options.shown_to,

@@ -22,11 +22,14 @@ _CONTROL_RUN = re.compile(f"[{CONTROLS}]+")
 _CUSTOM_NAME = re.compile(r"x-[a-z0-9][a-z0-9_-]{0,73}")
 _TOKEN = r"[A-Za-z0-9!#$&^_.+-]{1,127}"  # noqa: S105 - a token of RFC 6838, section 4.2
 _CONTENT_TYPE = re.compile(
-    rf"(?!multipart/|message/){_TOKEN}/{_TOKEN}"
+    rf"(?!multipart/){_TOKEN}/{_TOKEN}"
     rf'(?:; ?{_TOKEN}=(?:{_TOKEN}|"[ !#-:<-\[\]-~]{{0,200}}")){{0,5}}',
     re.IGNORECASE,
 )
 _CONTENT_ID = re.compile(r"[A-Za-z0-9!#$%&'*+/=?^_`{|}~.-]{1,200}(?:@[A-Za-z0-9.-]{1,200})?")
+
+UNSUBSCRIBE_HEADERS: Final = frozenset({"list-unsubscribe", "list-unsubscribe-post"})
+"""A caller's are only written if the email has no link of ours."""
 
 # Headers for programs. They are ASCII, and never written as encoded words.
 _STRUCTURED = frozenset(
@@ -42,6 +45,7 @@ _STRUCTURED = frozenset(
         "list-owner",
         "list-post",
         "list-subscribe",
+        *UNSUBSCRIBE_HEADERS,
         "precedence",
         "priority",
         "references",
@@ -155,8 +159,7 @@ def check_content_type(content_type: str) -> None:
     """
     if not _CONTENT_TYPE.fullmatch(content_type):
         raise ValueError(
-            "Use a content type such as application/pdf or text/calendar; method=REQUEST, but "
-            "not multipart or message"
+            "Use a content type such as application/pdf or text/calendar; method=REQUEST, but not multipart"
         )
 
 

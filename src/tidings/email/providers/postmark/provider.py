@@ -21,11 +21,12 @@ from tidings.delivery.http_provider import (
     text_of,
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.email.composed_email import AttachedFile, OutboundEmail, parts_of
+from tidings.email.composed_email import AttachedFile, OutboundEmail, from_of, parts_of
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import (
     further_headers,
     own_message_id,
+    plain_text,
     recipients,
     reference_of,
     subject_of,
@@ -120,12 +121,12 @@ class PostmarkProvider(HttpEmailProvider):
             "Cc": ", ".join(whom.cc),
             "Bcc": ", ".join(whom.bcc),
             "ReplyTo": ", ".join(map(ascii_address, parts.replies)),
-            "TextBody": email.text,
+            "TextBody": plain_text(outbound),
             "HtmlBody": email.html,
             "Attachments": [_attachment(file) for file in outbound.content.files],
         }
         return {
-            "From": str(outbound.content.sender.shown),
+            "From": str(from_of(outbound)),
             "To": str(whom.to),
             "Subject": subject_of(outbound),
             "MessageStream": self._stream,
@@ -136,7 +137,7 @@ class PostmarkProvider(HttpEmailProvider):
 
 
 def _attachment(file: AttachedFile) -> dict[str, Any]:
-    shown = {"Name": file.filename, "Content": file.content, "ContentType": file.content_type}
+    shown = {"Name": file.filename, "Content": file.content, "ContentType": file.base64_type}
     return shown if file.content_id is None else {**shown, "ContentID": f"cid:{file.content_id}"}
 
 

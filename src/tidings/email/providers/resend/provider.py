@@ -23,10 +23,11 @@ from tidings.delivery.http_provider import (
     text_of,
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.email.composed_email import AttachedFile, OutboundEmail, parts_of
+from tidings.email.composed_email import AttachedFile, OutboundEmail, from_of, parts_of
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import (
     further_headers,
+    plain_text,
     recipients,
     reference_of,
     subject_of,
@@ -113,13 +114,13 @@ class ResendProvider(HttpEmailProvider):
             "cc": whom.cc,
             "bcc": whom.bcc,
             "reply_to": list(map(ascii_address, parts.replies)),
-            "text": email.text,
+            "text": plain_text(outbound),
             "html": email.html,
             "headers": further_headers(outbound),
             "attachments": [_attachment(file) for file in outbound.content.files],
         }
         return {
-            "from": str(outbound.content.sender.shown),
+            "from": str(from_of(outbound)),
             "to": [str(whom.to)],
             "subject": subject_of(outbound),
             "tags": [{"name": "notification_id", "value": reference_of(outbound, self._paths)}],
@@ -137,9 +138,9 @@ def _attachment(file: AttachedFile) -> dict[str, Any]:
     shown: dict[str, Any] = {"filename": file.filename, "content": file.content}
     if file.content_id is not None:
         shown["content_id"] = file.content_id
-    kind = file.content_type.partition(";")[0].strip().lower()
+    kind = file.base64_type.partition(";")[0].strip().lower()
     by_name, _ = _TYPES.guess_type(file.filename)
     if kind == _UNKNOWN_TYPE or by_name not in {None, kind}:
         return shown
     extension = "" if by_name else _TYPES.guess_extension(kind) or ""
-    return {**shown, "filename": f"{file.filename}{extension}", "content_type": file.content_type}
+    return {**shown, "filename": f"{file.filename}{extension}", "content_type": file.base64_type}

@@ -21,11 +21,12 @@ from tidings.delivery.http_provider import (
     text_of,
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.email.composed_email import AttachedFile, OutboundEmail, parts_of
+from tidings.email.composed_email import AttachedFile, OutboundEmail, from_of, parts_of
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import (
     further_headers,
     own_message_id,
+    plain_text,
     recipients,
     reference_of,
     subject_of,
@@ -99,10 +100,10 @@ class SendGridProvider(HttpEmailProvider):
         if whom.bcc:
             envelope["bcc"] = [{"email": address} for address in whom.bcc]
         # Plain text must come first, and no part may be empty.
-        contents = (("text/plain", email.text), ("text/html", email.html))
+        contents = (("text/plain", plain_text(outbound)), ("text/html", email.html))
         message: dict[str, Any] = {
             "personalizations": [envelope],
-            "from": _address(outbound.content.sender.shown),
+            "from": _address(from_of(outbound)),
             "subject": subject_of(outbound),
             "content": [{"type": kind, "value": value} for kind, value in contents if value],
             "headers": {**further_headers(outbound), **own_message_id(outbound)},
@@ -120,7 +121,7 @@ def _address(written: NamedAddress) -> dict[str, str]:
 
 
 def _attachment(file: AttachedFile) -> dict[str, Any]:
-    kind = _bare_type(file.content_type)
+    kind = _bare_type(file.base64_type)
     shown: dict[str, Any] = {"content": file.content, "type": kind, "filename": file.filename}
     if file.content_id is None:
         return {**shown, "disposition": "attachment"}
