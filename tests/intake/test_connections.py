@@ -1,9 +1,13 @@
 """Connections of programs: logins, TLS, and what is accepted before an email arrives."""
 
 import asyncio
+import gc
+import re
 import shutil
 import smtplib
 import ssl
+import tracemalloc
+from base64 import b64encode
 from pathlib import Path
 
 import pytest
@@ -23,6 +27,22 @@ def failing(smtp: smtplib.SMTP, key: str = "not a key") -> tuple[int, bytes]:
     with pytest.raises(smtplib.SMTPResponseException) as raised:
         smtp.login("any name", key)
     return raised.value.smtp_code, raised.value.smtp_error
+
+
+LOGIN = b"EHLO x\r\nAUTH PLAIN " + b64encode(f"\0any\0{KEY}".encode()) + b"\r\n"
+ENVELOPE = b"MAIL FROM:<a@example.com>\r\nRCPT TO:<ada@example.com>\r\nDATA\r\n"
+
+
+async def replies_to(intake: Intake, commands: bytes) -> list[str]:
+    """Send everything and close the sending half, as netcat does. Returns the replies after that to EHLO."""
+    intake.remote.replies(LIMITS, NO_SENDERS, accepted())
+    reader, writer = await asyncio.open_connection("127.0.0.1", intake.port)
+    writer.write(commands)
+    writer.write_eof()
+    lines = (await reader.read()).decode().splitlines()
+    writer.close()
+    await writer.wait_closed()
+    return lines[lines.index("250 HELP") + 1 :]
 
 
 async def test_login(intake: Intake) -> None:
@@ -68,10 +88,12 @@ async def test_tls(open_intake: OpenIntake, certificates: Certificates, tmp_path
         def starttls() -> int:
             with smtplib.SMTP("localhost", intake.port, timeout=30) as smtp:
                 smtp.starttls(context=context)
+                assert smtp.docmd("STARTTLS")[0] == 503
                 return smtp.login("any name", KEY)[0]
 
         def implicit() -> int:
             with smtplib.SMTP_SSL("localhost", intake.tls_port, timeout=30, context=context) as smtp:
+                assert smtp.docmd("STARTTLS")[0] == 503
                 return smtp.login("any name", KEY)[0]
 
         for connect in (starttls, implicit):
@@ -134,3 +156,90 @@ async def test_too_large_email(intake: Intake) -> None:
         return announced, surprising, smtp.noop()[0]
 
     assert await intake.talk(talk, Reply()) == (552, 552, 250)
+
+
+async def test_login_questions(intake: Intake) -> None:
+    """LOGIN asks the usual questions, also if the name comes with the command."""
+    name, password = (f"334 {b64encode(word).decode()}" for word in (b"Username:", b"Password:"))
+    replies = await replies_to(intake, b"EHLO x\r\nAUTH LOGIN\r\n*\r\nauth login YQ==\r\n*\r\nQUIT\r\n")
+    assert [line for line in replies if line.startswith("334")] == [name, password]
+
+
+@pytest.mark.parametrize(
+    ("sent", "meant"),
+    [
+        (b"..a\r\n..\r\n...b", ".a\n.\n..b"),
+        (b"example\n..com\n..\n.../run.sh\r\n..c", "example\n.com\n.\n../run.sh\n.c"),
+        (b"a\n./run.sh\n../up\n.\nQUIT\r\n..c", "a\n./run.sh\n../up\n.\nQUIT\n.c"),
+    ],
+    ids=["CRLF", "added after LF", "not added after LF"],
+)
+async def test_dots_at_the_start_of_lines(intake: Intake, sent: bytes, meant: str) -> None:
+    """Only the dots that the program added are removed. A dot between bare LFs does not end the email."""
+    email = b"From: a@example.com\r\nSubject: x\r\n\r\n" + sent
+    await replies_to(intake, LOGIN + ENVELOPE + email + b"\r\n.\r\nQUIT\r\n")
+    text = intake.remote.asked[-1].body["defaults"]["content"]["email"]["text"]
+    assert text.splitlines() == meant.splitlines()
+
+
+@pytest.mark.parametrize(
+    ("end", "codes"), [(b".\r\nQUIT\r\n", ["250", "221"]), (b".\r\n", ["250", "421"]), (b"", ["354", "421"])]
+)
+async def test_half_closed_connection(intake: Intake, end: bytes, codes: list[str]) -> None:
+    """A program that closes its sending half gets all replies. Only a complete email is sent."""
+    replies = await replies_to(intake, LOGIN + ENVELOPE + new_email().as_bytes() + end)
+    assert [line[:3] for line in replies[-2:]] == codes
+    assert any(one.body for one in intake.remote.asked) == bool(end)
+
+
+async def test_invalid_commands(intake: Intake) -> None:
+    """Invalid commands are permanent errors, and each reply has an enhanced status code of its class."""
+    expected = {
+        b"MAIL FROM:<": "501",
+        b"MAIL FROM:<a@": "501",
+        b"RCPT TO:<ada@example.com>": "503",
+        b"MAIL FROM:<a@example.com> UNKNOWN=1": "555",
+        b"MAIL FROM:<a@example.com>": "250",
+        b"RCPT TO:<": "501",
+        b"VRFY \xff@@": "502",
+        b"WHAT": "500",
+        b"RSET": "250",
+        b"BDAT 6 LAST\r\nNOOP": "502",
+    }
+    _, *replies = await replies_to(intake, LOGIN + b"\r\n".join(expected) + b"\r\n")
+    assert [line[:3] for line in replies] == list(expected.values())
+    assert all(re.match(r"(\d)\d\d \1\.\d\.\d+ [A-Z]", line) for line in replies), replies
+
+
+async def test_overlong_login_answer(intake: Intake) -> None:
+    """The reply is the permanent error of RFC 4954, and the connection ends."""
+    replies = await replies_to(intake, b"EHLO x\r\nAUTH LOGIN\r\n" + b"A" * 66_000 + b"\r\n")
+    assert replies[-1].startswith("500 5.5.6")
+
+
+@pytest.mark.parametrize(
+    ("header", "answer"),
+    [
+        ({}, problem(413, "too_large")),
+        ({}, problem(503, "database_unavailable")),
+        ({"X_Tidings_Priority": "unknown"}, Reply()),
+    ],
+    ids=["rejected", "later", "unreadable"],
+)
+async def test_rejected_email_is_freed(intake: Intake, header: dict[str, str], answer: Reply) -> None:
+    """No copy of an email that was not accepted waits for the garbage collector."""
+    email = new_email(**header)
+    email.add_attachment(bytes(500_000), "application", "pdf", filename="large.pdf")
+    raw = email.as_bytes()
+    gc.disable()
+    tracemalloc.start()
+    try:
+        with pytest.raises(smtplib.SMTPDataError) as raised:
+            await intake.send(raw, answer=answer)
+        del raised
+        intake.remote.asked.clear()
+        kept = [one for one in tracemalloc.take_snapshot().traces if one.size >= 500_000]
+    finally:
+        tracemalloc.stop()
+        gc.enable()
+    assert [str(one) for one in kept if "litestar" not in str(one)] == []  # the gateway keeps its own copy

@@ -31,6 +31,9 @@ _AUTH_BYTES = 12_288
 """RFC 4954, section 4."""
 
 _AUTH_PARAMETER = re.compile(r"\sAUTH=\S*", re.IGNORECASE)
+_WITHOUT_STATUS = re.compile(r"([245]\d\d) (?![245]\.\d+\.\d+ )(.*)", re.DOTALL)
+_STATUSES = {"454": "4.7.0", "500": "5.5.2", "501": "5.5.4", "503": "5.5.1", "552": "5.3.4", "555": "5.5.4"}
+"""The enhanced status codes (RFC 3463) for replies of aiosmtpd. All others get the one of their class."""
 
 log = structlog.get_logger(__name__)
 
@@ -84,6 +87,7 @@ class SmtpCommands:
         try:
             return await self._take(server.api_key, envelope.rcpt_tos, content)
         except Rejected as rejected:
+            _release(rejected)
             return rejected.reply
 
     async def handle_exception(self, error: Exception) -> str:
@@ -99,6 +103,9 @@ class IntakeSmtp(BoundedSmtp):
 
     api_key = ""
     line_length_limit = 64 * 1024  # emails are read in pieces, so their lines can have any length
+    # Some programs, such as Alertmanager, only answer these exact questions (MS-XLOGIN).
+    AuthLoginUsernameChallenge = "Username:"
+    AuthLoginPasswordChallenge = "Password:"
 
     def __init__(
         self,
@@ -137,6 +144,22 @@ class IntakeSmtp(BoundedSmtp):
         local = self._proxy_timeout is None and _is_loopback(peer)
         self._auth_require_tls = not (self._login_without_tls or local)
 
+    async def push(self, status: str | bytes) -> None:
+        """Send a reply with an enhanced status code, which only greetings lack (RFC 2034, section 3)."""
+        greetings = (f"220 {self.hostname} {self.__ident__}", f"250 {self.hostname}", "250 HELP")
+        if isinstance(status, str) and status not in greetings and (bare := _WITHOUT_STATUS.match(status)):
+            code, text = bare.groups()
+            status = reply(int(code), _STATUSES.get(code, f"{code[0]}.0.0"), text)
+        await super().push(status)
+
+    async def challenge_auth(self, *args: Any, **options: Any) -> Any:  # noqa: ANN401 - aiosmtpd's
+        """Ask for a part of the login. The rest of an overlong answer must not be read as a command."""
+        try:
+            return await super().challenge_auth(*args, **options)
+        except ValueError:
+            await self.push(reply(500, "5.5.6", "The answer is too long for a login"))
+            self.hang_up()
+
     async def auth_PLAIN(self, mechanism: Any, args: list[str]) -> AuthResult:  # noqa: ANN401 - aiosmtpd's
         """The login in one step."""
         return await self._checked(await super().auth_PLAIN(mechanism, args))
@@ -153,6 +176,11 @@ class IntakeSmtp(BoundedSmtp):
     async def smtp_MAIL(self, arg: str | None) -> None:
         """Ignore `AUTH=<>`, with which Postfix says that only the machine has logged in (RFC 4954)."""
         await super().smtp_MAIL(None if arg is None else _AUTH_PARAMETER.sub("", arg))
+
+    async def smtp_BDAT(self, _arg: str | None) -> None:
+        """Reject the command, which is not offered. The email that follows must not be read as commands."""
+        await self.push(reply(502, "5.5.1", "BDAT is not supported. Send the email with DATA"))
+        self.hang_up()
 
     async def smtp_DATA(self, arg: str) -> None:
         """Read an email up to the line with only a dot."""
@@ -189,12 +217,17 @@ class IntakeSmtp(BoundedSmtp):
             self.api_key = await self._logins.check(given.auth_data.password)
         except Rejected as rejected:
             await self.push(rejected.reply)
-            if rejected.code == Logins.GOODBYE:
-                self.close()
             return AuthResult(success=False, handled=True)
         self._timeout_duration = IDLE_SECONDS
         self._reset_timeout()
         return AuthResult(success=True, auth_data=None)
+
+
+def _release(error: BaseException | None) -> None:
+    """Free the copies of an email in the frames of an error, which reference cycles would keep for long."""
+    while error is not None:
+        error.__traceback__ = None
+        error = error.__cause__ or error.__context__
 
 
 def _as_given(

@@ -23,8 +23,6 @@ Api = Callable[[str], Tidings]
 class Logins:
     """The login attempts of one connection."""
 
-    GOODBYE = 421
-
     def __init__(self, api: Api) -> None:
         self._api = api
         self._failed = 0
@@ -52,7 +50,7 @@ class Logins:
         self._failed += 1
         await asyncio.sleep(FAILED_SECONDS)
         if self._failed >= MAX_FAILED:
-            return Rejected(self.GOODBYE, "4.7.0", "Too many failed logins")
+            return Rejected(421, "4.7.0", "Too many failed logins")
         return Rejected(535, "5.7.8", "The password is not a valid API key. Any user name works")
 
 

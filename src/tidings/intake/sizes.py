@@ -1,6 +1,7 @@
 """Reads emails from connections, within a limit for each and for all together."""
 
 import asyncio
+import re
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
@@ -11,6 +12,7 @@ MAX_EMAIL_BYTES = 20 * 1024 * 1024
 MAX_TOGETHER_BYTES = 128 * 1024 * 1024
 """While an email is sent, it is in memory about four times."""
 _ENDS = b"\r\n.\r\n"
+_SINGLE_DOT_AFTER_LF = re.compile(rb"\n\.(?<!\r\n\.)(?!\.)")
 
 
 class EmailMemory:
@@ -99,7 +101,7 @@ class EmailReader:
             raise self._reservation.refusal
         content = b"".join(self._pieces)
         self._pieces.clear()
-        return (b"\r\n" + content).replace(b"\r\n.", b"\r\n")[2:]
+        return _without_added_dots(content)
 
     async def _read_pieces(self) -> None:
         if await self._ends_at_once():
@@ -139,3 +141,13 @@ class EmailReader:
             self._pieces.append(piece)
         else:
             self._pieces.clear()
+
+
+def _without_added_dots(content: bytes) -> bytes:
+    """Remove the dot that the program added to each line that begins with one (RFC 5321, section 4.5.2).
+
+    Some programs, such as Python's smtplib, also add it after a bare LF. A single dot there shows that this
+    program does not.
+    """
+    line_end = b"\r\n" if _SINGLE_DOT_AFTER_LF.search(content) else b"\n"
+    return content.removeprefix(b".").replace(line_end + b".", line_end)

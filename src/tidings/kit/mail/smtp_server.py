@@ -4,7 +4,7 @@ import asyncio
 import ssl
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
-from typing import Any
+from typing import Any, NoReturn
 
 from aiosmtpd.smtp import SMTP
 
@@ -37,13 +37,56 @@ class BoundedSmtp(SMTP):
         self._connections.open.discard(self)
         super().connection_lost(error)
 
+    def eof_received(self) -> bool | None:
+        """Finish the commands that have arrived: a client that has sent everything may still read."""
+        if self.session is not None and self.session.ssl is not None:
+            return super().eof_received()  # asyncio cannot keep one half of a TLS connection open
+        return asyncio.StreamReaderProtocol.eof_received(self)
+
+    async def push(self, status: str | bytes) -> None:
+        """Send a reply. 421 also ends the connection (RFC 5321, section 3.8)."""
+        await super().push(status.encode(errors="replace") if isinstance(status, str) else status)
+        if status[:4] == "421 ":
+            self.hang_up()
+
+    async def handle_exception(self, error: Exception) -> str:
+        """The reply to an error. A client that leaves without QUIT is not a bug of ours."""
+        if isinstance(error, asyncio.IncompleteReadError):
+            return "421 4.4.2 The input ended early. Emails end with <CR><LF>.<CR><LF>, sessions with QUIT"
+        return await super().handle_exception(error)
+
+    async def smtp_STARTTLS(self, arg: str) -> None:  # noqa: N802 - aiosmtpd finds it by this name
+        """Start TLS, unless the connection has it."""
+        if self.transport is not None and self.transport.get_extra_info("ssl_object") is not None:
+            await self.push("503 5.5.1 The connection already uses TLS")
+        else:
+            await super().smtp_STARTTLS(arg)
+
     async def _handle_client(self) -> None:
-        if self._connections.too_many:
-            self.rejected()
-            await self.push("421 4.3.2 Too many connections, try again later")
+        try:
+            if self._connections.too_many:
+                self.rejected()
+                await self.push("421 4.3.2 Too many connections, try again later")
+            await super()._handle_client()
+        except (asyncio.IncompleteReadError, ConnectionError):  # also in a PROXY header, or a reply
             self.close()
-            return
-        await super()._handle_client()
+
+    def _timeout_cb(self) -> None:
+        if self.transport is not None and not self.transport.is_closing():
+            self._writer.write(b"421 4.4.2 The connection was idle for too long\r\n")
+        self.close()
+
+    def _getaddr(self, arg: str) -> tuple[str | None, str | None]:
+        """The address and its parameters. Both are empty if the syntax is invalid."""
+        try:
+            return super()._getaddr(arg)
+        except (IndexError, AttributeError, ValueError, RecursionError):  # Python's parser, as for `<`
+            return "", ""
+
+    def hang_up(self) -> NoReturn:
+        """End the connection from within a command, and ignore the commands that follow it."""
+        self.close()
+        raise asyncio.CancelledError
 
     def rejected(self) -> None:
         """Called if there are too many connections, for metrics."""
