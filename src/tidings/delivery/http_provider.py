@@ -131,7 +131,7 @@ class HttpProvider(ABC, Generic[Content, Target]):
         self.name = name
         self._url = _base_url(name, url)
         self._session = session
-        self._secrets = (*secrets, *map(quote_plus, secrets))  # some are in a URL or a form
+        self._hide(*secrets)
         self._rejection = ""
         self._rejected_until = 0.0
         self._timeout = aiohttp.ClientTimeout(total=seconds, connect=min(seconds / 2, MAX_CONNECT_TIMEOUT))
@@ -150,6 +150,10 @@ class HttpProvider(ABC, Generic[Content, Target]):
     def _ping(self) -> ApiRequest:
         """The cheapest request that shows whether the provider responds and accepts our credentials."""
 
+    async def _authorised(self, request: ApiRequest) -> ApiRequest | Refused:
+        """The request with credentials that change over time, or the reason why there are none."""
+        return request
+
     def _known_by_ping(self, reply: ApiReply) -> bool:
         return HTTPStatus.OK <= reply.status < HTTPStatus.MULTIPLE_CHOICES
 
@@ -158,7 +162,8 @@ class HttpProvider(ABC, Generic[Content, Target]):
         return owner_of_status(reply.status)
 
     async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
-        request = await self._written(outbound)
+        written = await self._written(outbound)
+        request = written if isinstance(written, Refused) else await self._authorised(written)
         if isinstance(request, Refused):
             return request
         await before_body()
@@ -180,8 +185,11 @@ class HttpProvider(ABC, Generic[Content, Target]):
         """
         if monotonic() < self._rejected_until:
             raise ConnectionError(self._rejection)
+        request = await self._authorised(self._ping())
+        if isinstance(request, Refused):
+            raise ConnectionError(request.detail)
         try:
-            reply = await self._ask(self._ping())
+            reply = await self._ask(request)
         except _NO_ANSWER as error:
             raise ConnectionError(self._clean(f"No answer: {_words_of(error)}")) from error
         if not self._known_by_ping(reply):
@@ -192,8 +200,11 @@ class HttpProvider(ABC, Generic[Content, Target]):
 
     async def prove(self) -> Proven | Refused:
         """Send the same request. If it fails, return the owner of the error."""
+        request = await self._authorised(self._ping())
+        if isinstance(request, Refused):
+            return request
         try:
-            reply = await self._ask(self._ping())
+            reply = await self._ask(request)
         except _NO_ANSWER as error:
             return self._refused(ErrorOwner.OUTAGE, _words_of(error))
         if not self._known_by_ping(reply):
@@ -234,6 +245,10 @@ class HttpProvider(ABC, Generic[Content, Target]):
 
     def _refused(self, owner: ErrorOwner, message: str, *, wait: float | None = None) -> Refused:
         return Refused(self.name, owner, self._clean(message), retry_after=wait)
+
+    def _hide(self, *secrets: str) -> None:
+        """Set the secrets that are removed from all texts."""
+        self._secrets = (*secrets, *map(quote_plus, secrets))  # some are in a URL or a form
 
     def _clean(self, message: str) -> str:
         for secret in self._secrets:  # before the text is cut, because half a secret could remain

@@ -11,7 +11,9 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
+from tidings.delivery.aws_credentials import CredentialSource, check_credentials
 from tidings.delivery.aws_errors import COMMON_ERRORS, error_code
+from tidings.delivery.aws_provider import AwsProvider
 from tidings.delivery.http_provider import (
     JSON,
     QUOTA_SECONDS,
@@ -23,13 +25,11 @@ from tidings.delivery.http_provider import (
     text_of,
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.email.composed_email import OutboundEmail
+from tidings.email.composed_email import ComposedEmail, OutboundEmail
 from tidings.email.mime import write_email
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import recipients, reference_of
 from tidings.email.providers.resources import EmailResources
-from tidings.kit.ids import now
-from tidings.kit.sigv4 import AwsKey, SigningScope, sign
 
 _BY_CODE = {
     **COMMON_ERRORS,
@@ -63,16 +63,21 @@ class SesConfig(ProviderConfig, frozen=True, kw_only=True, tag="ses"):
     status_page: ClassVar[str | None] = "https://health.aws.amazon.com/health/status"
 
     region: Annotated[str, Meta(pattern=r"^[a-z0-9-]+$")]
-    access_key_id: Secret
-    secret_access_key: Secret
+    credentials: CredentialSource | None = None
+    access_key_id: Secret | None = None
+    secret_access_key: Secret | None = None
     session_token: Secret | None = None
     configuration_set: str | None = None
     url: Url | None = None
     topic_arn: str | None = None
     certificate_url_prefix: Url | None = None
 
+    def __post_init__(self) -> None:
+        """Check that there is either a key or a source of keys."""
+        check_credentials(self)
 
-class SesProvider(HttpEmailProvider):
+
+class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
     """Sends MIME, so that headers, inline images and names stay unchanged.
 
     SES replaces our Message-ID and Date, which would break a signature over them. So our DKIM key is not
@@ -80,18 +85,10 @@ class SesProvider(HttpEmailProvider):
     """
 
     def __init__(self, name: str, config: SesConfig, resources: EmailResources) -> None:
-        secrets = (config.secret_access_key, config.access_key_id)
-        super().__init__(
-            name,
-            resources.session,
-            url=config.url or f"https://email.{config.region}.amazonaws.com",
-            seconds=config.seconds,
-            secrets=(*secrets, config.session_token) if config.session_token else secrets,
-        )
+        url = config.url or f"https://email.{config.region}.amazonaws.com"
+        super().__init__(name, resources.session, config, service="ses", url=url)
         self._paths = resources.return_path
         self._configuration_set = config.configuration_set
-        self._key = AwsKey(config.access_key_id, config.secret_access_key, config.session_token)
-        self._scope = SigningScope(config.region, "ses")
 
     def _request(self, outbound: OutboundEmail) -> ApiRequest:
         whom = recipients(outbound)
@@ -106,7 +103,7 @@ class SesProvider(HttpEmailProvider):
         }
         if self._configuration_set is not None:
             message["ConfigurationSetName"] = self._configuration_set
-        return self._signed("POST", "v2/email/outbound-emails", msgspec.json.encode(message))
+        return ApiRequest(self._url / "v2/email/outbound-emails", JSON, msgspec.json.encode(message))
 
     def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
         members = in_json(reply.body)
@@ -129,14 +126,9 @@ class SesProvider(HttpEmailProvider):
         return RejectedMessage(owner, text)
 
     def _ping(self) -> ApiRequest:
-        return self._signed("GET", "v2/email/account", b"")
+        return ApiRequest(self._url / "v2/email/account", JSON, method="GET")
 
     def _known_by_ping(self, reply: ApiReply) -> bool:
         # The key may have no permission except for sending. But SES checks its signature first, so it is
         # valid.
         return super()._known_by_ping(reply) or error_code(reply) == _ACCESS_DENIED
-
-    def _signed(self, method: str, path: str, body: bytes) -> ApiRequest:
-        url = self._url / path
-        headers = sign(method, url, JSON, body, key=self._key, scope=self._scope, at=now())
-        return ApiRequest(url, headers, body, method)

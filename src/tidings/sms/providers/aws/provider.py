@@ -10,7 +10,9 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
+from tidings.delivery.aws_credentials import CredentialSource, check_credentials
 from tidings.delivery.aws_errors import COMMON_ERRORS, error_code
+from tidings.delivery.aws_provider import AwsProvider
 from tidings.delivery.http_provider import (
     AcceptedMessage,
     ApiReply,
@@ -21,8 +23,8 @@ from tidings.delivery.http_provider import (
 )
 from tidings.delivery.providers_file import Secret, Url
 from tidings.kit.ids import now
-from tidings.kit.sigv4 import AwsKey, SigningScope, sign
-from tidings.sms.composed_sms import OutboundSms
+from tidings.kit.phone_numbers import country_of
+from tidings.sms.composed_sms import ComposedSms, OutboundSms
 from tidings.sms.providers.aws.errors import rejection
 from tidings.sms.providers.config import SmsProviderFields, origin_of
 from tidings.sms.providers.http import HttpSmsProvider, accepted, seconds_left
@@ -32,6 +34,18 @@ NOTIFICATION: Final = "notification_id"
 """The name of our id in the context, which events repeat."""
 LEAST_SECONDS, MOST_SECONDS = 5, 259_200
 _ACCESS_DENIED: Final = "AccessDeniedException"
+
+RegisteredId = Annotated[str, Meta(pattern=r"^\S{1,64}$")]
+
+
+class IndiaRegistration(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The ids under which a sender id and its texts are registered in India (DLT).
+
+    `template_ids` maps the ids of our templates to the registered ones.
+    """
+
+    entity_id: RegisteredId
+    template_ids: Annotated[dict[str, RegisteredId], Meta(min_length=1)]
 
 
 class AwsSmsConfig(SmsProviderFields, frozen=True, kw_only=True, tag="aws"):
@@ -44,33 +58,31 @@ class AwsSmsConfig(SmsProviderFields, frozen=True, kw_only=True, tag="aws"):
     status_page: ClassVar[str | None] = "https://health.aws.amazon.com/health/status"
 
     region: Annotated[str, Meta(pattern=r"^[a-z0-9-]+$")]
-    access_key_id: Secret
-    secret_access_key: Secret
+    credentials: CredentialSource | None = None
+    access_key_id: Secret | None = None
+    secret_access_key: Secret | None = None
     session_token: Secret | None = None
     configuration_set: str | None = None
     protect_configuration: str | None = None
     message_type: Literal["TRANSACTIONAL", "PROMOTIONAL"] | None = None
     max_price: Annotated[float, Meta(ge=0.00001, lt=100)] | None = None
+    india: IndiaRegistration | None = None
     url: Url | None = None
     topic_arn: str | None = None
     certificate_url_prefix: Url | None = None
 
+    def __post_init__(self) -> None:
+        """Check that there is either a key or a source of keys."""
+        check_credentials(self)
 
-class AwsSmsProvider(HttpSmsProvider):
+
+class AwsSmsProvider(AwsProvider[ComposedSms, str], HttpSmsProvider):
     """Sends one signed request for each text message. AWS does not recognise a repeated request."""
 
     def __init__(self, name: str, config: AwsSmsConfig, resources: SmsResources) -> None:
-        secrets = (config.secret_access_key, config.access_key_id)
-        super().__init__(
-            name,
-            resources.session,
-            url=config.url or f"https://sms-voice.{config.region}.amazonaws.com",
-            seconds=config.seconds,
-            secrets=(*secrets, config.session_token) if config.session_token else secrets,
-        )
+        url = config.url or f"https://sms-voice.{config.region}.amazonaws.com"
+        super().__init__(name, resources.session, config, service="sms-voice", url=url)
         self._config = config
-        self._key = AwsKey(config.access_key_id, config.secret_access_key, config.session_token)
-        self._scope = SigningScope(config.region, "sms-voice")
 
     def _request(self, outbound: OutboundSms) -> ApiRequest:
         config = self._config
@@ -83,9 +95,10 @@ class AwsSmsProvider(HttpSmsProvider):
             "ProtectConfigurationId": config.protect_configuration,
             "MaxPrice": None if config.max_price is None else f"{config.max_price:.5f}",
             "TimeToLive": seconds_left(outbound, now(), least=LEAST_SECONDS, most=MOST_SECONDS),
+            "DestinationCountryParameters": _registration(outbound, config.india),
             "Context": {NOTIFICATION: str(outbound.message.notification_id)},
         }
-        return self._signed("SendTextMessage", {name: value for name, value in fields.items() if value})
+        return self._operation("SendTextMessage", {name: value for name, value in fields.items() if value})
 
     def _judge(self, reply: ApiReply, outbound: OutboundSms) -> AcceptedMessage | RejectedMessage | None:
         members = in_json(reply.body)
@@ -95,7 +108,7 @@ class AwsSmsProvider(HttpSmsProvider):
         return rejection(error_code(reply), members)
 
     def _ping(self) -> ApiRequest:
-        return self._signed("DescribeAccountAttributes", {})
+        return self._operation("DescribeAccountAttributes", {})
 
     def _known_by_ping(self, reply: ApiReply) -> bool:
         # The key may have no permission except for sending. But AWS checks its signature first. A disabled
@@ -107,11 +120,18 @@ class AwsSmsProvider(HttpSmsProvider):
         # A wrong signature has the status 400, like an invalid text message.
         return COMMON_ERRORS.get(error_code(reply)) or super()._owner_by_ping(reply)
 
-    def _signed(self, operation: str, fields: dict[str, Any]) -> ApiRequest:
+    def _operation(self, operation: str, fields: dict[str, Any]) -> ApiRequest:
         body = msgspec.json.encode(fields)
         headers = {
             "Content-Type": "application/x-amz-json-1.0",
             "X-Amz-Target": f"PinpointSMSVoiceV2.{operation}",
         }
-        signed = sign("POST", self._url, headers, body, key=self._key, scope=self._scope, at=now())
-        return ApiRequest(self._url, signed, body)
+        return ApiRequest(self._url, headers, body)
+
+
+def _registration(outbound: OutboundSms, india: IndiaRegistration | None) -> dict[str, str]:
+    """The ids for a recipient in India. A template that is not registered gets neither of them."""
+    registered = india and india.template_ids.get(outbound.message.template_id)
+    if india is None or not registered or country_of(outbound.target) != "IN":
+        return {}
+    return {"IN_ENTITY_ID": india.entity_id, "IN_TEMPLATE_ID": registered}

@@ -1,0 +1,57 @@
+"""The common part of providers at AWS: each request is signed with the current key."""
+
+import asyncio
+from dataclasses import replace
+from functools import partial
+
+import aiohttp
+
+from tidings.delivery.aws_credentials import AwsFields, NoAwsKey, keys_of
+from tidings.delivery.channel import Content, Target
+from tidings.delivery.http_provider import ApiRequest, HttpProvider
+from tidings.delivery.outcome import Refused
+from tidings.kit.ids import now
+from tidings.kit.sigv4 import AwsKey, SigningScope, sign
+
+_THREAD_FROM_BYTES = 1024 * 1024
+
+
+class AwsProvider(HttpProvider[Content, Target]):
+    """A provider that uses the AWS service `service`. Subclasses write their requests without a signature."""
+
+    def __init__(
+        self, name: str, session: aiohttp.ClientSession, config: AwsFields, *, service: str, url: str
+    ) -> None:
+        super().__init__(name, session, url=url, seconds=config.seconds, secrets=())
+        self._scope = SigningScope(config.region, service)
+        self._current_key = keys_of(name, config)
+        self._used_keys: list[AwsKey] = []
+
+    async def _authorised(self, request: ApiRequest) -> ApiRequest | Refused:
+        try:
+            key = await self._current_key()
+        except NoAwsKey as error:
+            return self._refused(error.owner, str(error))
+        if key not in self._used_keys:
+            # Requests with the previous key may still be running, and AWS quotes keys in its errors.
+            self._used_keys = [*self._used_keys[-1:], key]
+            self._hide(
+                *(
+                    part
+                    for one in self._used_keys
+                    for part in (one.session_token, one.secret_access_key, one.access_key_id)
+                    if part
+                )
+            )
+        signing = partial(
+            sign,
+            request.method,
+            request.url,
+            request.headers,
+            request.body,
+            key=key,
+            scope=self._scope,
+            at=now(),
+        )
+        large = len(request.body) >= _THREAD_FROM_BYTES
+        return replace(request, headers=await asyncio.to_thread(signing) if large else signing())
