@@ -41,7 +41,7 @@ test-long: $(READY_TO_TEST)
 	@scripts/install-packages.sh rabbitmq-server chromium chromium-headless-shell prometheus pgbouncer \
 		prometheus-alertmanager buildah mmdebstrap openssh-server nginx-light \
 		msmtp php-cli libphp-phpmailer node-nodemailer \
-		mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel
+		mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel npm
 	@exec $(BIN)/pytest -m long -n $(PROCESSES_UNDER_LOAD) --dist loadfile --no-loadscope-reorder $(ARGS)
 
 check: $(READY_TO_TEST)
