@@ -144,6 +144,22 @@ async def test_recipients(intake: Intake) -> None:
     assert [len(one.body["notifications"]) for one in intake.remote.asked if one.body] == [2, 100]
 
 
+@pytest.mark.parametrize(
+    ("name", "enforced", "last"),
+    [("notifications", True, 452), ("day", True, 452), ("day", False, 250), ("recipient", True, 250)],
+)
+async def test_recipients_within_the_limits(intake: Intake, name: str, last: int, *, enforced: bool) -> None:
+    """Recipients that could never fit into a limit of the API key are left for another email."""
+
+    def talk(smtp: smtplib.SMTP) -> list[int]:
+        smtp.login("any name", KEY)
+        smtp.mail("a@example.com")
+        return [smtp.rcpt(f"user{number}@example.com")[0] for number in range(3)]
+
+    limits = Reply({"enforced": enforced, "limits": [{"name": name, "per": "key", "quota": 2, "window": 60}]})
+    assert await intake.talk(talk, limits, login=False) == [250, 250, last]
+
+
 async def test_too_large_email(intake: Intake) -> None:
     """An announced size is rejected at once, and a surprising one after the email. Both say 552."""
 

@@ -13,14 +13,12 @@ import structlog
 from aiosmtpd.proxy_protocol import ProxyData
 from aiosmtpd.smtp import AuthResult, Envelope, LoginPassword, Session, TLSSetupException
 
-from tidings.contracts.batches import MAX_TOGETHER
-from tidings.intake.logins import Logins
+from tidings.intake.logins import Login, Logins
 from tidings.intake.replies import Rejected, reply
 from tidings.intake.sizes import EmailMemory, EmailReader
 from tidings.kit.mail.addresses import check_address, normal_email
 from tidings.kit.mail.smtp_server import BoundedSmtp, SmtpConnections
 
-MAX_RECIPIENTS = MAX_TOGETHER
 LOGIN_SECONDS = 60.0
 """How long a connection may take until its login has succeeded."""
 IDLE_SECONDS = 300.0
@@ -65,7 +63,7 @@ class SmtpCommands:
         return proxy.valid
 
     async def handle_RCPT(
-        self, _server: "IntakeSmtp", _session: Session, envelope: Envelope, address: str, _options: list[str]
+        self, server: "IntakeSmtp", _session: Session, envelope: Envelope, address: str, _options: list[str]
     ) -> str:
         """Reject a recipient that the API would reject, so that the others get the email."""
         try:
@@ -74,10 +72,8 @@ class SmtpCommands:
         except ValueError as error:
             return reply(553, "5.1.3", f"This is not a valid email address: {error}")
         if normal.casefold() not in map(str.casefold, envelope.rcpt_tos):
-            if len(envelope.rcpt_tos) >= MAX_RECIPIENTS:
-                return reply(
-                    452, "4.5.3", f"Too many recipients. Send the email to {MAX_RECIPIENTS} at a time"
-                )
+            if len(envelope.rcpt_tos) >= (most := server.login.max_recipients):
+                return reply(452, "4.5.3", f"Too many recipients. Send the email to {most} at a time")
             envelope.rcpt_tos.append(normal)
         return reply(250, "2.1.5", "Ok")
 
@@ -85,7 +81,7 @@ class SmtpCommands:
         """Reply with 250 once the notifications of all recipients are committed."""
         content = envelope.content if isinstance(envelope.content, bytes) else b""
         try:
-            return await self._take(server.api_key, envelope.rcpt_tos, content)
+            return await self._take(server.login.api_key, envelope.rcpt_tos, content)
         except Rejected as rejected:
             _release(rejected)
             return rejected.reply
@@ -101,7 +97,7 @@ class SmtpCommands:
 class IntakeSmtp(BoundedSmtp):
     """One connection. `encrypted`: it is on the port for TLS."""
 
-    api_key = ""
+    login = Login()
     line_length_limit = 64 * 1024  # emails are read in pieces, so their lines can have any length
     # Some programs, such as Alertmanager, only answer these exact questions (MS-XLOGIN).
     AuthLoginUsernameChallenge = "Username:"
@@ -207,14 +203,14 @@ class IntakeSmtp(BoundedSmtp):
 
     def _reset_timeout(self, duration: float | None = None) -> None:
         """Start the time again, but before the login only once, so that silence and chatter end alike."""
-        if self._timeout_handle is None or self.api_key or duration:
+        if self._timeout_handle is None or self.login.api_key or duration:
             super()._reset_timeout(duration)
 
     async def _checked(self, given: AuthResult) -> AuthResult:
         if not given.success or not isinstance(given.auth_data, LoginPassword):
             return AuthResult(success=False, handled=True)  # aiosmtpd has replied
         try:
-            self.api_key = await self._logins.check(given.auth_data.password)
+            self.login = await self._logins.check(given.auth_data.password)
         except Rejected as rejected:
             await self.push(rejected.reply)
             return AuthResult(success=False, handled=True)

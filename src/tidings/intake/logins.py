@@ -2,11 +2,13 @@
 
 import asyncio
 from collections.abc import Callable
+from dataclasses import dataclass, field
 
 from prometheus_client import Counter
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
+from tidings.contracts.batches import MAX_TOGETHER
 from tidings.intake.replies import Rejected
 
 FAILED_SECONDS = 2.0
@@ -20,6 +22,14 @@ Api = Callable[[str], Tidings]
 """The public API for an API key."""
 
 
+@dataclass(frozen=True, slots=True)
+class Login:
+    """An API key, and the number of recipients that one of its emails can have. Empty before the login."""
+
+    api_key: str = field(default="", repr=False)
+    max_recipients: int = MAX_TOGETHER
+
+
 class Logins:
     """The login attempts of one connection."""
 
@@ -27,15 +37,15 @@ class Logins:
         self._api = api
         self._failed = 0
 
-    async def check(self, password: bytes) -> str:
-        """The API key, if the gateway accepts it.
+    async def check(self, password: bytes) -> Login:
+        """The login, if the gateway accepts its API key.
 
         Raises:
             Rejected: the key is not valid, or cannot be checked at the moment.
         """
         try:
             key = _header_value(password)
-            await self._api(key).limits.read()
+            limits = await self._api(key).limits.read()
         except (RemoteProblem, ValueError) as error:
             LOGINS.labels("rejected").inc()
             raise await self._refusal() from error
@@ -44,7 +54,11 @@ class Logins:
             text = "Tidings cannot check the API key at the moment. Try again later"
             raise Rejected(454, "4.7.0", text) from error
         LOGINS.labels("accepted").inc()
-        return key
+        # An email goes to all recipients or to none, so with more than a quota it would never be accepted.
+        quotas = [
+            one.quota for one in limits.limits if limits.enforced and one.name in {"notifications", "day"}
+        ]
+        return Login(key, min([MAX_TOGETHER, *filter(None, quotas)]))
 
     async def _refusal(self) -> Rejected:
         self._failed += 1
