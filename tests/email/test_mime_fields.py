@@ -244,3 +244,21 @@ def test_control_characters_in_addresses_are_rejected(address: str) -> None:
     """No address may contain a control character."""
     with pytest.raises(UnicodeError):
         ascii_address(address)
+
+
+@pytest.mark.parametrize(
+    ("parts", "name"),
+    [
+        (EmailParts(from_name="Bo", from_name_for="HELLO@shop.example"), "Bo"),
+        (EmailParts(from_name="Bo", from_name_for="bo@example.com"), "Shop"),
+        (EmailParts(from_name=" \n"), "Shop"),
+        (EmailParts(from_name="Shop", key_senders=["shop"]), "Shop"),
+        (EmailParts(from_name="Bo via Shop", key_senders=["shop"]), "Bo via Shop"),
+        (EmailParts(from_name="Bank" + " " * 200 + ".", key_senders=["shop"]), "Bank . via Shop"),
+    ],
+)
+def test_name_in_from(parts: EmailParts, name: str) -> None:
+    """The name may depend on the sender's address. With a limited key, the sender's name is there once."""
+    sender = replace(email_sender(), shown=NamedAddress("Shop", "hello@shop.example"))
+    [shown] = parsed(written(letter_parcel(sender=sender, parts=parts)))["From"].addresses
+    assert shown.display_name == name

@@ -33,6 +33,8 @@ async def test_email_becomes_a_batch(intake: Intake) -> None:
         "content": {"email": {"subject": "Your order", "text": "On its way\n"}},
         "email": {
             "reply_to": "hello@shop.example.com",
+            "from_name": "Shop",
+            "from_name_for": "hello@shop.example.com",
             "shown_to": [{"address": "ada@example.com", "name": "Ada"}],
             "shown_cc": [{"address": "taro@example.com", "name": "山田 太郎"}],
             "headers": {"References": "<16@shop.example.com> <17@shop.example.com>", "X-Order": "17"},
@@ -105,13 +107,14 @@ async def test_repeated_email_after_a_change_of_senders(intake: Intake) -> None:
     fault = {"field": "$.notifications[0]", "message": message}
     status = {"title": "Error", "status": 422, "code": "idempotency_key_reused", "detail": message}
     reused = Reply(status | {"errors": [fault]}, 422)
+    keyed = b"From: hello@shop.example.com\r\nTo: Ada <ada@example.com>\r\nIdempotency-Key: 17\r\n\r\nHi"
 
     def send(smtp: smtplib.SMTP) -> None:
         to = ["ada@example.com", "grace@example.com"]
         smtp.sendmail("hello@shop.example.com", to, new_email().as_bytes())
         smtp.sendmail("hello@shop.example.com", to[:1], new_email().as_bytes())
         with pytest.raises(smtplib.SMTPDataError, match="used for another request"):
-            smtp.sendmail("a@example.com", to[:1], new_email(Idempotency_Key="order-17").as_bytes())
+            smtp.sendmail("a@example.com", to[:1], keyed)
 
     await intake.talk(send, NO_SENDERS, reused, accepted(), NO_SENDERS, reused, NO_SENDERS, reused)
     recipients = [
@@ -122,7 +125,7 @@ async def test_repeated_email_after_a_change_of_senders(intake: Intake) -> None:
 
 
 async def test_repeated_email_has_the_same_key(intake: Intake) -> None:
-    """Date, Received and boundaries may differ. Another text, Message-ID or recipient is another email."""
+    """Date, Received and boundaries may differ. Another text, id or recipient, or no id, is another email."""
 
     async def key(email: EmailMessage, to: str = "ada@example.com") -> str:
         return str((await intake.send(email, to))["notifications"][0]["request_id"])
@@ -148,8 +151,10 @@ async def test_repeated_email_has_the_same_key(intake: Intake) -> None:
     without = [with_file(Date="Thu, 24 Dec 2026 00:00:00 +0000"), with_file(), with_file()]
     for email in without:
         del email["Message-ID"]
-    assert await key(without[0]) == await key(without[0])
-    assert await key(without[1]) != await key(without[2])
+    assert await key(without[0]) != await key(without[0])
+    for number in (1, 2):
+        without[number]["Message-ID"] = f"{number}@shop.example.com"
+    assert await key(without[1]) == await key(without[1]) != await key(without[2])
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,39 @@ WINMAIL = part("application/ms-tnef", "x", "Content-Disposition: attachment; fil
             '<b>Hi</b>\n<div style="white-space: pre-wrap">a &lt; b</div>',
             [],
         ),
-        (multipart("alternative", PLAIN, part("text/x-amp-html", "<amp>"), HTML), "Hi", "<b>Hi</b>", []),
+        (
+            multipart("alternative", PLAIN, part("text/x-amp-html", "<amp>"), HTML),
+            "Hi",
+            "<b>Hi</b>",
+            ["attachment-3.html"],
+        ),
+        (
+            multipart("alternative", PLAIN, HTML, part("text/csv; name=a.csv", "1")),
+            "Hi",
+            "<b>Hi</b>",
+            ["a.csv"],
+        ),
+        (
+            multipart("alternative", part("text/plain", ""), PLAIN, part("text/plain", "Ho")),
+            "Hi",
+            None,
+            ["text.txt"],
+        ),
+        (multipart("related", PDF, HTML), None, "<b>Hi</b>", ["a.pdf"]),
+        (multipart("related", HTML, PLAIN), None, "<b>Hi</b>", ["attachment-3.txt"]),
+        (multipart("digest", "\r\nFrom: a@example.com\r\n\r\nHi"), None, None, ["message-2.eml"]),
+        (
+            multipart("report", PLAIN, part("message/delivery-status", "A: b")),
+            "Hi",
+            None,
+            ["attachment-3.txt"],
+        ),
+        (
+            'Content-Type: multipart/mixed; boundary="a\r\n b"\r\n\r\n--a b\r\n\r\nHi\r\n--a b--',
+            "Hi",
+            None,
+            [],
+        ),
         (
             multipart("alternative", PLAIN, INVITATION),
             "Hi",
@@ -142,6 +174,22 @@ def test_images() -> None:
     ]
 
 
+@pytest.mark.parametrize(
+    ("html", "header", "renamed"),
+    [
+        ('<img src="cid:chart(1).png">', "Content-ID: <chart(1).png>", '<img src="cid:image1">'),
+        ("<img src='cid:my logo'>", "Content-ID: <my logo>", "<img src='cid:image1'>"),
+        ("<img src=cid:a&amp;b alt=a>", "Content-ID: <a&b>", "<img src=cid:image1 alt=a>"),
+        ('<p style="background: url(cid:a)">', "Content-ID: a", '<p style="background: url(cid:image1)">'),
+        ('<img src="my%20logo.png">', "Content-Location: my logo.png", '<img src="cid:image1">'),
+    ],
+)
+def test_images_with_any_name(html: str, header: str, renamed: str) -> None:
+    """The HTML still shows an image whose id is a file name, or that it names by its location."""
+    content = read(multipart("related", part("text/html", html), part("image/png", "PNG", header)))
+    assert (content.html, content.files[0].content_id) == (renamed, "image1")
+
+
 def test_flowed_text() -> None:
     """Lines that only the sender's window has broken are joined. Quotes and signatures keep theirs."""
     text = "A long \r\nline.\r\n> quoted \r\n> text\r\n  indented\r\n-- \r\nAda"
@@ -160,6 +208,8 @@ def test_deep_and_damaged_emails() -> None:
             f"Content-Type: multipart/mixed; boundary=l{level}x\r\n\r\n--l{level}x\r\n{deep}\r\n--l{level}x--"
         )
     damaged = part("application/pdf", "A", "Content-Transfer-Encoding: base64")
-    for email in (deep, multipart("mixed", *[PLAIN] * 201), damaged):
+    followed = part("application/pdf", "QQ==\r\n-- \r\nA footer", "Content-Transfer-Encoding: base64")
+    elsewhere = part(f"message/external-body; url={'a' * 300}", "")
+    for email in (deep, multipart("mixed", *[PLAIN] * 201), damaged, followed, elsewhere):
         with pytest.raises(UnreadableEmail):
             read(email)

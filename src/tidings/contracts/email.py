@@ -238,6 +238,11 @@ class EmailOptions(Incoming, frozen=True, kw_only=True):
     shown_cc: ShownAddresses = []
     # An unset field is not written, so fingerprints and stored requests stay as earlier releases know them.
     from_name: FromName | UnsetType | None = UNSET
+    from_name_for: (
+        Annotated[Address, Meta(description="`from_name` applies only if the sender has this address")]
+        | UnsetType
+        | None
+    ) = UNSET
 
 
 class Attachment(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
@@ -275,6 +280,7 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     key_senders: list[str] = []
     """The only senders that the API key can use; none means all."""
     from_name: str | None = None
+    from_name_for: str | None = None
     unsubscribe_headers: dict[str, str] = {}
     """The caller's `List-Unsubscribe` headers. Workers of an earlier release reject them in `headers`."""
 

@@ -79,7 +79,9 @@ def parts_of(outbound: OutboundEmail) -> EmailParts:
 def from_of(outbound: OutboundEmail) -> NamedAddress:
     """The name and the address in From."""
     parts, shown = outbound.message.email or _NOTHING_ELSE, outbound.content.sender.shown
-    return shown.used_by(parts.from_name, via=bool(parts.key_senders)) if parts.from_name else shown
+    if not parts.from_name or (parts.from_name_for or shown.address).casefold() != shown.address.casefold():
+        return shown
+    return shown.used_by(parts.from_name, via=bool(parts.key_senders))
 
 
 def copies_of(outbound: OutboundEmail) -> dict[str, str]:

@@ -4,6 +4,7 @@ from http import HTTPStatus
 from textwrap import wrap
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.intake.mime.parts import EmailTooLarge, UnreadableEmail
 from tidings.kit.errors import Problem
 
 _LINE_CHARS = 400
@@ -25,6 +26,13 @@ def reply(code: int, status: str, text: str) -> str:
     return "\r\n".join([*(f"{code}-{status} {line}" for line in others), f"{code} {status} {last}"])
 
 
+def unreadable(error: UnreadableEmail) -> Rejected:
+    """The reply to an email that cannot become a request."""
+    if isinstance(error, EmailTooLarge):
+        return Rejected(552, "5.3.4", str(error))
+    return Rejected(550, "5.6.0", str(error))
+
+
 def rejection(error: RemoteProblem) -> Rejected:
     """The reply to an email that the API rejects, and would reject again."""
     problem = error.problem
@@ -35,7 +43,12 @@ def rejection(error: RemoteProblem) -> Rejected:
         case HTTPStatus.FORBIDDEN:
             return Rejected(550, "5.7.1", problem.detail)
         case HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
-            return Rejected(552, "5.3.4", problem.detail)
+            # The intake has checked the attachments. The API's other limits concern the texts.
+            text = (
+                "The text and the HTML are too large. They can have 2 MiB together, and 32 MiB for all "
+                "recipients. Shorten them, or send the email to fewer recipients at a time"
+            )
+            return Rejected(552, "5.3.4", text)
         case _:
             return Rejected(550, "5.6.0", _without_paths(problem))
 

@@ -2,32 +2,41 @@
 
 import re
 import secrets
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any
 
 import msgspec
 
-from tidings.contracts.base import is_slug
 from tidings.contracts.batches import BatchDefaults, NewBatch
-from tidings.contracts.codes import Channel, Priority
+from tidings.contracts.codes import Channel
 from tidings.contracts.contents import InlineContent
-from tidings.contracts.email import EmailOptions, InlineEmail, NewAttachment, ShownAddress
+from tidings.contracts.email import (
+    MAX_FILE_BYTES,
+    MAX_FILES,
+    MAX_SUBJECT_CHARS,
+    EmailOptions,
+    InlineEmail,
+    NewAttachment,
+)
 from tidings.contracts.keys import ApiKey
-from tidings.intake.mime.addresses import Mailbox, mailboxes
+from tidings.intake.headers import (
+    DEFAULT_CATEGORY,
+    addresses_in,
+    category_of,
+    options_of,
+    priority_of,
+    shortened,
+)
+from tidings.intake.mime.addresses import Mailbox
 from tidings.intake.mime.charsets import decoded
-from tidings.intake.mime.content import File, content_of
-from tidings.intake.mime.parts import Part, UnreadableEmail, read_part
-from tidings.kit.mail.headers import MAX_HEADERS, MAX_VALUE_CHARS, check_header, on_one_line
+from tidings.intake.mime.content import File, content_of, text_file
+from tidings.intake.mime.parts import EmailTooLarge, Part, read_part
+from tidings.intake.upgrades import earlier_form
+from tidings.kit.mail.headers import on_one_line
 
-CATEGORY_HEADER = "X-Tidings-Category"
-PRIORITY_HEADER = "X-Tidings-Priority"
-DEFAULT_CATEGORY = "transactional"
 NO_SUBJECT = "(no subject)"
-_OWN_HEADERS = {CATEGORY_HEADER.lower(), PRIORITY_HEADER.lower()}
-_MAX_FILES = 20
-_MAX_SHOWN = 100
 _MAX_KEY_CHARS = 180
 _MESSAGE_ID = re.compile(r"<[!-;=?-~]{1,250}>")
 
@@ -52,10 +61,14 @@ class ReadEmail:
         The `key` decides the category and the priority, if the email has no headers for them.
         """
         email = self.defaults.email or EmailOptions()
+        if self.sender is not None and self.sender.name:
+            # Only the worker knows the address of the default sender, so it compares the two.
+            email = msgspec.structs.replace(
+                email, from_name=self.sender.name, from_name_for=self.sender.address
+            )
         if sender is not None:
-            name = self.sender and self.sender.name[:500]
-            email = msgspec.structs.replace(email, sender=sender, from_name=name or msgspec.UNSET)
-        elif not email.reply_to and self.sender is not None:
+            email = msgspec.structs.replace(email, sender=sender)
+        elif not email.reply_to and self.sender is not None and self.sender.public:
             email = msgspec.structs.replace(email, reply_to=self.sender.address)
         return NewBatch(
             all_or_nothing=True,
@@ -83,26 +96,24 @@ def read_email(raw: bytes) -> ReadEmail:
     """
     email = read_part(raw)
     content = content_of(email)
-    if len(content.files) > _MAX_FILES:
-        raise UnreadableEmail(f"An email can have up to {_MAX_FILES} attachments and images")
-    to, cc = mailboxes(email.headers.get("To")), mailboxes(email.headers.get("Cc"))
+    subject, files = on_one_line(decoded(email.headers.get("Subject", ""))), content.files
+    if len(subject) > MAX_SUBJECT_CHARS:
+        files = (*files, text_file("subject.txt", subject))
     text = content.text or (None if content.html else "\n")  # some providers reject emails without any text
+    options = msgspec.structs.replace(options_of(email), attachments=_attachments(files))
     defaults = BatchDefaults(
         channel=Channel.EMAIL,
-        priority=_priority(email),
-        category=_category(email),
+        priority=priority_of(email),
+        category=category_of(email),
         content=InlineContent(
-            email=InlineEmail(subject=_subject(email), text=text or None, html=content.html or None)
+            email=InlineEmail(
+                subject=subject[:MAX_SUBJECT_CHARS] or NO_SUBJECT, text=text, html=content.html or None
+            )
         ),
-        email=EmailOptions(
-            reply_to=[one.address for one in mailboxes(email.headers.get("Reply-To"))][:20] or None,
-            shown_to=_shown(to),
-            shown_cc=_shown(cc),
-            headers=dict(_headers(email)),
-            attachments=[_attachment(file) for file in content.files],
-        ),
+        email=options,
     )
-    return _identified(email, defaults, {one.address.casefold(): one.name for one in [*cc, *to]})
+    names = {one.address.casefold(): one.name for one in [*options.shown_cc, *options.shown_to]}
+    return _identified(email, defaults, names)
 
 
 def _identified(email: Part, defaults: BatchDefaults, names: Mapping[str, str]) -> ReadEmail:
@@ -113,15 +124,17 @@ def _identified(email: Part, defaults: BatchDefaults, names: Mapping[str, str]) 
     `References`, so that threads stay together; but not with a key, because programs need one if each attempt
     has another Message-ID.
     """
-    sender = next(iter(mailboxes(email.headers.get("From"))), None)
-    found = _MESSAGE_ID.search(email.headers.get("Message-ID", ""))
+    sender = next((one for one in addresses_in(email, "From") if one.is_writable), None)
+    written_id = email.headers.get("Message-ID", "")
+    found = _MESSAGE_ID.search(written_id) or _MESSAGE_ID.fullmatch(f"<{written_id}>")
     message_id = found[0] if found else None
     if key := on_one_line(email.headers.get("Idempotency-Key", "")):
         identity, digest = key, sha256(key.encode()).digest()
     else:
-        # Without both, nothing tells a repetition from a second email that says the same.
-        identity = message_id or email.headers.get("Date") or secrets.token_hex(16)
-        content = msgspec.json.encode([identity, sender and sender.address, _with_digests(defaults)])
+        # Without an id, nothing tells a repetition from a second email that says the same.
+        identity = message_id or written_id.strip("<> ") or secrets.token_hex(16)
+        address = sender.address if sender and sender.public else None
+        content = msgspec.json.encode([identity, address, _with_digests(defaults)])
         digest = sha256(content).digest()
         identity = message_id or "smtp"
         if message_id is not None:
@@ -133,13 +146,13 @@ def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:
     email = defaults.email or EmailOptions()
     names = {name.lower(): name for name in email.headers}
     name = names.get("references", "References")
-    references = _shortened([*email.headers.get(name, "").split(), message_id])
+    references = shortened([*email.headers.get(name, "").split(), message_id])
     headers = {**email.headers, name: references}
     return msgspec.structs.replace(defaults, email=msgspec.structs.replace(email, headers=headers))
 
 
 def _with_digests(defaults: BatchDefaults) -> BatchDefaults:
-    email = defaults.email or EmailOptions()
+    email = earlier_form(defaults.email or EmailOptions())
     files = [
         msgspec.structs.replace(file, content=sha256(file.content or b"").digest())
         for file in email.attachments
@@ -152,69 +165,22 @@ def _with_digests(defaults: BatchDefaults) -> BatchDefaults:
     )
 
 
-def _subject(email: Part) -> str:
-    return on_one_line(decoded(email.headers.get("Subject", "")))[:2_000] or NO_SUBJECT
-
-
-def _priority(email: Part) -> Priority | None:
-    value = email.headers.get(PRIORITY_HEADER, "").strip().lower()
-    if not value:
-        return None
-    try:
-        return Priority(value)
-    except ValueError as error:
-        raise UnreadableEmail(f"{PRIORITY_HEADER} must be one of: {', '.join(Priority)}") from error
-
-
-def _category(email: Part) -> str | None:
-    value = email.headers.get(CATEGORY_HEADER, "").strip()
-    if not value:
-        return None
-    if not is_slug(value):
-        raise UnreadableEmail(f"{CATEGORY_HEADER} must be the id of a category, such as {DEFAULT_CATEGORY}")
-    return value
-
-
-def _headers(email: Part) -> Iterator[tuple[str, str]]:
-    """The headers that the API accepts, the first of each name."""
-    seen = set[str]()
-    for name, written in email.headers.items():
-        known = name.lower()
-        if known.startswith("x-tidings-") and known not in _OWN_HEADERS:
-            raise UnreadableEmail(f"There is no header {name}. Use {CATEGORY_HEADER} or {PRIORITY_HEADER}")
-        value = on_one_line(decoded(written))
-        if known == "references":
-            value = _shortened(value.split())
-        try:
-            check_header(name, value)
-        except ValueError:
-            continue
-        if known not in seen and len(seen) < MAX_HEADERS:
-            seen.add(known)
-            yield name, value
-
-
-def _shortened(references: Sequence[str]) -> str:
-    """A long thread keeps its first email and the newest ones, as RFC 5537 (section 3.4.4) recommends."""
-    first, *others = references or [""]
-    left = MAX_VALUE_CHARS - len(first)
-    newest: list[str] = []
-    for one in reversed(others):
-        left -= len(one) + 1
-        if left < 0:
-            break
-        newest.insert(0, one)
-    return " ".join([first, *newest])
-
-
-def _shown(recipients: Sequence[Mailbox]) -> list[ShownAddress]:
-    return [ShownAddress(address=one.address, name=one.name[:500]) for one in recipients[:_MAX_SHOWN]]
-
-
-def _attachment(file: File) -> NewAttachment:
-    return NewAttachment(
-        filename=file.filename,
-        content_type=file.content_type,
-        content=file.content,
-        content_id=file.content_id,
-    )
+def _attachments(files: Sequence[File]) -> list[NewAttachment]:
+    if len(files) > MAX_FILES:
+        raise EmailTooLarge(
+            f"An email can have up to {MAX_FILES} attachments and images, and this one has {len(files)}"
+        )
+    if (size := sum(len(file.content) for file in files)) > MAX_FILE_BYTES:
+        raise EmailTooLarge(
+            f"The attachments and images have {size:,} bytes together. The limit is {MAX_FILE_BYTES:,} "
+            "(10 MiB). Link to larger files instead of attaching them"
+        )
+    return [
+        NewAttachment(
+            filename=one.filename,
+            content_type=one.content_type,
+            content=one.content,
+            content_id=one.content_id,
+        )
+        for one in files
+    ]

@@ -70,7 +70,10 @@ async def test_message_contains_email_options(
         "reply_to": ["Ada@EXAMPLE.com", "help@example.com", "Ada@example.com"],
         "cc": ["one@example.com", "two@b\u00fccher.example.com"],
         "bcc": ["three@example.com"],
-        "headers": {"X-Order": "7 \u2013 urgent"},
+        "headers": {"X-Order": "7 \u2013 urgent", "List-Unsubscribe": "<https://example.com/leave>"},
+        "from_name": "Bo",
+        "from_name_for": "shop@b\u00fccher.example",
+        "shown_to": [{"address": "root@db1"}],
         "attachments": [
             {"filename": "report.PDF", "content": base64(b"x" * MIB)},
             {"filename": "logo", "content_type": "image/png", "content": "", "content_id": "logo"},
@@ -88,6 +91,8 @@ async def test_message_contains_email_options(
     assert (parts.replies, parts.bcc) == (["Ada@example.com", "help@example.com"], ["three@example.com"])
     assert parts.cc == ["one@example.com", "two@b\u00fccher.example.com"]
     assert parts.headers == {"X-Order": "7 \u2013 urgent"}
+    assert parts.unsubscribe_headers == {"List-Unsubscribe": "<https://example.com/leave>"}
+    assert (parts.from_name, parts.from_name_for) == ("Bo", "shop@xn--bcher-kva.example")
     report, logo, terms = parts.attachments
     assert (report.content_type, report.size, report.url) == ("application/pdf", MIB, None)
     assert (logo.content_type, logo.size, logo.content_id) == ("image/png", 0, "logo")
@@ -194,6 +199,8 @@ FILE = {"filename": "a.txt", "content": "aGk="}
             ["$.email.attachments[0].content_id", "$.email.attachments[1].content_id"],
         ),
         ({"attachments": [FILE] * 21}, ["$.email.attachments"]),
+        ({"from_name_for": "nobody"}, ["$.email.from_name_for"]),
+        ({"shown_to": [{"address": "a@b>\r\nBcc: c@d"}]}, ["$.email.shown_to[0].address"]),
         ({"subject": "another"}, ["$.email.subject"]),
     ],
     ids=str,

@@ -61,6 +61,7 @@ class EmailOptions(TypedDict, total=False):
 
     sender: str
     from_name: str
+    from_name_for: str
     reply_to: str | Sequence[str]
     cc: Sequence[str]
     bcc: Sequence[str]

@@ -13,7 +13,7 @@ from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, Em
 from tidings.gateway.outbox.attachments import KeptFile
 from tidings.kit.errors import ContentTooLarge, FieldFault, invalid_fields
 from tidings.kit.ids import new_id
-from tidings.kit.mail.addresses import check_address, normal_email
+from tidings.kit.mail.addresses import ascii_address, check_address, normal_email
 from tidings.kit.mail.headers import (
     UNSUBSCRIBE_HEADERS,
     check_content_id,
@@ -124,6 +124,8 @@ def _faults(options: EmailOptions) -> Iterator[FieldFault]:
 def _address_checks(options: EmailOptions) -> Iterator[Check]:
     if isinstance(options.reply_to, str):
         yield ".reply_to", _usable_address, options.reply_to
+    if options.from_name_for:
+        yield ".from_name_for", check_address, options.from_name_for
     several = options.reply_to if isinstance(options.reply_to, list) else []
     for name, addresses in (("reply_to", several), ("cc", options.cc), ("bcc", options.bcc)):
         for number, address in enumerate(addresses):
@@ -163,6 +165,7 @@ def _split(options: EmailOptions) -> Enclosed:
         headers={name: value for name, value in options.headers.items() if name not in leaving},
         unsubscribe_headers=leaving,
         from_name=options.from_name or None,
+        from_name_for=ascii_address(options.from_name_for) if options.from_name_for else None,
         attachments=[reference for reference, _ in pairs],
         sender=options.sender,
         shown_to=options.shown_to,

@@ -19,6 +19,24 @@ _WIDER = {
     "iso-8859-8-i": "iso-8859-8",
     "iso-2022-jp": "iso2022_jp_ext",
     "unicode-1-1-utf-7": "utf-7",
+    **dict.fromkeys(("iso8859-1", "iso88591", "iso_8859-1", "l1"), "cp1252"),
+    **dict.fromkeys(("iso8859-9", "iso88599", "iso_8859-9", "latin5", "l5"), "cp1254"),
+    **dict.fromkeys(("dos-874", "iso-8859-11", "iso8859-11", "iso885911"), "cp874"),
+    **dict.fromkeys(("gb_2312", "gb_2312-80", "csgb2312", "chinese", "x-gbk"), "gb18030"),
+    **dict.fromkeys(("sjis", "ms_kanji", "csshiftjis", "windows-31j"), "cp932"),
+    **dict.fromkeys(("ks_c_5601-1989", "ksc5601", "ksc_5601", "korean", "cseuckr"), "cp949"),
+    **dict.fromkeys(("big5", "cn-big5", "csbig5", "x-x-big5"), "cp950"),
+    **dict.fromkeys(("iso-8859-8-e", "csiso88598i", "csiso88598e", "logical", "visual"), "iso-8859-8"),
+    **dict.fromkeys(("iso-8859-6-i", "iso-8859-6-e", "csiso88596i", "csiso88596e"), "iso-8859-6"),
+    **dict.fromkeys(("koi", "koi8"), "koi8-r"),
+    **dict.fromkeys(("mac", "csmacintosh"), "mac-roman"),
+    **dict.fromkeys(("ucs-2", "unicode", "csunicode", "iso-10646-ucs-2", "unicodefeff"), "utf-16"),
+    "unicodefffe": "utf-16-be",
+    "koi8-ru": "koi8-u",
+    "x-mac-ukrainian": "mac-cyrillic",
+    "cseucpkdfmtjapanese": "euc-jp",
+    "csisolatin9": "iso-8859-15",
+    "sun_eu_greek": "iso-8859-7",
 }
 """Charsets that programs name when they mean a wider one (https://encoding.spec.whatwg.org/#names-and-labels)."""
 _UNDECLARED = frozenset(
@@ -41,9 +59,22 @@ def text_of(data: bytes, charset: str | None) -> str:
     return data.decode(declared or "cp1252", "replace").removeprefix("\ufeff")
 
 
+def header_text(data: bytes, charset: str | None) -> str:
+    """An unencoded header: in UTF-8 (RFC 6532), or else in the email's charset, or as Windows writes it."""
+    codec = _codec(charset) or "utf"
+    if b"\x1b" in data and "2022" in codec:
+        return text_of(data, codec)
+    try:
+        return data.decode()
+    except UnicodeError:
+        return text_of(data, None if codec.startswith("utf") else codec)
+
+
 def _codec(charset: str | None) -> str | None:
     name = (charset or "ascii").strip().lower()
     name = _WIDER.get(name, name)
+    # Python spells `windows-874`, `x-mac-roman` and `iso88592` differently.
+    name = re.sub(r"^iso8859(?=\d)", "iso8859-", name.removeprefix("x-").replace("windows-", "cp"))
     try:
         " ".encode(name)
     except (LookupError, UnicodeError, ValueError):
@@ -65,7 +96,7 @@ def decoded(value: str) -> str:
     pieces: list[tuple[str, str, bytes]] = []  # text before a word, its charset, its bytes
     end = 0
     for word in _ENCODED_WORD.finditer(text):
-        data, charset = _word_bytes(word[2], word[3]), word[1].lower()
+        data, charset = _word_bytes(word[1], word[2], word[3]), word[1].lower()
         if data is None:
             continue
         before, end = text[end : word.start()], word.end()
@@ -78,9 +109,10 @@ def decoded(value: str) -> str:
     return "".join(before + text_of(data, charset) for before, charset, data in pieces) + text[end:]
 
 
-def _word_bytes(encoding: str, word: str) -> bytes | None:
+def _word_bytes(charset: str, encoding: str, word: str) -> bytes | None:
     try:
-        data = word.encode("ascii")
+        # Some programs leave letters in a word unencoded.
+        data = word.encode("ascii" if word.isascii() else _codec(charset) or "utf-8")
         return a2b_base64(data + b"===") if encoding in "bB" else a2b_qp(data, header=True)
     except (Error, UnicodeError):
         return None

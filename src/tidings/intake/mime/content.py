@@ -1,25 +1,32 @@
-"""The content of an email: its text, its HTML and its files."""
+"""The content of an email: its text, its HTML and its files.
+
+Every part becomes a piece of the body or a file. Otherwise the email is rejected.
+"""
 
 import mimetypes
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from html import escape, unescape
-from urllib.parse import unquote
+from email.utils import collapse_rfc2231_value
+from html import escape
+from itertools import islice
 
+from tidings.contracts.email import MAX_TEXT_CHARS
 from tidings.intake.mime.charsets import text_of
 from tidings.intake.mime.flowed import joined_lines
-from tidings.intake.mime.parts import MAX_DEPTH, MAX_PARTS, Part, UnreadableEmail
+from tidings.intake.mime.images import with_own_ids
+from tidings.intake.mime.parts import MAX_DEPTH, MAX_PARTS, EmailTooLarge, Part, UnreadableEmail
 from tidings.kit.mail.headers import MAX_FILENAME_CHARS, check_content_type, on_one_line
 
-MAX_TEXT_CHARS = 500_000
-"""The API's limit."""
 _SEALED = frozenset({"multipart/signed", "multipart/encrypted"})
 _SEALED_WHOLE = frozenset({"application/pkcs7-mime", "application/x-pkcs7-mime"})
+_EMAILS = frozenset({"message/rfc822", "message/global"})
+_REFERENCES = frozenset({"message/external-body", "message/partial"})
+"""The parameters of these types say where the content is."""
 _KEPT_PARAMETERS = ("charset", "method")
 _CHARSET = re.compile(rb"<meta[^>]{0,200}charset\s*=\s*[\"']?([A-Za-z0-9_.:-]{1,40})", re.IGNORECASE)
 _META_BYTES = 2_048
-_CID = re.compile(r"(?P<before>[\"'(=]\s*)cid:(?P<id>[^\"'()\s<>]{1,400})", re.IGNORECASE)
+_LONGEST_TYPE = 500
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +37,7 @@ class File:
     content_type: str | None
     content: bytes
     content_id: str | None = None
+    location: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,45 +62,54 @@ def content_of(email: Part) -> Content:
     if email.kind in _SEALED_WHOLE:
         raise _sealed()
     content = _Collector().collect(email, MAX_DEPTH)
+    _check_length(content.text, content.html)
     return _with_own_ids(replace(content, files=tuple(_each_once(content.files))))
+
+
+def text_file(name: str, text: str, kind: str = "plain") -> File:
+    """A text that has no place in the email, as a file."""
+    return File(name, f"text/{kind}; charset=utf-8", text.encode())
 
 
 class _Collector:
     def __init__(self) -> None:
         self._parts = 0
 
-    def collect(self, part: Part, depth: int) -> Content:
+    def collect(self, part: Part, depth: int, *, attached: bool = False) -> Content:
         self._parts += 1
         if self._parts > MAX_PARTS or not depth:
             raise UnreadableEmail(f"An email can have up to {MAX_PARTS} parts in {MAX_DEPTH} levels")
         if part.kind in _SEALED:
             raise _sealed()
-        children = part.children()
+        children = list(islice(part.children(), MAX_PARTS))
         if not children:
-            return self._leaf(part)
-        contents = [self.collect(child, depth - 1) for child in children]
-        if part.kind == "multipart/alternative":
-            return _one_of(contents)
-        if part.kind == "multipart/related":
-            return _first_of(part, children, contents)
-        return _one_after_the_other(contents)
+            return self._leaf(part, attached=attached)
+        if part.kind == "multipart/related" and not attached:
+            return self._page(part, children, depth - 1)
+        contents = [self.collect(child, depth - 1, attached=attached) for child in children]
+        return _one_of(contents) if part.kind == "multipart/alternative" else _one_after_the_other(contents)
 
-    def _leaf(self, part: Part) -> Content:
-        attached = part.headers.get_content_disposition() == "attachment" or part.filename is not None
+    def _page(self, part: Part, children: list[Part], depth: int) -> Content:
+        """A page with its images. Its `start` is the first part, unless the parameter says otherwise."""
+        start = (part.parameter("start") or "").strip("<> ")
+        root = next((number for number, one in enumerate(children) if start and one.content_id == start), 0)
+        page = self.collect(children.pop(root), depth)
+        others = [self.collect(child, depth, attached=page.html is not None) for child in children]
+        return _one_after_the_other([page, *others])
+
+    def _leaf(self, part: Part, *, attached: bool) -> Content:
+        attached = attached or part.headers.get_content_disposition() == "attachment" or bool(part.filename)
         if attached or part.kind not in {"text/plain", "text/html"}:
             return Content(files=(self._file(part),))
         text = _text(part)
         return Content(html=text) if part.kind == "text/html" else Content(text=text)
 
     def _file(self, part: Part) -> File:
-        is_email = part.headers.get_content_maintype() == "message"
-        name = part.filename or _name_for(part.kind, self._parts)
-        return File(
-            on_one_line(name)[:MAX_FILENAME_CHARS] or _name_for(part.kind, self._parts),
-            None if is_email else _content_type(part),
-            part.content(),
-            part.content_id,
-        )
+        name = on_one_line(part.filename or "")[:MAX_FILENAME_CHARS] or _name_for(part.kind, self._parts)
+        content_type = _content_type(part)
+        if content_type is None and part.kind in _REFERENCES:
+            raise UnreadableEmail(f"The parameters of {part.kind} cannot be kept. Attach the file itself")
+        return File(name, content_type, part.content(), part.content_id, part.location)
 
 
 def _sealed() -> UnreadableEmail:
@@ -108,19 +125,34 @@ def _text(part: Part) -> str:
     if part.kind == "text/html" and charset is None and (named := _CHARSET.search(data[:_META_BYTES])):
         charset = named[1].decode()
     text = text_of(data, charset).replace("\0", "").replace("\r\n", "\n")
-    if len(text) > MAX_TEXT_CHARS:
-        raise UnreadableEmail(f"The text and the HTML can have up to {MAX_TEXT_CHARS:,} characters each")
+    _check_length(text)
     if part.kind == "text/plain" and (part.parameter("format") or "").lower() == "flowed":
         return joined_lines(text, delete_space=(part.parameter("delsp") or "").lower() == "yes")
     return text
 
 
+def _check_length(*texts: str | None) -> None:
+    if any(len(text or "") > MAX_TEXT_CHARS for text in texts):
+        raise EmailTooLarge(
+            f"The text and the HTML can have up to {MAX_TEXT_CHARS:,} characters each. Attach long texts and "
+            "images as files"
+        )
+
+
 def _one_of(contents: Sequence[Content]) -> Content:
-    """Alternatives: the first text, the last HTML, and the files. Other forms of the text are left out."""
+    """Alternatives: the first text and the last HTML that are not empty. Other forms become files."""
     texts = [one.text for one in contents if one.text is not None]
-    pages = [one.html for one in contents if one.html is not None]
-    files = [file for one in contents for file in one.files if one.has_body or not _says_the_same(file)]
-    return Content(texts[0] if texts else None, pages[-1] if pages else None, tuple(files))
+    pages = [one.html for one in reversed(contents) if one.html is not None]
+    text, html = (next(filter(str.strip, forms), forms[0]) if forms else None for forms in (texts, pages))
+    files = [file for one in contents for file in one.files]
+    files += _other_forms(one for one in texts if one != text)
+    files += _other_forms((one for one in pages if one != html), "html")
+    return Content(text, html, tuple(files))
+
+
+def _other_forms(texts: Iterable[str], kind: str = "plain") -> list[File]:
+    name = "text.html" if kind == "html" else "text.txt"
+    return [text_file(name, text, kind) for text in texts if text.strip()]
 
 
 def _each_once(files: Sequence[File]) -> Iterable[File]:
@@ -133,19 +165,6 @@ def _is_invitation(file: File) -> bool:
     return file.content_type is not None and file.content_type.startswith("text/calendar")
 
 
-def _says_the_same(file: File) -> bool:
-    kind = (file.content_type or "").partition(";")[0]
-    return kind.startswith("text/") and kind != "text/calendar"
-
-
-def _first_of(part: Part, children: Sequence[Part], contents: Sequence[Content]) -> Content:
-    """A page with its images. Its `start` is the first part, unless the parameter says otherwise."""
-    start = (part.parameter("start") or "").strip("<> ")
-    root = next((number for number, one in enumerate(children) if start and one.content_id == start), 0)
-    others = [file for number, one in enumerate(contents) if number != root for file in one.files]
-    return replace(contents[root], files=(*contents[root].files, *others))
-
-
 def _one_after_the_other(contents: Sequence[Content]) -> Content:
     """Texts between attachments, such as the footer of a mailing list, belong to one body."""
     files = tuple(file for one in contents for file in one.files)
@@ -156,7 +175,11 @@ def _one_after_the_other(contents: Sequence[Content]) -> Content:
     if any(one.html is not None for one in bodies):
         pages = "\n".join(_as_html(one.text or "") if one.html is None else one.html for one in bodies)
     texts = [one.text for one in bodies if one.text is not None]
-    return Content("\n".join(texts) if len(texts) == len(bodies) else None, pages, files)
+    if len(texts) == len(bodies):
+        return Content("\n".join(texts), pages, files)
+    # The text is then generated from the HTML, which lacks the texts that were alternatives.
+    alternatives = (one.text for one in bodies if one.text is not None and one.html is not None)
+    return Content(None, pages, (*files, *_other_forms(alternatives)))
 
 
 def _as_html(text: str) -> str:
@@ -165,32 +188,19 @@ def _as_html(text: str) -> str:
 
 def _with_own_ids(content: Content) -> Content:
     """Number the images that the HTML shows. Files that it does not show are normal attachments."""
-    html = content.html or ""
-    shown = {unquote(unescape(found["id"])) for found in _CID.finditer(html)}
-    ids: dict[str, str] = {}
-    for file in content.files:
-        if file.content_id in shown and file.content_id not in ids:
-            ids[file.content_id] = f"image{len(ids) + 1}"
-    files = tuple(replace(file, content_id=new) for file, new in _first_uses(content.files, ids))
-
-    def renamed(found: re.Match[str]) -> str:
-        new = ids.get(unquote(unescape(found["id"])))
-        return found[0] if new is None else f"{found['before']}cid:{new}"
-
-    return Content(content.text, None if content.html is None else _CID.sub(renamed, html), files)
-
-
-def _first_uses(files: Iterable[File], ids: dict[str, str]) -> Iterable[tuple[File, str | None]]:
-    left = dict(ids)
-    return [(file, left.pop(file.content_id, None) if file.content_id else None) for file in files]
+    html, ids = with_own_ids(content.html or "", [(file.content_id, file.location) for file in content.files])
+    files = tuple(replace(file, content_id=ids.get(number)) for number, file in enumerate(content.files))
+    return Content(content.text, None if content.html is None else html, files)
 
 
 def _name_for(kind: str, number: int) -> str:
+    main, _, sub = kind.partition("/")
     if kind == "text/calendar":
         return "invite.ics"
-    if kind.startswith("message/"):
+    if kind in _EMAILS:
         return f"message-{number}.eml"
-    return f"attachment-{number}{mimetypes.guess_extension(kind) or '.bin'}"
+    unknown = ".html" if sub.endswith("html") else ".txt" if main in {"text", "message"} else ".bin"
+    return f"attachment-{number}{mimetypes.guess_extension(kind) or unknown}"
 
 
 def _content_type(part: Part) -> str | None:
@@ -200,8 +210,12 @@ def _content_type(part: Part) -> str | None:
         for name in _KEPT_PARAMETERS:
             if value := part.parameter(name):
                 written += f"; {name}={value}"
+    elif written in _REFERENCES:
+        for name, given in (part.headers.get_params() or [])[1:]:
+            value = collapse_rfc2231_value(given).replace('"', "'")
+            written += f'; {name}="{value}"' if name else ""
     try:
         check_content_type(written)
     except ValueError:
         return None
-    return written
+    return written if len(written) <= _LONGEST_TYPE else None

@@ -1,39 +1,42 @@
 """Splits an email into its parts (RFC 2046).
 
 The standard library reads each line once for each level of nesting, and keeps a text of the whole email. This
-reads only the headers with it.
+reads only the parameters of headers with it.
 """
 
 import re
-from binascii import Error, a2b_base64, a2b_qp
 from collections.abc import Iterator
 from dataclasses import dataclass
 from email.message import Message
-from email.parser import HeaderParser
-from email.policy import compat32
 
-from tidings.intake.mime.charsets import decoded, text_of
+from tidings.intake.mime.charsets import decoded
+from tidings.intake.mime.encodings import decoded_body
+from tidings.intake.mime.heads import MAX_HEAD_BYTES, split_head
 
 MAX_DEPTH = 20
 MAX_PARTS = 200
-_MAX_HEAD_BYTES = 256 * 1024
-_LONGEST_TYPE = 2_000
-_BLANK_LINE = re.compile(rb"\r?\n\r?\n")
 _DELIMITER_END = re.compile(rb"(--)?[ \t]*(?:\r?\n|\Z)")
 _LINE_FEED = ord("\n")
-_LINE_END = re.compile(rb"\r?\n")
 
 
 class UnreadableEmail(ValueError):
     """The email cannot be read. The message is for the program that has sent it."""
 
 
+class EmailTooLarge(UnreadableEmail):
+    """The email exceeds a limit of size."""
+
+
 @dataclass(frozen=True, slots=True)
 class Part:
-    """A part with its headers. `body` is what follows the headers, still encoded."""
+    """A part with its headers. `body` is what follows the headers, still encoded.
+
+    `charset` is that of unencoded headers, also in the parts inside it.
+    """
 
     headers: "Message[str, str]"
     body: bytes
+    charset: str | None = None
 
     @property
     def kind(self) -> str:
@@ -50,6 +53,10 @@ class Part:
     def content_id(self) -> str | None:
         return self.headers.get("Content-ID", "").strip().strip("<>") or None
 
+    @property
+    def location(self) -> str | None:
+        return decoded(self.headers.get("Content-Location", "")).strip('"') or None
+
     def parameter(self, name: str) -> str | None:
         """A parameter of the content type."""
         value = self.headers.get_param(name)
@@ -59,43 +66,39 @@ class Part:
         """The decoded body.
 
         Raises:
-            UnreadableEmail: its base64 is damaged.
+            UnreadableEmail: its encoding is damaged.
         """
-        encoding = self.headers.get("Content-Transfer-Encoding", "").strip().lower()
-        if encoding == "quoted-printable":
-            return a2b_qp(self.body)
-        if encoding != "base64":
-            return self.body
+        encoding = self.headers.get("Content-Transfer-Encoding", "")
         try:
-            return a2b_base64(self.body + b"===")
-        except Error as error:
-            raise UnreadableEmail(f"The base64 of {self.filename or self.kind} is damaged") from error
+            return decoded_body(self.body, encoding)
+        except ValueError as error:
+            name = self.filename or self.kind
+            raise UnreadableEmail(f"The {encoding[:40]} of {name[:255]} is damaged") from error
 
-    def children(self) -> list["Part"]:
+    def children(self) -> Iterator["Part"]:
         """The parts of a multipart. Without its boundary, there are none."""
         boundary = self.headers.get_boundary()
         if self.headers.get_content_maintype() != "multipart" or not boundary:
-            return []
-        return [read_part(piece) for piece in _pieces(self.body, boundary.encode())]
+            return
+        for piece in _pieces(self.body, boundary.encode()):
+            child = read_part(piece, self.charset)
+            if self.kind == "multipart/digest":  # RFC 2046, section 5.1.5
+                if "Content-Type" not in child.headers and "From" in child.headers:
+                    child = Part(Message(), piece)  # the empty line before the email is missing
+                child.headers.set_default_type("message/rfc822")
+            yield child
 
 
-def read_part(raw: bytes) -> Part:
+def read_part(raw: bytes, charset: str | None = None) -> Part:
     """A part, or a whole email.
 
     Raises:
-        UnreadableEmail: the headers are too long.
+        EmailTooLarge: the headers are too long.
     """
-    start = _LINE_END.match(raw)
-    end = None if start else _BLANK_LINE.search(raw, 0, _MAX_HEAD_BYTES)
-    head = b"" if start else raw[: end.start()] if end else raw
-    if len(head) > _MAX_HEAD_BYTES:
-        raise UnreadableEmail(f"The headers of an email can have up to {_MAX_HEAD_BYTES // 1024} KiB")
-    body = raw[start.end() :] if start else raw[end.end() :] if end else b""
-    # Unencoded characters are decoded first, because the library would replace them.
-    headers = HeaderParser(policy=compat32).parsestr(text_of(head, "utf-8"))
-    if len(headers.get("Content-Type", "")) > _LONGEST_TYPE:
-        del headers["Content-Type"]  # the library's time for parameters grows with the square of their number
-    return Part(headers, body)
+    try:
+        return Part(*split_head(raw, charset))
+    except ValueError as error:
+        raise EmailTooLarge(f"The headers of an email can have up to {MAX_HEAD_BYTES // 1024} KiB") from error
 
 
 def _pieces(body: bytes, boundary: bytes) -> Iterator[bytes]:
@@ -108,8 +111,8 @@ def _pieces(body: bytes, boundary: bytes) -> Iterator[bytes]:
             continue
         if start >= 0:
             yield body[start:found].removesuffix(b"\n").removesuffix(b"\r")
-        if rest[1]:
-            return
-        start = position = rest.end()
+        # Parts can follow the closing delimiter, if a program has used one boundary on two levels.
+        position = rest.end()
+        start = -1 if rest[1] else position
     if start >= 0:
         yield body[start:]

@@ -23,7 +23,7 @@ _CUSTOM_NAME = re.compile(r"x-[a-z0-9][a-z0-9_-]{0,73}")
 _TOKEN = r"[A-Za-z0-9!#$&^_.+-]{1,127}"  # noqa: S105 - a token of RFC 6838, section 4.2
 _CONTENT_TYPE = re.compile(
     rf"(?!multipart/){_TOKEN}/{_TOKEN}"
-    rf'(?:; ?{_TOKEN}=(?:{_TOKEN}|"[ !#-:<-\[\]-~]{{0,200}}")){{0,5}}',
+    rf'(?:; ?{_TOKEN}=(?:{_TOKEN}|"[ !#-:<-\[\]-~]{{0,200}}")){{0,8}}',
     re.IGNORECASE,
 )
 _CONTENT_ID = re.compile(r"[A-Za-z0-9!#$%&'*+/=?^_`{|}~.-]{1,200}(?:@[A-Za-z0-9.-]{1,200})?")

@@ -1,0 +1,115 @@
+"""The headers of an email, as options of the API."""
+
+from collections.abc import Sequence
+
+from tidings.contracts.base import is_slug
+from tidings.contracts.codes import Priority
+from tidings.contracts.email import MAX_REPLY_TO, MAX_SHOWN, EmailOptions, ShownAddress
+from tidings.intake.mime.addresses import Mailbox, mailboxes
+from tidings.intake.mime.charsets import decoded
+from tidings.intake.mime.parts import Part, UnreadableEmail
+from tidings.kit.mail.headers import MAX_HEADERS, MAX_VALUE_CHARS, check_header, is_structured, on_one_line
+
+CATEGORY_HEADER = "X-Tidings-Category"
+PRIORITY_HEADER = "X-Tidings-Priority"
+UNUSABLE_HEADER = "X-Unusable-Addresses"
+DEFAULT_CATEGORY = "transactional"
+_OWN_HEADERS = {CATEGORY_HEADER.lower(), PRIORITY_HEADER.lower()}
+
+
+def addresses_in(email: Part, name: str) -> list[Mailbox]:
+    """The addresses of all headers with this name."""
+    return [one for header in email.headers.get_all(name, []) for one in mailboxes(header)]
+
+
+def options_of(email: Part) -> EmailOptions:
+    """The addresses and the other headers. Addresses that their header cannot keep get one of their own.
+
+    Raises:
+        UnreadableEmail: there are too many addresses, or a header for Tidings is misspelt.
+    """
+    kept: dict[str, list[Mailbox]] = {}
+    unusable = []
+    for name, most in (("To", MAX_SHOWN), ("Cc", MAX_SHOWN), ("Reply-To", MAX_REPLY_TO)):
+        found, kept[name] = addresses_in(email, name), []
+        if len(found) > most:
+            raise UnreadableEmail(f"{name} can have up to {most:,} addresses, and has {len(found):,}")
+        for one in found:
+            if one.public or (name != "Reply-To" and one.is_writable):
+                kept[name].append(one)
+            else:
+                unusable.append(f"{name}: {one}")
+    headers = {}
+    if unusable:
+        headers[UNUSABLE_HEADER] = on_one_line(", ".join(unusable))
+        if not _is_accepted(UNUSABLE_HEADER, headers[UNUSABLE_HEADER]):
+            raise UnreadableEmail("Too many addresses in To, Cc and Reply-To are not valid. Correct them")
+    return EmailOptions(
+        reply_to=[one.address for one in kept["Reply-To"]] or None,
+        shown_to=[ShownAddress(address=one.address, name=one.name) for one in kept["To"]],
+        shown_cc=[ShownAddress(address=one.address, name=one.name) for one in kept["Cc"]],
+        headers=_with_others(headers, email),
+    )
+
+
+def priority_of(email: Part) -> Priority | None:
+    value = email.headers.get(PRIORITY_HEADER, "").lower()
+    if not value:
+        return None
+    try:
+        return Priority(value)
+    except ValueError as error:
+        raise UnreadableEmail(f"{PRIORITY_HEADER} must be one of: {', '.join(Priority)}") from error
+
+
+def category_of(email: Part) -> str | None:
+    value = email.headers.get(CATEGORY_HEADER, "")
+    if not value:
+        return None
+    if not is_slug(value):
+        raise UnreadableEmail(f"{CATEGORY_HEADER} must be the id of a category, such as {DEFAULT_CATEGORY}")
+    return value
+
+
+def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
+    """The `first` headers, and those of the email that the API accepts. It takes each name only once."""
+    headers, spellings = dict(first), {name.lower(): name for name in first}
+    for written_name, written in email.headers.items():
+        known = written_name.lower()
+        if known.startswith("x-tidings-") and known not in _OWN_HEADERS:
+            raise UnreadableEmail(
+                f"There is no header {written_name}. Use {CATEGORY_HEADER} or {PRIORITY_HEADER}"
+            )
+        name, value = spellings.setdefault(known, written_name), on_one_line(decoded(written))
+        if known == "references":
+            value = shortened(value.split())
+        if name in headers:
+            if is_structured(name) or not value:
+                continue
+            value = f"{headers[name]}, {value}"
+        # One place stays free for References.
+        has_room = name in headers or known == "references" or len(headers) < MAX_HEADERS - 1
+        if has_room and _is_accepted(name, value):
+            headers[name] = value
+    return headers
+
+
+def _is_accepted(name: str, value: str) -> bool:
+    try:
+        check_header(name, value)
+    except ValueError:
+        return False
+    return True
+
+
+def shortened(references: Sequence[str]) -> str:
+    """A long thread keeps its first email and the newest ones, as RFC 5537 (section 3.4.4) recommends."""
+    first, *others = references or [""]
+    left = MAX_VALUE_CHARS - len(first)
+    newest: list[str] = []
+    for one in reversed(others):
+        left -= len(one) + 1
+        if left < 0:
+            break
+        newest.insert(0, one)
+    return " ".join([first, *newest])

@@ -1,0 +1,62 @@
+"""Requests in the form of the previous release, whose gateways run beside new ones during an upgrade."""
+
+import re
+
+from msgspec import UNSET, structs
+
+from tidings.client.http import RemoteProblem
+from tidings.client.sdk import Tidings
+from tidings.contracts.batches import BatchAnswer, NewBatch
+from tidings.contracts.email import EmailOptions, ShownAddress
+from tidings.intake.headers import UNUSABLE_HEADER
+from tidings.kit.mail.addresses import normal_email
+from tidings.kit.mail.headers import UNSUBSCRIBE_HEADERS
+
+REUSED = "idempotency_key_reused"
+_MAX_SHOWN = 100
+_OPTION = re.compile(r"\$(?:\.defaults|\.notifications\[\d+\])?\.email\b")
+
+
+async def send_in_either_form(api: Tidings, batch: NewBatch, *, has_key: bool) -> BatchAnswer:
+    """Send a batch, and again in the earlier form if the gateway does not know its email options.
+
+    If the program has chosen a key (`has_key`), an earlier intake may have sent that form with the key.
+    """
+    try:
+        return await api.notifications.send_batch(batch)
+    except RemoteProblem as error:
+        is_unknown = error.code == "invalid_request" and any(_OPTION.match(one.field) for one in error.errors)
+        is_repeated = has_key and error.code == REUSED
+        if not (is_unknown or is_repeated) or batch.defaults is None or batch.defaults.email is None:
+            raise
+        defaults = structs.replace(batch.defaults, email=earlier_form(batch.defaults.email))
+        if defaults == batch.defaults:
+            raise
+    return await api.notifications.send_batch(structs.replace(batch, defaults=defaults))
+
+
+def earlier_form(email: EmailOptions) -> EmailOptions:
+    """The options without those that the previous release rejects, or did not send."""
+    unknown = {*UNSUBSCRIBE_HEADERS, UNUSABLE_HEADER.lower()}
+    return structs.replace(
+        email,
+        from_name=UNSET,
+        from_name_for=UNSET,
+        headers={name: value for name, value in email.headers.items() if name.lower() not in unknown},
+        shown_to=list(filter(_is_public, email.shown_to))[:_MAX_SHOWN],
+        shown_cc=list(filter(_is_public, email.shown_cc))[:_MAX_SHOWN],
+        attachments=[
+            structs.replace(file, content_type=None)
+            if (file.content_type or "").startswith("message/")
+            else file
+            for file in email.attachments
+        ],
+    )
+
+
+def _is_public(shown: ShownAddress) -> bool:
+    try:
+        normal_email(shown.address)
+    except ValueError:
+        return False
+    return True

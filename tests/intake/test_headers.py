@@ -1,0 +1,95 @@
+"""Headers as programs write them: addresses without quotes, unencoded letters, no empty line."""
+
+import pytest
+
+from tidings.intake.mime.addresses import mailboxes
+from tidings.intake.mime.parts import UnreadableEmail
+from tidings.intake.requests import read_email
+
+A, B = "a@example.com", "b@example.com"
+
+
+def read(email, charset="utf-8"):
+    return read_email(email.replace("\n", "\r\n").encode(charset)).defaults
+
+
+@pytest.mark.parametrize(
+    ("header", "expected"),
+    [
+        (f"{A} <{A}>", [(A, A)]),
+        (f"Shop [prod] <{A}>", [("Shop [prod]", A)]),
+        (f"{A}; {B};", [("", A), ("", B)]),
+        (f"{A} {B}", [("", A), ("", B)]),
+        (f"Lovelace, Ada <{A}>, Jörg (@joerg) <{B}>", [("Lovelace, Ada", A), ("Jörg (@joerg)", B)]),
+        (f'"Ada \\"<A>\\", L." <{A}>, {B} (Bo)', [('Ada "<A>", L.', A), ("Bo", B)]),
+        (f"=?utf-8?q?M=C3=BCller,_J?= <{A}>", [("Müller, J", A)]),
+        (f"Shop: Sales <{A}>", [("Shop: Sales", A)]),
+        (f'27" screens <{A}>, <{B}', [('27" screens', A), ("", B)]),
+        (f"Team: Ada <a(work)@example.com>, {B};", [("Ada", A), ("", B)]),
+        (f"root, {A}, root@db1", [("", "root"), ("", A), ("", "root@db1")]),
+        ("undisclosed-recipients:;", []),
+    ],
+)
+def test_addresses(header, expected):
+    """Every address is found, whatever quotes and commas are missing."""
+    assert [(one.name, one.address) for one in mailboxes(header)] == expected
+
+
+def test_repeated_headers_and_private_addresses():
+    """Each address stays in the email: in its own header if possible."""
+    email = read(
+        f"To: {A}, root\nTo: ops@corp.local\nReply-To: {B}\nReply-To: root@db1\nX-Tag: a\nx-tag: b\n\nHi"
+    ).email
+    assert ([one.address for one in email.shown_to], email.reply_to) == ([A, "ops@corp.local"], [B])
+    assert email.headers == {"X-Unusable-Addresses": "To: root, Reply-To: root@db1", "X-Tag": "a, b"}
+
+
+def test_long_headers():
+    """Long lists and subjects are kept, or the email is rejected."""
+    many = ", ".join(f"a{number}@example.com" for number in range(150))
+    email = read(f"To: {many}\nSubject: {'s' * 2001}\n\nHi").email
+    assert (len(email.shown_to), email.attachments[0].content) == (150, b"s" * 2001)
+    with pytest.raises(UnreadableEmail, match="Reply-To can have up to 20"):
+        read(f"Reply-To: {many}\n\nHi")
+
+
+@pytest.mark.parametrize(
+    ("email", "text"),
+    [
+        ("Subject: RAID\nDisk 2 has failed\n\nMonitoring\n", "Disk 2 has failed\n\nMonitoring\n"),
+        ("Subject: RAID\nError: disk 2\nReplace it\n", "Error: disk 2\nReplace it\n"),
+        ("Subject: RAID\nhttps://example.com\n\nBye", "https://example.com\n\nBye"),
+        ("Warning: disk full\n\nMonitoring", "Warning: disk full\n\nMonitoring"),
+        ("From now on\n  it works", "From now on\n  it works"),
+        ("From root Fri Dec 25 10:00:00 2026\nSubject : RAID\nUnknown: header\n\nHi", "Hi"),
+        ("Subject: Backup done\n\n", "\n"),
+        ("Content-Type: text/html\n\n", "\n"),
+    ],
+)
+def test_text_without_an_empty_line_before_it(email, text):
+    """The text begins where the headers end, and may be empty."""
+    assert read(email).content.email.text == text
+
+
+@pytest.mark.parametrize(
+    ("written", "named", "codec", "subject"),
+    [
+        ("Größe", "iso-8859-1", "latin-1", "Größe"),
+        ("Größe", "iso-8859-1", "utf-8", "Größe"),
+        ("Größe", "utf-8", "cp1252", "Größe"),
+        ("Привет", "koi8-r", "koi8-r", "Привет"),
+        ("สวัสดี", "windows-874", "cp874", "สวัสดี"),
+        ("山田", "iso-2022-jp", "iso-2022-jp", "山田"),
+        ("=?iso-8859-1?Q?Die_Größe?=", "x-mac-roman", "mac-roman", "Die Größe"),
+    ],
+)
+def test_unencoded_headers(written, named, codec, subject):
+    """Unencoded letters are UTF-8, or in the charset that the email names, even in one of its parts."""
+    email = read(
+        f"Subject: {written}\nTo: {written} <{A}>\nContent-Type: multipart/mixed; boundary=b\n\n"
+        f"--b\nContent-Type: text/plain; charset={named}\n\nHi\n"
+        f'--b\nContent-Type: image/png; name="{written}"\n\nPNG\n--b--',
+        codec,
+    )
+    names = email.content.email.subject, email.email.shown_to[0].name, email.email.attachments[0].filename
+    assert names == (subject,) * 3
