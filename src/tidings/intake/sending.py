@@ -15,14 +15,14 @@ from tidings.client.sdk import Tidings
 from tidings.contracts.batches import BatchItem
 from tidings.contracts.keys import ApiKey
 from tidings.intake.mime.parts import UnreadableEmail
-from tidings.intake.replies import Rejected, later, rejection, reply
+from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
+from tidings.intake.upgrades import REUSED, send_in_either_form
 from tidings.kit.telemetry import continue_trace
 from tidings.kit.tracing.spans import SpanKind, remote_span
 
 CALL_SECONDS = 20.0
 KEY_SECONDS = 600
-REUSED = "idempotency_key_reused"
 READ_AT_ONCE = 2
 """Reading keeps a processor busy, and an email in memory several times."""
 
@@ -81,7 +81,7 @@ class Sending:
                 email = await asyncio.to_thread(read_email, raw)
             return await self._send_once(email, key, recipients)
         except UnreadableEmail as error:
-            raise Rejected(550, "5.6.0", str(error)) from error
+            raise unreadable(error) from error
         except RemoteProblem as error:
             raise rejection(error) from error
         except RemoteUnavailable as error:
@@ -93,7 +93,7 @@ class Sending:
         while recipients:
             batch = email.batch(recipients, sender, own_key)
             try:
-                answer = await self.api(key).notifications.send_batch(batch)
+                answer = await send_in_either_form(self.api(key), batch, has_key=email.has_key)
             except RemoteProblem as error:
                 if email.has_key or error.code != REUSED or not error.errors:
                     raise

@@ -1,0 +1,40 @@
+"""Emails that are too large, and gateways of the previous release."""
+
+import smtplib
+
+import pytest
+
+from client.remote import Reply
+from intake.conftest import NO_SENDERS, Intake, accepted, new_email
+
+
+@pytest.mark.parametrize(
+    ("files", "size", "text", "words"),
+    [
+        (21, 1, 1, b"up to 20 attachments"),
+        (1, 10 * 1024 * 1024 + 1, 1, b"10 MiB"),
+        (0, 0, 500_001, b"500,000"),
+    ],
+)
+async def test_limits_of_size(intake: Intake, files: int, size: int, text: int, words: bytes) -> None:
+    """The reply is 552, and names the limit."""
+    email = new_email()
+    email.set_content("x" * text)
+    for _ in range(files):
+        email.add_attachment(bytes(size), maintype="image", subtype="png")
+    with pytest.raises(smtplib.SMTPDataError) as raised:
+        await intake.send(email)
+    assert (raised.value.smtp_code, words in raised.value.smtp_error) == (552, True)
+
+
+@pytest.mark.parametrize("code", ["invalid_request", "idempotency_key_reused"])
+async def test_options_that_the_previous_release_lacks(intake: Intake, code: str) -> None:
+    """If a gateway rejects the new options, or knows the key without them, it gets the earlier form."""
+    fault = {"field": "$.defaults.email.from_name", "message": "Unknown field"}
+    refusal = Reply({"title": "Error", "status": 422, "code": code, "detail": "No", "errors": [fault]}, 422)
+    email = new_email(List_Unsubscribe="<https://shop.example.com/leave>", Idempotency_Key="order-17")
+    await intake.talk(lambda smtp: smtp.send_message(email), NO_SENDERS, refusal, accepted())
+    first, second = (one.body for one in intake.remote.asked if one.body)
+    lacking = first["defaults"]["email"].keys() - second["defaults"]["email"].keys()
+    assert lacking == {"from_name", "from_name_for", "headers"}
+    assert first["notifications"] == second["notifications"]
