@@ -116,7 +116,12 @@ async def test_details_for_templates(users: httpx.AsyncClient, ids: list[str]) -
     people = [one for part in await walked(users, "everyone", details=True) for one in part]
     details = {one["user_id"]: one["details"] for one in people}
     assert details[ada] == {"plan": "pro", "name": "Ada", "locale": "en", "external_id": None}
-    assert details[ids[0]] == {"name": None, "locale": None, "external_id": "slice-0"}
+    assert details[ids[0]] == {
+        "name": None,
+        "locale": None,
+        "external_id": "slice-0",
+        "email": "slice-0@example.com",
+    }
 
 
 async def test_keys_of_devices(users: httpx.AsyncClient, ids: list[str]) -> None:

@@ -131,6 +131,7 @@ async def test_why_a_user_is_in_an_audience(users: httpx.AsyncClient, add_user: 
         zip(paths, conditions, strict=True)
     )
     assert [one["met"] for one in answer["conditions"]] == [True, False, True]
+    assert listed.pop("person")["plan"] == "free"
     assert listed == {"user_id": ada, "member": True, "conditions": []}
     assert [answer.json()["code"] for answer in unknown] == ["unknown_user", "unknown_audience"]
 

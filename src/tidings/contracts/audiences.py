@@ -8,10 +8,12 @@ from msgspec import Meta
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import User
+from tidings.contracts.warnings import RequestWarning
 
 MAX_AUDIENCES: Final = 500
 MAX_CHANGES: Final = 1_000
 MAX_SLICE: Final = 1_000
+MAX_DETAILS: Final = 100
 
 AudienceName = Annotated[str, Meta(min_length=1, max_length=200, examples=["Pro customers"])]
 Filter = Annotated[
@@ -76,11 +78,15 @@ class CheckedCondition(Outgoing, frozen=True, kw_only=True):
 
 
 class Membership(Outgoing, frozen=True, kw_only=True):
-    """Whether a user is in an audience. `conditions` is empty for a list."""
+    """Whether a user is in an audience. `conditions` is empty for a list.
+
+    `person` is the variable that the template of a broadcast gets for this user.
+    """
 
     user_id: UUID
     member: bool
     conditions: list[CheckedCondition] = []
+    person: dict[str, Any] | None = None
 
 
 class AudienceCount(Outgoing, frozen=True, kw_only=True):
@@ -105,6 +111,7 @@ class FilterPreview(Outgoing, frozen=True, kw_only=True):
     count: int
     exact: bool
     sample: list[User]
+    warnings: list[RequestWarning] = []
 
 
 class AudienceDefinition(Outgoing, frozen=True, kw_only=True):
@@ -133,7 +140,7 @@ class AudienceMember(Outgoing, frozen=True, kw_only=True):
     """A user in an audience. `address_key` is null if the user has no address on the channel.
 
     Users with the same mailbox have the same key, which never changes. For push notifications, it is the
-    user's id. `details` are the user's attributes, with `name`, `locale` and `external_id`.
+    user's id. `details` are the user's attributes, with `name`, `email`, `locale` and `external_id`.
     """
 
     user_id: UUID
@@ -184,7 +191,8 @@ class AddressKeysQuery(Incoming, frozen=True, kw_only=True):
 class AudienceReachQuery(Incoming, frozen=True, kw_only=True):
     """A request to count the users of an audience who can get notifications of a category on a channel.
 
-    `sender` is the id of the sender, because users can opt out of everything from one sender.
+    `sender` is the id of the sender, because users can opt out of everything from one sender. `details`
+    are the names in `person` that the template reads.
     """
 
     after: UUID | None = None
@@ -192,17 +200,20 @@ class AudienceReachQuery(Incoming, frozen=True, kw_only=True):
     channel: Channel
     category: str
     sender: str | None = None
+    details: Annotated[list[str], Meta(max_length=MAX_DETAILS)] = []
 
 
 class AudienceReach(Outgoing, frozen=True, kw_only=True):
     """How many users of an audience can get a notification, and why the others cannot.
 
     Each user counts once. To continue, send `next` as `after`, and add up the numbers. It is null at the end.
-    On a channel that reaches phones, `countries` splits the `reachable` users by country.
+    On a channel that reaches phones, `countries` splits the `reachable` users by country. `lacking` counts
+    the `reachable` users without a value, for each of the requested `details`.
     """
 
     reachable: int = 0
     countries: dict[str, int] = {}
+    lacking: dict[str, int] = {}
     no_address: int = 0
     suppressed: int = 0
     opted_out: int = 0

@@ -111,8 +111,8 @@ class SkipReason(StrEnum):
 class BroadcastNotification(Incoming, frozen=True, kw_only=True):
     """The notification that everyone gets. Its priority is always `bulk`.
 
-    If the template uses the variable `person`, it contains each recipient's `attributes`, `name`, `locale`
-    and `external_id`. In `content`, exactly `{{ unsubscribe_url }}` becomes the recipient's link.
+    If the template uses the variable `person`, it contains each recipient's `attributes`, `name`, `email`,
+    `locale` and `external_id`. In `content`, exactly `{{ unsubscribe_url }}` becomes the recipient's link.
     """
 
     shown_first: ClassVar = MAIN_FIELDS
@@ -195,12 +195,14 @@ class NewBroadcastTest(Incoming, frozen=True, kw_only=True):
 class BroadcastPlan(Outgoing, frozen=True, kw_only=True):
     """The result of a dry run: how many users would get the notification, and why the others would not.
 
-    If the numbers are not `exact`, the real numbers may be higher.
+    If the numbers are not `exact`, the real numbers may be higher. `lacking` counts the recipients without a
+    value, for each detail of `person` that the template reads.
     """
 
     recipients: int
     skipped: dict[str, int]
     exact: bool
+    lacking: dict[str, int] = {}
     warnings: list[RequestWarning] = []
 
 

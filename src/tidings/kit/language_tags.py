@@ -5,10 +5,13 @@ from functools import lru_cache
 
 from babel.core import get_global
 from langcodes import Language, standardize_tag
+from langcodes.data_dicts import LANGUAGE_REPLACEMENTS
 from langcodes.tag_parser import parse_tag
 
 UNDETERMINED = "und"
 """The language of a user without one: a private tag, or the locale `C`."""
+SAME_LANGUAGE = {"nb": "no"}
+"""Pairs of codes for the same language that CLDR lists as separate languages, not as aliases."""
 
 _PLAIN = re.compile(r"[A-Za-z]{2,3}(?:-[A-Za-z0-9]{2,8})*")
 _JAVA = re.compile(r"([A-Za-z]{2,3})_([A-Za-z0-9]*)_(?:\w*_)?#([A-Za-z]{4}(?![A-Za-z0-9]))?.*")
@@ -52,6 +55,24 @@ def known_tag(text: str) -> str:
     if not _is_registered(language) or any(kind in _REPLACED for kind, _ in parts):
         raise ValueError(f"{text!r} is not a registered language")
     return "-".join(value for kind, value in parts if kind in _KEPT)
+
+
+@lru_cache(1_024)
+def same_tags(tag: str) -> set[str]:
+    """A known tag with each code of its language: `he-IL` and `iw-IL`, `nb` and `no`."""
+    language, hyphen, rest = tag.partition("-")
+    usual = _usual_code(language)
+    codes = {
+        language,
+        usual,
+        *(code for code in (*LANGUAGE_REPLACEMENTS, *SAME_LANGUAGE) if _usual_code(code) == usual),
+    }
+    return {f"{code}{hyphen}{rest}" for code in codes if _PLAIN.fullmatch(code)}
+
+
+def _usual_code(language: str) -> str:
+    current: str = LANGUAGE_REPLACEMENTS.get(language, language)
+    return SAME_LANGUAGE.get(current, current)
 
 
 def _parts(tag: str) -> list[tuple[str, str]]:

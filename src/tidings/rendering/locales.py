@@ -12,9 +12,8 @@ from langcodes.tag_parser import LanguageTagError
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import CompiledTemplate
+from tidings.kit.language_tags import SAME_LANGUAGE
 
-# Pairs of codes for the same language that CLDR lists as separate languages, not as aliases.
-_SAME_LANGUAGE = {"nb": "no"}
 _NO_LANGUAGE = frozenset({"", "und", "mul", "mis", "zxx"})
 
 _SCRIPT_LENGTH = 4
@@ -131,7 +130,7 @@ def _renamed(tag: str) -> str:
     except LanguageTagError:
         name = tag
     language, hyphen, rest = name.partition("-")
-    return f"{_SAME_LANGUAGE.get(language, language)}{hyphen}{rest}"
+    return f"{SAME_LANGUAGE.get(language, language)}{hyphen}{rest}"
 
 
 def _family(tag: str) -> str:

@@ -13,6 +13,7 @@ from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering.engine import Engine, EngineError
 from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.locales import format_locale, pick_locale
+from tidings.rendering.readings import views_of, with_views, without_readings, without_views
 from tidings.rendering.source import PROVIDED, escaped, path_to, uses_partials
 from tidings.rendering.values import (
     METHODS,
@@ -84,15 +85,18 @@ class Renderer:
     ) -> dict[str, str]:
         # For these names, the engine would find a method if the variable is missing. With null, it is
         # missing.
-        variables = {**dict.fromkeys(form.like_methods), **variables}
+        views = views_of(variables)
+        variables = {**dict.fromkeys(form.like_methods), **without_readings(variables)}
         if form.asks_for_members:
-            variables = with_members(variables)
+            variables, views = with_members(variables), with_members(views)
         provided = {**_NOT_PROVIDED, **extra}
+        own = {name: value for name, value in variables.items() if name not in provided}
         filling = _Filling(
             self._engine,
-            {**variables, **provided},
+            {**variables, **views, **provided},
             format_locale(form.locale, locales),
-            nulls_in({name: value for name, value in variables.items() if name not in provided}),
+            Nulls(own) if views else nulls_in(own),  # views have nulls for cells that mean nothing
+            has_views=bool(views),
         )
         filled: dict[str, str] = {}
         faults: list[Fault] = []
@@ -130,18 +134,21 @@ class _Form:
     like_methods: frozenset[str] = frozenset()
     asks_for_members: bool = False
     compiled: dict[str, str] = field(default_factory=dict)
-    for_nulls: dict[str, tuple[str, frozenset[str]]] = field(default_factory=dict)
+    for_nulls: dict[tuple[str, bool], tuple[str, frozenset[str]]] = field(default_factory=dict)
 
     def compile(self, engine: Engine, field_name: str) -> None:
         self.compiled[field_name] = self._compiled(engine, field_name, str)
 
-    def compiled_for_nulls(self, engine: Engine, field_name: str) -> tuple[str, frozenset[str]]:
+    def compiled_for_nulls(
+        self, engine: Engine, field_name: str, *, has_views: bool
+    ) -> tuple[str, frozenset[str]]:
         """The field with defaults for nulls, and the names that it compares with none."""
-        if field_name not in self.for_nulls:
+        key = (field_name, has_views)
+        if key not in self.for_nulls:
             compared = compared_with_none([*self.partials.values(), self.sources[field_name]])
-            name = self._compiled(engine, field_name, with_null_defaults)
-            self.for_nulls[field_name] = (name, compared)
-        return self.for_nulls[field_name]
+            change = _with_views_and_null_defaults if has_views else with_null_defaults
+            self.for_nulls[key] = (self._compiled(engine, field_name, change), compared)
+        return self.for_nulls[key]
 
     def _compiled(self, engine: Engine, field_name: str, change: Callable[[str], str]) -> str:
         source = self.sources[field_name]
@@ -168,8 +175,8 @@ class _Form:
         )
 
     def fault(self, field_name: str, error: EngineError, engine: Engine) -> Fault:
-        message = f"{self.channel}.{field_name} ({self.locale}), {error}"
-        lacking = error.undefined
+        message = without_views(f"{self.channel}.{field_name} ({self.locale}), {error}")
+        lacking = error.undefined and without_views(error.undefined)
         # The name of a loop's item is not a variable that the caller can send.
         pieces = (self.sources[field_name], *self.partials.values())
         if lacking and any(_PATH_ENDS.split(lacking)[0] in engine.mentioned(piece) for piece in pieces):
@@ -185,6 +192,7 @@ class _Filling:
     values: Mapping[str, Any]
     locale: str
     nulls: Nulls | None
+    has_views: bool
 
     def fill(self, form: _Form, field_name: str) -> str:
         """Render a field.
@@ -194,7 +202,7 @@ class _Filling:
         """
         if self.nulls is None:
             return self.engine.render(form.compiled[field_name], self.values, self.locale)
-        name, compared = form.compiled_for_nulls(self.engine, field_name)
+        name, compared = form.compiled_for_nulls(self.engine, field_name, has_views=self.has_views)
         text = self.engine.render(name, self.values, self.locale)
         empty = self.nulls.shown_in(text)
         if field_name not in form.may_be_empty:
@@ -204,6 +212,10 @@ class _Filling:
         if empty is not None:
             raise EngineError(empty.words, kind="Null", undefined=empty.path)
         return text
+
+
+def _with_views_and_null_defaults(source: str) -> str:
+    return with_null_defaults(with_views(source))
 
 
 def _compile(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _Form:

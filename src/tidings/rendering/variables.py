@@ -8,6 +8,7 @@ import jsonschema_rs
 import msgspec
 
 from tidings.rendering.faults import Fault
+from tidings.rendering.readings import without_readings
 from tidings.rendering.schemas import SchemaValidator, first_line, path_within, validator_of
 
 MAX_FAULTS = 50
@@ -37,6 +38,7 @@ def check_variables(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> 
     Raises:
         ValueError: the schema has errors; `check_schema` names them.
     """
+    variables = without_readings(variables)
     validator = validator_of(msgspec.json.encode(schema))
     load = validator.load.most
     if load > SIMPLE_LOAD and load * _extent(variables, MAX_CHECKS // load)[0] > MAX_CHECKS:

@@ -237,7 +237,12 @@ class _AudiencePage:
 
 
 def _shown(preview: FilterPreview) -> dict[str, Any]:
-    return {"count": preview.count, "exact": preview.exact, "sample": preview.sample}
+    return {
+        "count": preview.count,
+        "exact": preview.exact,
+        "sample": preview.sample,
+        "warnings": preview.warnings,
+    }
 
 
 def _explained(checked: CheckedCondition) -> dict[str, Any]:

@@ -203,12 +203,17 @@ async def _needs_name(context: RequestContext, draft: BroadcastDraft, reader: Us
 
 
 async def _reader(context: RequestContext, draft: BroadcastDraft) -> User | None:
-    """A person in the audience for the preview, if the template contains details of each person."""
+    """A person in the audience for the preview, if the template contains details of each person.
+
+    The attributes are the details that the template gets.
+    """
     audience = draft.form.text("audience").strip()
     if PERSON in draft.content.variables and audience and context.may(Scope.USERS_READ):
         with suppress(RemoteProblem):
             page = await context.tidings.audiences.members(audience).page(limit=1)
-            return page.users[0] if page.users else None
+            for user in page.users:
+                details = (await context.tidings.audiences.check_member(audience, user.id)).person
+                return msgspec.structs.replace(user, attributes=details or user.attributes)
     return None
 
 

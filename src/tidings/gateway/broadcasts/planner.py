@@ -5,6 +5,7 @@ from collections import Counter
 from collections.abc import Awaitable
 from datetime import datetime, timedelta, timezone, tzinfo
 from hashlib import sha256
+from http import HTTPStatus
 from time import monotonic
 from typing import Any, Final, NamedTuple, TypeVar
 from uuid import UUID
@@ -13,7 +14,7 @@ import msgspec
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.audiences import AudienceReachQuery, AudienceSliceQuery
+from tidings.contracts.audiences import AudienceReach, AudienceReachQuery, AudienceSliceQuery
 from tidings.contracts.base import given
 from tidings.contracts.broadcasts import (
     EVERYONE,
@@ -35,6 +36,7 @@ from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.timing import timing_of
 from tidings.gateway.broadcasts.checks import SECRET_PERSON, has_secret_person
+from tidings.gateway.broadcasts.lacking import details_in, lack_warnings
 from tidings.gateway.broadcasts.store import PlannedBroadcast
 from tidings.gateway.broadcasts.warnings import in_notification, warnings_about
 from tidings.gateway.providers.client import ProviderReader
@@ -113,14 +115,19 @@ class BroadcastPlanner:
             Unavailable: the user service is not responding.
         """
         recipients, skipped = 0, dict.fromkeys(("no_address", "suppressed", "opted_out"), 0)
+        needs, lacking = await self._needs(planned.message), Counter[str]()
         query = AudienceReachQuery(
-            channel=planned.message.channel, category=planned.category, sender=planned.sender
+            channel=planned.message.channel,
+            category=planned.category,
+            sender=planned.sender,
+            details=list(needs),
         )
         countries, ends = Counter[str](), monotonic() + COUNTING_SECONDS
         while True:
-            part = await self._asked(self._users.audience_reach(planned.request.audience, query))
+            part = await self._asked(self._reach(planned.request.audience, query))
             recipients += part.reachable
             countries.update(part.countries)
+            lacking.update(part.lacking)
             for reason in skipped:
                 skipped[reason] += getattr(part, reason)
             if part.next is None or monotonic() > ends:
@@ -131,8 +138,27 @@ class BroadcastPlanner:
             planned.message, recipients=recipients, countries=countries, starts_at=planned.starts_at
         )
         return BroadcastPlan(
-            recipients=recipients, skipped=found, exact=part.next is None, warnings=planned.warnings + waits
+            recipients=recipients,
+            skipped=found,
+            exact=part.next is None,
+            lacking=dict(lacking),
+            warnings=[*planned.warnings, *lack_warnings(needs, lacking, recipients), *waits],
         )
+
+    async def _needs(self, message: DeliveryMessage) -> dict[str, bool]:
+        if PERSON not in message.variables:
+            return {}
+        template = await self.templates.compiled(message.template_id, message.template_version)
+        return await asyncio.to_thread(details_in, template, message.channel) if template else {}
+
+    async def _reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
+        try:
+            return await self._users.audience_reach(audience_id, query)
+        except RemoteProblem as refused:
+            if not query.details or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
+                raise
+        # A user service of an earlier release does not know `details`.
+        return await self._users.audience_reach(audience_id, msgspec.structs.replace(query, details=[]))
 
     async def test(
         self, wanted: NewBroadcastTest, caller: Principal

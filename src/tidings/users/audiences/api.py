@@ -40,7 +40,6 @@ UNKNOWN = "`unknown_audience`"
 INVALID = "`invalid_request`: `errors` lists each error in the filter, with what to write instead"
 MAX_FILTER_BYTES = 256 * 1024
 TOO_LARGE = "`body_too_large`: A filter can have up to 256 KiB. For many users, use a list"
-SAMPLE = 10
 
 PRO = NewAudience(
     name="Pro customers",
@@ -245,11 +244,12 @@ async def check_member(
 async def preview_filter(
     data: JSONBody[FilterQuery], audience_store: Store, audience_members: Members
 ) -> FilterPreview:
-    """Returns the number of users who match a filter, and the ten newest. Nothing is stored."""
-    selection = await audience_store.selected_by(read_filter(data.filter))
-    count = await audience_members.count(selection)
-    sample = await audience_members.page(selection, after=None, limit=SAMPLE)
-    return FilterPreview(count=count.count, exact=count.exact, sample=sample.users)
+    """Returns the number of users who match a filter, and the ten newest. Nothing is stored.
+
+    `warnings` name attributes that no user has, and count values that a condition cannot read.
+    """
+    node = read_filter(data.filter)
+    return await audience_members.preview(node, await audience_store.named_by(node))
 
 
 ROUTES: list[ControllerRouterHandler] = [

@@ -1,12 +1,13 @@
 """Lists and counts the users in an audience, changes lists, and checks why a user is in an audience."""
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from uuid import UUID
 
 from tidings.contracts.audiences import (
     AudienceCount,
     ChangedMembers,
     CheckedCondition,
+    FilterPreview,
     MemberChanges,
     Membership,
 )
@@ -14,14 +15,17 @@ from tidings.contracts.users import User, Users
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
-from tidings.users.audiences.filters.nodes import conditions_in
-from tidings.users.audiences.filters.sql import Parameters, Selection, checks_of
+from tidings.users.audiences.details import DETAILS
+from tidings.users.audiences.filters.nodes import Node, conditions_in
+from tidings.users.audiences.filters.sql import Definition, Parameters, Selection, checks_of, selection_of
 from tidings.users.audiences.store import AUDIENCE, AudienceStore, member_of
 from tidings.users.audiences.walk import FIRST, LAST, Span, steps
+from tidings.users.audiences.warnings import warnings_about
 from tidings.users.people.store import USER, PageQuery, UserStore
 
 COUNT_SECONDS = 2.0
 PAGE_SECONDS = 1.0
+SAMPLE = 10
 
 # Held until the commit, so that the audience cannot be deleted meanwhile.
 _LOCK_AUDIENCE = "select number, filter is null as is_list from audiences where id = $1 for key share"
@@ -49,7 +53,10 @@ _REMOVE = """
     )
     returning user_id
 """
-_CHECK = "select {member} as member, array[{conditions}]::boolean[] as met from users where id = {user_id}"
+_CHECK = """
+    select {member} as member, array[{conditions}]::boolean[] as met, {details} as details
+    from users where id = {user_id}
+"""
 _IDS = "(select coalesce(json_agg(id), '[]') from fit)"
 
 
@@ -111,6 +118,14 @@ class AudienceMembers:
             reached = step.reached
         return AudienceCount(count=count, exact=reached is None)
 
+    async def preview(self, node: Node, definitions: Mapping[str, Definition]) -> FilterPreview:
+        """The number of users who match a filter, the newest of them, and warnings about the filter."""
+        selection = selection_of(node, definitions)
+        count = await self.count(selection)
+        sample = await self.page(selection, after=None, limit=SAMPLE)
+        warnings = await warnings_about(self._database, node, definitions)
+        return FilterPreview(count=count.count, exact=count.exact, sample=sample.users, warnings=warnings)
+
     async def check(self, audience_id: str, user: str) -> Membership:
         """Whether a user is in an audience, and which conditions of its filter they meet.
 
@@ -125,12 +140,16 @@ class AudienceMembers:
         async with self._database.connection() as connection:
             user_id = USER.found((await _find(connection, [user]))[user], user)
             statement = _CHECK.format(
-                member=member, conditions=", ".join(checks), user_id=parameters.add(user_id, "uuid")
+                details=DETAILS,
+                member=member,
+                conditions=", ".join(checks),
+                user_id=parameters.add(user_id, "uuid"),
             )
             row = USER.found(await connection.fetchrow(statement, *parameters.values), user)
         return Membership(
             user_id=user_id,
             member=row["member"],
+            person=row["details"],
             conditions=[
                 CheckedCondition(path=one.path, condition=dict(one.said), met=met)
                 for one, met in zip(conditions, row["met"], strict=True)

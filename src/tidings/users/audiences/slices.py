@@ -27,6 +27,7 @@ from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
 from tidings.kit.phone_numbers import country_of
+from tidings.users.audiences.details import DETAILS, lacks
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
 from tidings.users.audiences.reach import fate_of
 from tidings.users.audiences.store import AudienceStore
@@ -60,9 +61,6 @@ _DIGEST = """
     encode(sha256((select salt from address_salt) || convert_to(lower({address} collate "C"), 'UTF8')), 'hex')
 """
 _KEYS_OF = "select address, {key} from unnest($1::text[]) as address"
-_DETAILS = """
-    users.attributes || jsonb_build_object('name', name, 'locale', locale, 'external_id', external_id)
-"""
 
 
 class AudienceSlices:
@@ -135,25 +133,31 @@ class AudienceSlices:
         category = CATEGORY.found(await self._categories.find(query.category), query.category)
         sender = query.sender or category.sender or DEFAULT_SENDER
         end, after, until = query.up_to or await self._greatest(), query.after, monotonic() + REACH_SECONDS
-        everyone, fates = AudienceSliceQuery(channel=query.channel), Counter[str]()
+        everyone = AudienceSliceQuery(channel=query.channel, details=bool(query.details))
+        fates, lacking = Counter[str](), Counter[str]()
         countries, by_phone = Counter[str](), ADDRESS_FIELDS[query.channel].address == "phone"
         while True:
             part = await self._read(selection, Span(start=after or FIRST, end=end), everyone)
             contacts = await self._contacts.contacts([person.user_id for person in part.people])
-            for contact in contacts.values():
+            details = {person.user_id: person.details or {} for person in part.people}
+            for user_id, contact in contacts.items():
                 fate = fate_of(contact, category, sender, query.channel)
                 fates[fate] += 1
+                if fate == "reachable":
+                    lacking.update(name for name in query.details if lacks(details[user_id], name))
                 if by_phone and contact.phone and fate == "reachable":
                     countries[country_of(contact.phone) or ""] += 1
             after = part.next
             if after is None or monotonic() >= until:
-                return AudienceReach(**fates, countries=dict(countries), next=after, up_to=end)
+                return AudienceReach(
+                    **fates, countries=dict(countries), lacking=dict(lacking), next=after, up_to=end
+                )
 
     async def _read(self, selection: Selection, span: Span, query: AudienceSliceQuery) -> AudienceSlice:
         members = _MEMBERS.format(
             has_address=has_address(query.channel),
             key=_key(query.channel),
-            details=_DETAILS if query.details else "null",
+            details=DETAILS if query.details else "null",
         )
 
         found: list[Any] = []

@@ -153,8 +153,8 @@ class AudienceStore:
             raise NotFound(f"The list {lists[min(gone)]} has been deleted", code="unknown_audience")
         return selection_of(member_of(audience_id), _read(snapshot))
 
-    async def selected_by(self, node: Node) -> Selection:
-        """The users who match a filter that is not stored.
+    async def named_by(self, node: Node) -> dict[str, Definition]:
+        """The audiences on which a filter that is not stored depends, by id.
 
         Raises:
             Unprocessable: the filter names an audience that does not exist.
@@ -162,7 +162,7 @@ class AudienceStore:
         async with self._database.connection() as connection:
             definitions = _read(await _snapshot(connection, _named_in(node)))
         check_references(None, node, {name: definition.node for name, definition in definitions.items()})
-        return selection_of(node, definitions)
+        return definitions
 
 
 def member_of(audience_id: str) -> Condition:

@@ -8,6 +8,8 @@ from tidings.users.audiences.filters.nodes import Node, conditions_in
 
 MAX_CONDITIONS: Final = 500
 """The number of conditions that a filter can have, including those of the audiences that it names."""
+MAX_LEVELS: Final = 160
+"""The number of levels that an audience can have, including those of the audiences that it names."""
 
 
 def check_references(name: str | None, node: Node, known: Mapping[str, Node | None]) -> None:
@@ -32,6 +34,33 @@ def check_references(name: str | None, node: Node, known: Mapping[str, Node | No
     if max(changed) > MAX_CONDITIONS:
         message = f"A filter can have up to {MAX_CONDITIONS} conditions, including those of named audiences"
         raise invalid_fields([FieldFault(field="$.filter", message=message)])
+    if name is not None:
+        _check_levels(known, after)
+
+
+def _check_levels(before: Mapping[str, Node | None], after: Mapping[str, Node | None]) -> None:
+    """Reject a change that makes an audience too deep. One that was stored deeper does not block others."""
+    old, new = dict[str, int](), dict[str, int]()
+    for name in after:
+        if _levels(name, after, new) > max(MAX_LEVELS, _levels(name, before, old)):
+            message = (
+                f"The audience {name} would have more than {MAX_LEVELS} levels, including those of named "
+                "audiences. Name fewer audiences inside one another"
+            )
+            raise invalid_fields([FieldFault(field="$.filter", message=message)])
+
+
+def _levels(name: str, known: Mapping[str, Node | None], levels: dict[str, int]) -> int:
+    """The depth of an audience's filter, including named audiences. `levels` caches it by audience."""
+    if name not in levels:
+        node, deepest = known.get(name), 0
+        for condition in conditions_in(node) if node else ():
+            own = condition.path.count(".")
+            deepest = max(deepest, own)
+            for audience in condition.audiences:
+                deepest = max(deepest, own + _levels(audience, known, levels))
+        levels[name] = deepest
+    return levels[name]
 
 
 def _fault(name: str | None, audience: str, known: Mapping[str, Node | None]) -> str | None:

@@ -6,17 +6,12 @@ from dataclasses import dataclass
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.kit.ids import now
+from tidings.users.audiences.filters.attributes import Attribute
 from tidings.users.audiences.filters.nodes import Condition, Field, Group, Node, Not, Operator
 
-_DATE_LETTERS = 10
 # `offset 0` keeps PostgreSQL from reading the whole table into memory for each slice of users.
 _DEVICE = "exists (select from push_tokens where user_id = users.id offset 0)"
 _MEMBER = "exists (select from audience_members where audience = {} and user_id = users.id offset 0)"
-_NUMBER = r"'^-?\d{1,100}(\.\d{1,100})?$'"
-_DAY = r"(0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])|(0[13-9]|1[0-2])-(29|30)|(0[13578]|1[02])-31"
-_LEAP_YEAR = r"\d\d(0[48]|[2468][048]|[13579][26])|([02468][048]|[13579][26])00"
-# Only days that exist match. PostgreSQL 15 cannot try a cast without failing the whole statement.
-_DATE = rf"'^(\d{{4}}-({_DAY})|({_LEAP_YEAR})-02-29)(\D|$)'"
 
 
 @dataclass(frozen=True, slots=True)
@@ -122,7 +117,7 @@ class _Compiler:
     def _compared(self, condition: Condition) -> str:
         match condition.field:
             case Field.ATTRIBUTES:
-                return self._attribute(condition)
+                return Attribute(condition.attribute, self._value).meets(condition)
             case Field.CREATED_AT:
                 return self._created_at(condition)
             case Field.HAS:
@@ -154,24 +149,3 @@ class _Compiler:
         if definition.number == self._within:
             return "true"
         return _MEMBER.format(self._value(definition.number, "bigint"))
-
-    def _attribute(self, condition: Condition) -> str:
-        name, value = condition.attribute, condition.value
-        found = f"(users.attributes -> {self._value(name, 'text')})"
-        if "." in name:  # a CSV file can have a column with this name, and JSON an object in an object
-            found = f"coalesce({found}, users.attributes #> {self._value(name.split('.'), 'text[]')})"
-        text = f"({found} #>> '{{}}')"
-        match condition.operator:
-            case Operator.EXISTS:
-                return f"{text} is {'not ' if value else ''}null"
-            case Operator.IS | Operator.IN:
-                return f"{found} @> any({self._value(value, 'jsonb[]')})"  # also true for an item of a list
-            case Operator.BEFORE_DAYS | Operator.AFTER_DAYS:
-                value = (now() - value).date().isoformat()
-        sign = "<" if condition.operator in {Operator.LESS, Operator.BEFORE_DAYS} else ">"
-        if isinstance(value, str):
-            letters = max(_DATE_LETTERS, len(value))
-            bound = self._value(value, "text")
-            return f'{text} ~ {_DATE} and left({text}, {letters}) collate "C" {sign} {bound}'
-        number = f"case when {text} ~ {_NUMBER} then {text}::numeric end"
-        return f"{number} {sign} {self._value(value, 'numeric')}"

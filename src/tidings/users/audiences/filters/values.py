@@ -2,15 +2,19 @@
 
 import re
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
+from functools import cache
 from typing import Any, Final, TypeAlias
 
 import msgspec
+from babel.core import get_global
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ADDRESS_FIELDS
+from tidings.kit.language_tags import same_tags
 from tidings.kit.wall_clock import zone_named
 from tidings.users.audiences.filters.nodes import Field, Operator
 from tidings.users.validation import NO_NUL, normal_locale
@@ -35,10 +39,24 @@ OPERATORS: Final[Mapping[Field, tuple[Operator, ...]]] = {
 }
 
 _DATE = re.compile(r"\d{4}-\d\d-\d\d", re.ASCII)
+_NUMBER = re.compile(r"-?(?:0|[1-9]\d*)(?:\.\d+)?(?:e-?\d{1,3})?", re.ASCII)
+
+
+@dataclass(frozen=True, slots=True)
+class Wanted:
+    """The values of `is` or `in` for an attribute: all as `texts`, and some also by their meaning.
+
+    `numbers` have no exponent, and no zeros at the end of their decimals.
+    """
+
+    texts: frozenset[str]
+    numbers: frozenset[str]
+    booleans: frozenset[bool]
+    days: frozenset[str]
 
 
 def value_of(field: Field, operator: Operator, said: Json) -> Json:
-    """The value in the form that the database compares: for `is` and `in`, a list.
+    """The value in the form that the database compares: for `is` and `in`, a list or `Wanted`.
 
     Raises:
         ValueError: the value is not valid; the message is for the caller.
@@ -52,7 +70,7 @@ def value_of(field: Field, operator: Operator, said: Json) -> Json:
             _require(type(said) is int and abs(said) <= MAX_DAYS, message)
             return timedelta(days=said)
         case Operator.LESS | Operator.MORE:
-            return _bound(said) if field is Field.ATTRIBUTES else _moment(said, operator)
+            return _bound(said, operator) if field is Field.ATTRIBUTES else _moment(said, operator)
         case Operator.IS:
             _require(not isinstance(said, list), 'Write "in" instead of "is" for a list of values')
             return _equal(field, [said])
@@ -66,23 +84,40 @@ def _require(holds: object, message: str) -> None:
         raise ValueError(message)
 
 
-def _equal(field: Field, said: Sequence[Json]) -> list[Json]:
+def _equal(field: Field, said: Sequence[Json]) -> list[str] | Wanted:
     _require(None not in said, 'null is not a value. For users without one, write "exists": false')
     if field is Field.ATTRIBUTES:
-        return [spelling for value in said for spelling in _spellings(value)]
-    return [_FORMS[field](_text(value)) for value in said]
+        return _wanted(said)
+    values = [_FORMS[field](_text(value)) for value in said]
+    if field in _ALIASES:
+        return sorted({alias for value in values for alias in _ALIASES[field](value)})
+    return values
 
 
-def _spellings(value: Json) -> list[Json]:
-    """The value as a text and as a number or boolean, because attributes from a CSV file are always texts."""
-    if isinstance(value, bool | int | float):
-        return [value, msgspec.json.encode(value).decode()]
-    text = _text(value)
-    try:
-        other = msgspec.json.decode(text, type=bool | int | float)
-    except msgspec.DecodeError:
-        return [text]
-    return [text, other] if msgspec.json.encode(other).decode() == text else [text]
+def _wanted(said: Sequence[Json]) -> Wanted:
+    texts = frozenset(
+        msgspec.json.encode(value).decode() if isinstance(value, bool | int | float) else _text(value)
+        for value in said
+    )
+    return Wanted(
+        texts=texts,
+        numbers=frozenset(_plain(Decimal(text)) for text in texts if _NUMBER.fullmatch(text)),
+        booleans=frozenset(text.lower() == "true" for text in texts if text.lower() in {"true", "false"}),
+        days=frozenset(filter(_DATE.fullmatch, texts)),
+    )
+
+
+def _plain(number: Decimal) -> str:
+    digits = f"{number or 0:f}"
+    return digits.rstrip("0").removesuffix(".") if "." in digits else digits
+
+
+@cache
+def _same_zones(name: str) -> set[str]:
+    """All names of a time zone. Unlike IANA's links, the Unicode CLDR keeps Oslo and Berlin apart."""
+    aliases = get_global("zone_aliases")
+    usual = aliases.get(name, name)
+    return {name, usual, *(alias for alias, zone in aliases.items() if zone == usual)}
 
 
 def _text(value: object) -> str:
@@ -112,20 +147,19 @@ _FORMS: Mapping[Field, Callable[[str], str]] = {
     Field.HAS: _channel,
     Field.AUDIENCE: _audience,
 }
+_ALIASES: Mapping[Field, Callable[[str], set[str]]] = {Field.LOCALE: same_tags, Field.TIME_ZONE: _same_zones}
 
 
-def _bound(said: object) -> Decimal | str:
-    """A number, or the beginning of a time in ISO 8601."""
+def _bound(said: object, operator: Operator) -> Decimal | datetime:
     if isinstance(said, int | float) and not isinstance(said, bool):
         return Decimal(repr(said))
     if isinstance(said, str) and _DATE.match(said):
-        _moment(said, Operator.LESS)
-        return said
+        return _moment(said, operator)
     raise ValueError("Write a number, or a date such as 2026-11-20")
 
 
 def _moment(said: Json, operator: Operator) -> datetime:
-    """The time with which `created_at` is compared. `more` than a date means from the next day on."""
+    """The time in a condition, in UTC. `more` than a date means from the next day on."""
     message = "Write a date such as 2026-11-20, or a time such as 2026-11-20T09:30:00Z"
     _require(isinstance(said, str) and _DATE.match(said), message)
     try:

@@ -1,0 +1,122 @@
+"""Warns about conditions on attributes that no user has, and about values that they cannot read."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from difflib import get_close_matches
+from functools import partial
+from itertools import islice
+from typing import Final
+
+from tidings.contracts.warnings import RequestWarning
+from tidings.kit.database import Database
+from tidings.users.audiences.filters.attributes import Attribute
+from tidings.users.audiences.filters.nodes import Condition, Field, Node, conditions_in
+from tidings.users.audiences.filters.sql import Definition, Parameters, Selection
+from tidings.users.audiences.walk import FIRST, LAST, Span, steps
+
+SECONDS: Final = 0.5
+MOST_CHECKED: Final = 30
+"""The number of conditions on attributes that are checked."""
+
+_COUNTS = "(select json_build_array({}) from fit join users using (id))"
+_COUNT = """
+    json_build_array(
+        count(*) filter (where {has_value}), count(*) filter (where {unreadable}),
+        min(left({text}, 50)) filter (where {unreadable})
+    )
+"""
+_NAMES = """
+    select distinct jsonb_object_keys(attributes)
+    from (select attributes from users order by id desc limit 1000) as newest limit 1000
+"""
+
+
+@dataclass(slots=True)
+class _Check:
+    """A condition, and the counts so far. It is in the filter of `audience`, if the filter names that."""
+
+    condition: Condition
+    path: str
+    audience: str | None
+    expected: str = ""
+    present: int = 0
+    unreadable: int = 0
+    example: str | None = None
+
+
+async def warnings_about(
+    database: Database, node: Node, definitions: Mapping[str, Definition]
+) -> list[RequestWarning]:
+    """The warnings about a filter and the audiences that it names. Of many users, the newest count."""
+    checks = list(islice(_checks(node, definitions), MOST_CHECKED))
+    if not checks:
+        return []
+    seen, is_all = 0, True
+    span = Span(start=LAST, end=FIRST, newest_first=True)
+    result = partial(_counts, checks)
+    async for step in steps(database, Selection("true"), span, result=result, seconds=SECONDS):
+        seen, is_all = seen + step.count, step.reached is None
+        for check, (present, unreadable, example) in zip(checks, step.result, strict=True):
+            check.present += present
+            check.unreadable += unreadable
+            check.example = check.example or example
+    names: list[str] = []
+    if not all(check.present for check in checks):
+        async with database.connection() as connection:
+            names = [row[0] for row in await connection.fetch(_NAMES)]
+    nobody = "No user" if is_all else f"None of the newest {seen:,} users"
+    found = [
+        _unreadable(check, is_all=is_all) if check.present else _unknown(check, nobody, names)
+        for check in checks
+        if check.unreadable or not check.present
+    ]
+    return list({one.message: one for one in reversed(found)}.values())[::-1]
+
+
+def _checks(node: Node, definitions: Mapping[str, Definition]) -> Iterator[_Check]:
+    waiting: list[tuple[Node, str | None, str | None]] = [(node, None, None)]
+    named: set[str] = set()
+    while waiting:
+        part, path, audience = waiting.pop(0)
+        for condition in conditions_in(part):
+            if condition.field is Field.ATTRIBUTES:
+                yield _Check(condition, path or condition.path, audience)
+            for name in condition.audiences:
+                if name not in named and (inner := definitions[name].node):
+                    named.add(name)
+                    waiting.append((inner, path or condition.path, name))
+
+
+def _counts(checks: Sequence[_Check], parameters: Parameters) -> str:
+    counts = []
+    for check in checks:
+        attribute = Attribute(check.condition.attribute, parameters.add)
+        check.expected, unreadable = attribute.unreadable(check.condition) or ("", "false")
+        counts.append(
+            _COUNT.format(has_value=attribute.has_value, unreadable=unreadable, text=attribute.text)
+        )
+    return _COUNTS.format(", ".join(counts))
+
+
+def _unknown(check: _Check, nobody: str, names: Sequence[str]) -> RequestWarning:
+    name = check.condition.attribute[:100]
+    others = {other.casefold(): other for other in names if other != name}
+    close = get_close_matches(name.casefold(), others, 1, 0.75)
+    advice = f'Did you mean "{others[close[0]]}"?' if close else "Check its spelling"
+    message = f"{nobody} has a value for {_named(check)}. {advice}"
+    return RequestWarning(code="unknown_attribute", field=check.path, message=message)
+
+
+def _unreadable(check: _Check, *, is_all: bool) -> RequestWarning:
+    users = "1 user has" if check.unreadable == 1 else f"{check.unreadable:,} users have"
+    message = (
+        f"{'' if is_all else 'At least '}{users} a value for {_named(check)} that cannot be read as "
+        f'{check.expected}, such as "{check.example}". Such values do not meet the condition, so "not" '
+        "includes them. Correct the values, or import them again"
+    )
+    return RequestWarning(code="unreadable_values", field=check.path, message=message)
+
+
+def _named(check: _Check) -> str:
+    place = f" (used by the audience {check.audience})" if check.audience else ""
+    return f'the attribute "{check.condition.attribute[:100]}"{place}'
