@@ -12,6 +12,8 @@ PROCESSES := $(shell echo $$((3 * $(CORES))))
 QUICK_PROCESSES := $(shell echo $$((2 * $(CORES))))
 # Long ones put the system under load.
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
+# These scripts define names for other scripts, which the linter takes for unused.
+SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layout/preview.js
 
 # With this variable, each of the many processes compiles every module again, which takes more than a second.
 unexport PYTHONDONTWRITEBYTECODE
@@ -49,6 +51,7 @@ check: $(READY_TO_TEST)
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
 	$(BIN)/lint-imports
+	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint --ignore=$(SHARING_NAMES) src tests
 
 format: $(READY_TO_TEST)
 	$(BIN)/ruff format

@@ -197,7 +197,7 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class TimelineEvent(Outgoing, frozen=True, kw_only=True):
-    """One step of a notification. `target` is one of several devices, or a copy such as `cc[0]`.
+    """One step of a notification. `target` is a device, a copy (`cc[0]`) or a button (`button:yes`).
 
     Reports that a provider sends after it has accepted the message have the attempt 0. `address` is the
     email address or phone number that an attempt used. Event streams leave it out.
