@@ -111,7 +111,8 @@ async def test_marks_of_two_devices(inboxes, user_id, person):
 
 async def test_reports_to_the_gateway(inboxes, user_id, person):
     """A message is reported once as displayed, and a click with its button. Marking all clicks nothing."""
-    first, second, linked = await inboxes.deliver(user_id, "1", "2", "3")
+    buttons = [{"id": "track", "title": "Track"}]
+    first, second, linked = await inboxes.deliver(user_id, "1", "2", "3", actions=buttons)
     await person.post("/inbox/mark", json={"read": True, "up_to": str(second)})
     await person.patch(f"/inbox/{second}", json={"archived": True})
     await person.post(f"/inbox/{first}/click", json={"action": "track"})

@@ -14,9 +14,16 @@ MAX_BYTES = 65_536
 """The maximum size of an inbox message, as JSON. A page of the list contains up to 100 of them."""
 _DATA = "data."
 _LINK = re.compile(
-    r"(?:https?://[^/?#\s\\]|(?! *//)[^:/?#\x00-\x1f\x7f\\]*(?:[/?#]|$))[^\x00-\x1f\x7f\\]*", re.IGNORECASE
+    r"(?:https?://[^/?#\s\x00-\x1f\x7f\\]+(?:[/?#]| *$)|(?! *//)[^:/?#\x00-\x1f\x7f\\]*(?:[/?#]|$))"
+    r"[^\x00-\x1f\x7f\\]*",
+    re.IGNORECASE,
 )
 """Browsers ignore line breaks, tabs and leading spaces in a link, and read a backslash as a slash."""
+_HOST = re.compile(
+    r" *(?:www\.|(?:[\w-]+\.)+(?:(?:com|org|net)(?:[?#]|$)|(?!(?:php|aspx?|jsp|cgi|html?)/)[a-z]{2,}/))",
+    re.IGNORECASE,
+)
+"""An address without `https://`, which browsers would read as a path. `index.php/orders` is a path."""
 _NOT_A_LINK = "is not an `https:` or `http:` link, or a path on your own site"
 _MARKS = ("{{", "{%")
 
@@ -52,7 +59,8 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
         return structs.replace(self, **_from_fields(self, sources))
 
     def faults(self) -> Iterator[tuple[str, str]]:
-        """Invalid links, as far as they do not depend on variables: the field and a message."""
+        """Invalid buttons, and invalid links that do not depend on variables: the field and a message."""
+        yield from _button_faults(self.actions)
         for name, link in _links(self):
             if not any(mark in link for mark in _MARKS) and not is_link(link):
                 yield f".{name}", _NOT_A_LINK
@@ -170,6 +178,7 @@ class InlineInbox(Incoming, frozen=True, kw_only=True, omit_defaults=True):
         """Reasons why it cannot be sent: the field (empty for the whole content) and a message."""
         if not self.title.strip():
             yield ".title", "The title is empty"
+        yield from _button_faults(self.actions)
         for name, link in _links(self):
             if not is_link(link):
                 yield f".{name}", _NOT_A_LINK
@@ -183,7 +192,15 @@ class InlineInbox(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
 def is_link(text: str) -> bool:
     """Whether a page can link to this address: `https:`, `http:` or a path, never `javascript:`."""
-    return _LINK.fullmatch(text) is not None
+    return _LINK.fullmatch(text) is not None and _HOST.match(text) is None
+
+
+def _button_faults(actions: Sequence[InboxAction]) -> Iterator[tuple[str, str]]:
+    for number, action in enumerate(actions):
+        if not action.title.strip():
+            yield f".{_button(number, 'title')}", "has a button without a title"
+        if action.id in (one.id for one in actions[:number]):
+            yield f".{_button(number, 'id')}", f"has two buttons with the id {action.id!r}"
 
 
 def _too_large(size: int) -> str:

@@ -15,11 +15,12 @@ Selection = Literal["all", "unread", "read", "archived"]
 
 
 class InboxButton(Outgoing, frozen=True, kw_only=True):
-    """A button below a message."""
+    """A button below a message. `pressed` is true once the person has pressed it."""
 
     id: str
     title: str
     link: str | None = None
+    pressed: bool = False
 
 
 class InboxItem(Outgoing, frozen=True, kw_only=True):

@@ -71,6 +71,8 @@ class TokenRecipients:
         if sum(one is not None for one in names) != 1:
             message = "Give exactly one of `external_id`, `email`, `phone` and `user_id`"
             raise invalid_field("$.recipient", message)
+        if given.external_id is not None and not given.external_id.strip():
+            raise invalid_field("$.recipient", "The id is blank. Give the id of the user who is signed in")
         try:
             if given.user_id is not None:
                 if await self._users.contact(str(given.user_id)) is None:

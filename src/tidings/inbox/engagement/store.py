@@ -38,6 +38,8 @@ class ReportStore:
                             at=row["at"],
                             reason=Reason(row["reason"]),
                             detail=row["detail"],
+                            # The target is part of an event's identity, so each button has its own event.
+                            target=row["detail"] and f"button:{row['detail']}",
                         )
                         for row in rows
                     ]

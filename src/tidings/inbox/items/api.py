@@ -128,7 +128,7 @@ async def mark_message(
     guards=OWN_INBOX,
     status_code=200,
     tags=TAGS,
-    summary="Report an opened link",
+    summary="Report an opened link or a pressed button",
     operation_class=example_of(request=InboxClick(action="track"), answer=CHANGED),
     responses=CHANGE,
 )
@@ -139,7 +139,7 @@ async def click_message(
     reports_due: Reports,
     data: JSONBody[InboxClick | None] = None,
 ) -> ChangedItem:
-    """Marks the message as read. The timeline of the notification shows it as clicked."""
+    """Marks the message as read. The timeline of the notification shows the link and each button once."""
     changed = await item_store.click(
         owner_of(request.user), MESSAGE.id_of(item_id), data.action if data else None
     )

@@ -25,6 +25,7 @@ from tidings.contracts.inboxes import (
 from tidings.inbox.people import HAS_EXPIRED, TELL, Person
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
+from tidings.kit.errors import invalid_field
 from tidings.kit.http.resources import Resource
 
 CHANGE_TIMEOUT = 10.0
@@ -109,17 +110,24 @@ class ItemStore:
             return await _changed(connection, person, item_id)
 
     async def click(self, person: Person, item_id: UUID, action: str | None) -> ChangedItem:
-        """Mark a message as read, and report that its link was opened.
+        """Mark a message as read, and report that its link was opened or that a button was pressed.
 
         Raises:
             NotFound: there is no such message in this inbox.
+            Unprocessable: the message has no such button.
         """
         async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             await connection.execute(
                 _CHANGE_ONE, *person, *Marks(seen=True, read=True, archived=None), item_id
             )
+            if action is not None:
+                await connection.execute(_PRESS, *person, item_id, action)
             changed = await _changed(connection, person, item_id)
+            buttons = [one.id for one in changed.item.actions]
+            if action is not None and action not in buttons:
+                known = f"Its buttons are {', '.join(buttons)}" if buttons else "Leave `action` out"
+                raise invalid_field("$.action", f"The message has no button {action!r}. {known}")
             await connection.execute(_REPORT, item_id, Reason.CLICKED, action)
             return changed
 
@@ -191,7 +199,10 @@ def _item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
         title=content.title,
         body=content.body,
         link=content.link,
-        actions=[InboxButton(id=one.id, title=one.title, link=one.link) for one in content.actions],
+        actions=[
+            InboxButton(id=one.id, title=one.title, link=one.link, pressed=one.id in row["pressed"])
+            for one in content.actions
+        ],
         data=content.data,
         **{name: row[name] for name in times},
     )
@@ -236,10 +247,12 @@ from unnest($1::uuid[], $2::boolean[]) with ordinality as asked (user_id, sandbo
 left join inboxes using (user_id, sandbox)
 order by place
 """  # noqa: S608 - constants of ours
+_PRESSED = "array(select action from presses where user_id = items.user_id and item_id = items.id) as pressed"
 # One statement, so that the page and the counts show the same moment.
 _PAGE = f"""
 select * from ({_COUNTS}) as counts left join (
-    select id, arrived, category, content, created_at, expires_at, seen_at, read_at, archived_at from items
+    select id, arrived, category, content, created_at, expires_at, seen_at, read_at, archived_at, {_PRESSED}
+    from items
     where user_id = ($1::uuid[])[1] and sandbox = ($2::boolean[])[1] and {{selected}} and {_VISIBLE}
         and ($3::text is null or category = $3) and ($4::bigint is null or arrived < $4)
     order by arrived desc limit $5
@@ -247,7 +260,7 @@ select * from ({_COUNTS}) as counts left join (
 order by arrived desc
 """  # noqa: S608 - constants of ours
 _LOCK = "select from inboxes where user_id = $1 and sandbox = $2 for update"
-_ITEM = f"select * from items where user_id = $1 and sandbox = $2 and id = $3 and {_VISIBLE}"  # noqa: S608 - constants of ours
+_ITEM = f"select *, {_PRESSED} from items where user_id = $1 and sandbox = $2 and id = $3 and {_VISIBLE}"  # noqa: S608 - constants of ours
 _IS_TEST = "select sandbox from items where user_id = $1 and id = $2"
 _POSITION = "select arrived from items where user_id = $1 and sandbox = $2 and id = $3"
 # `displayed` is reported with the first mark, in the same transaction. The lock is taken by an earlier
@@ -280,6 +293,19 @@ _CHANGE_MANY = _CHANGE.format(
     chosen="($6::bigint is null or arrived <= $6) and ($7::uuid[] is null or id = any($7)) "
     "and ($8::text is null or category = $8)"
 )
+_PRESS = f"""
+with pressed as (
+    insert into presses (user_id, item_id, action)
+    select user_id, id, $4 from items where user_id = $1 and sandbox = $2 and id = $3
+    on conflict do nothing
+    returning item_id
+), moved as (
+    update inboxes set revision = revision + 1
+    where user_id = $1 and sandbox = $2 and exists (select from pressed)
+    returning user_id, sandbox
+)
+select {TELL} from moved having count(*) > 0
+"""  # noqa: S608 - constants of ours
 _REPORT = "insert into reports (notification_id, reason, detail, at) values ($1, $2, $3, now())"
 _WITHDRAW = f"""
 with hidden as (
