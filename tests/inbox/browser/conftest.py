@@ -2,17 +2,23 @@
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, field
+from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 from uuid import uuid4
 
+import playwright
 import pytest
 from axe_playwright_python.async_playwright import Axe
-from playwright.async_api import Browser, BrowserContext, Locator, Page, Route
+from playwright.async_api import Browser, BrowserContext, Locator, Page, Route, expect
 
+from docs.markdown import ROOT
 from inbox.conftest import Installation
 from support.browsers import SECONDS, open_browser
 
+PACKAGE = ROOT / "clients" / "inbox"
+# Playwright brings its own Node.js.
+NODE = Path(playwright.__file__).parent / "driver" / "node"
 SITE = "http://shop.localhost"
 PAGE = """<!doctype html>
 <html lang="en">
@@ -99,6 +105,12 @@ async def site(installation: Installation, browser: Browser) -> AsyncIterator[Si
 def bell_of(page: Page) -> Locator:
     """The button with the bell, whose name contains the number of unread messages."""
     return page.locator("tidings-inbox").get_by_role("button").first
+
+
+async def opened(page: Page) -> None:
+    """Open the list with a click, and wait until it is loaded."""
+    await bell_of(page).click()
+    await expect(page.get_by_role("list")).to_have_attribute("aria-busy", "false")
 
 
 def focus_in(page: Page) -> Any:

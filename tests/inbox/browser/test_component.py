@@ -2,9 +2,9 @@
 
 import re
 
-from playwright.async_api import APIResponse, Page, Route, expect
+from playwright.async_api import APIResponse, Route, expect
 
-from inbox.browser.conftest import SITE, Site, accessible, bell_of, focus_in
+from inbox.browser.conftest import SITE, Site, accessible, bell_of, focus_in, opened
 from support.polling import eventually
 
 TITLES = {
@@ -19,12 +19,6 @@ TITLES = {
 LIST = re.compile(r"/v1/inbox\?")
 CONNECTED = "document.querySelector('tidings-inbox').inbox.getState().counts.revision >= 0"
 LONG = "All work and no play makes Jack a dull boy. " * 227
-
-
-async def opened(page: Page) -> None:
-    """Open the list with a click, and wait until it is loaded."""
-    await bell_of(page).click()
-    await expect(page.get_by_role("list")).to_have_attribute("aria-busy", "false")
 
 
 async def test_bell_rings(site: Site) -> None:

@@ -3,17 +3,11 @@
 import json
 import re
 import subprocess
-from pathlib import Path
 
-import playwright
 from playwright.async_api import expect
 
-from docs.markdown import ROOT
-from inbox.browser.conftest import Site
+from inbox.browser.conftest import NODE, PACKAGE, Site
 
-PACKAGE = ROOT / "clients" / "inbox"
-# Playwright brings its own Node.js.
-NODE = Path(playwright.__file__).parent / "driver" / "node"
 LIST = """async () => {
   const { Inbox } = await import("/inbox/tidings-inbox.js");
   const inbox = new Inbox({ getToken: async () => (await fetch("/inbox-token")).json() });

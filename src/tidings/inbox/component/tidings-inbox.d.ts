@@ -12,6 +12,8 @@ export interface Action {
   readonly id: string;
   readonly title: string;
   readonly link: string | null;
+  /** Whether the person has pressed the button, on any device. */
+  readonly pressed: boolean;
 }
 
 /** A notification. A time is in ISO 8601, or null if this has not happened. All texts are plain text, never HTML. */
@@ -48,13 +50,13 @@ export interface State {
 export type GetToken = () => Promise<string | { access_token: string }>;
 
 export interface InboxOptions {
-  /** Gets a new token from the site's own backend. It is called whenever the previous one has expired. */
+  /** Gets a new token from the site's own backend. It is called whenever the person may have changed. */
   getToken: GetToken;
   /** The address of Tidings. Without it, the address from which this module was loaded. */
   url?: string | URL;
 }
 
-/** `code` is `token_failed`, `unreachable`, or the code of the API's response. */
+/** `code` is `token_failed`, `unreachable`, `wrong_url`, or the code of the API's response. */
 export class InboxError extends Error {
   readonly code: string;
   /** The HTTP status, if there was a response. */
@@ -69,8 +71,14 @@ export class Inbox {
   constructor(options: InboxOptions);
   /** The current state. It is the same object until something changes. */
   getState: () => State;
+  /** The state for rendering on a server, which is always empty. */
+  getServerState: () => State;
   /** Calls `listener` now and after each change. Returns a function that ends the subscription. */
   subscribe: (listener: (state: State) => void) => () => void;
+  /** Forget the person and their token immediately, after a sign-out or a sign-in. */
+  reset(): void;
+  /** Check with a new token who is signed in. The state stays if the person is the same. */
+  refresh(): void;
   open(filter?: { status?: Status; category?: string | null }): Promise<void>;
   /** Load as many items again as the list contains. */
   loadMore(): Promise<void>;
@@ -87,17 +95,56 @@ export class Inbox {
   click(id: string, action?: string): Promise<void>;
 }
 
+export type TextName =
+  | "title" | "all" | "unread" | "archived" | "readAll" | "close" | "more" | "retry"
+  | "read" | "unreadAgain" | "archive" | "restore" | "unfold" | "fold"
+  | "empty" | "allRead" | "emptyArchive" | "failed" | "notSaved" | "arrived";
+
+/** Own texts, as an object or as JSON. The others stay in the language of the element. */
+export type Texts = Partial<Record<TextName, string>> | string;
+
 /** The element `<tidings-inbox>`. */
 export class TidingsInbox extends HTMLElement {
   /** Replaces the attribute `token-url`. */
   getToken: GetToken | null;
   /** Null until the element is in a page and can get tokens. */
   readonly inbox: Inbox | null;
+  /** Replaces the attribute `texts`. */
+  texts: Texts | null;
+  /** Forget the person immediately, and request a new token. Call it after a sign-out or a sign-in. */
+  reset(): void;
 }
 
 /** Cancel the event to follow the link yourself, for example with a router. */
-export type InboxClickEvent = CustomEvent<{ item: Item; action: Action | null; link: string | null }>;
+export type InboxClickEvent = CustomEvent<{
+  item: Item;
+  action: Action | null;
+  /** The whole address. */
+  link: string | null;
+  /** The path for a router, with query and fragment. It is null unless this is a plain click on the own site. */
+  path: string | null;
+}>;
 export type InboxCountsEvent = CustomEvent<{ unseen: number; unread: number }>;
+
+/** The attributes and properties of `<tidings-inbox>` in JSX. */
+export interface InboxAttributes {
+  "token-url"?: string | null;
+  url?: string;
+  badge?: "unread" | "unseen";
+  texts?: Texts | null;
+  getToken?: GetToken | null;
+  "ontidings-click"?: (event: InboxClickEvent) => void;
+  "ontidings-counts"?: (event: InboxCountsEvent) => void;
+}
+
+declare module "react" {
+  namespace JSX {
+    interface IntrinsicElements {
+      // @ts-ignore: Projects without React do not have its types.
+      "tidings-inbox": DetailedHTMLProps<HTMLAttributes<TidingsInbox>, TidingsInbox> & InboxAttributes;
+    }
+  }
+}
 
 declare global {
   interface HTMLElementTagNameMap {

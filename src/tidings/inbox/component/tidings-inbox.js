@@ -12,6 +12,7 @@ const MOST_IN_PAGE = 100;
 const MANY = 100; // the server counts no further
 const REQUEST_MS = 15_000;
 const RENEW_MS = 30_000; // so long before a token expires, it is replaced
+const REFRESH_MS = 1_000; // the least time between two checks of who is signed in
 const TICK_MS = 5_000;
 // The server sends something every 20 seconds. Behind a proxy that buffers, nothing arrives.
 const QUIET_MS = 45_000;
@@ -20,7 +21,7 @@ const LONGEST_PAUSE_MS = 60_000;
 const PAUSES_MS = [1_000, 3_000, 10_000]; // before a change is sent again
 const TEMPORARY = new Set([null, 408, 425, 429, 500, 502, 503, 504]);
 
-/** An error with a stable `code`: `token_failed`, `unreachable`, or the `code` of the API's response. */
+/** An error with a stable `code`: `token_failed`, `unreachable`, `wrong_url`, or the `code` of the API's response. */
 export class InboxError extends Error {
   constructor(code, message, { status = null, cause } = {}) {
     super(message, { cause });
@@ -45,17 +46,21 @@ class Connection {
   #renewAt = Infinity;
   #person = null;
 
-  /** `onPerson` gets the person's id with the first token, and whenever a token belongs to another person. */
+  /** `onPerson` gets the person's id whenever a token belongs to another person, and null if there is no token. */
   constructor(url, getToken, onPerson) {
     this.#url = `${String(url).replace(/\/+$/, "")}/v1/inbox`;
     this.#getToken = getToken;
     this.#onPerson = onPerson;
   }
 
+  /** Use a new token for the next request. */
+  renew() {
+    this.#identity = null;
+  }
+
   async send(path, { method = "GET", body, headers = {}, signal = AbortSignal.timeout(REQUEST_MS) } = {}) {
     for (let isRepeated = false; ; isRepeated = true) {
-      if (Date.now() > this.#renewAt) this.#identity = null;
-      const pending = (this.#identity ??= this.#identify());
+      const pending = this.#identify();
       const { token, person } = await pending;
       const response = await this.#fetch(path, {
         method,
@@ -64,6 +69,10 @@ class Connection {
         body: body && JSON.stringify(body),
         keepalive: method !== "GET", // a click often leaves the page
       });
+      if (isForeign(path, response)) {
+        const message = `${this.#url} is not an inbox of Tidings. Set \`url\` to the address of your gateway`;
+        throw new InboxError("wrong_url", message, { status: response.status });
+      }
       const isOutdated = response.status === 401 || person !== this.#person;
       if (!isOutdated && (response.ok || response.status === 304)) return response;
       if (!isOutdated || isRepeated) throw await InboxError.of(response);
@@ -79,28 +88,55 @@ class Connection {
     }
   }
 
-  async #identify() {
-    try {
-      const given = await Promise.resolve().then(this.#getToken);
-      const token = given?.access_token ?? given;
-      const { sub: person, iat, exp } = claimsOf(token);
-      // The computer's clock may be wrong, but it knows how long the token lasts.
-      this.#renewAt = Date.now() + (exp - iat) * 1_000 - RENEW_MS;
-      if (person !== this.#person) {
-        this.#person = person;
-        this.#onPerson(person);
-      }
-      return { token, person };
-    } catch (error) {
-      this.#identity = null;
-      throw new InboxError("token_failed", `Could not get a token for the inbox: ${error}`, { cause: error });
-    }
+  /** The token with its person. If a newer token was requested in the meantime, only the newer one counts. */
+  #identify() {
+    if (this.#identity && Date.now() <= this.#renewAt) return this.#identity;
+    this.#renewAt = Infinity;
+    const pending = Promise.resolve().then(this.#getToken).then(identityOf).then(
+      (identity) => {
+        if (this.#identity !== pending) return this.#identify();
+        // The computer's clock may be wrong, but it knows how long the token lasts.
+        this.#renewAt = Date.now() + Math.max(identity.lifetime - RENEW_MS, identity.lifetime / 2);
+        this.#become(identity.person);
+        return identity;
+      },
+      (error) => {
+        if (this.#identity !== pending) return this.#identify();
+        this.#identity = null;
+        this.#become(null);
+        throw new InboxError("token_failed", `Could not get a token for the inbox: ${error}`, { cause: error });
+      },
+    );
+    return (this.#identity = pending);
+  }
+
+  #become(person) {
+    if (person === this.#person) return;
+    this.#person = person;
+    this.#onPerson(person);
   }
 }
 
-/** The person of a token, and its times (RFC 7519, section 4.1). */
-function claimsOf(token) {
-  return JSON.parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
+/** A token with its person, and its lifetime in milliseconds (RFC 7519, section 4.1). */
+function identityOf(given) {
+  const token = given?.access_token ?? given;
+  if (typeof token !== "string") throw new Error("the response contains no `access_token`");
+  const { sub, iat, exp } = JSON.parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
+  return { token, person: sub, lifetime: (exp - iat) * 1_000 };
+}
+
+/** Whether another server has responded. Many applications return their start page for unknown paths. */
+function isForeign(path, { ok, status, headers }) {
+  return ok ? /^text\/html/.test(headers.get("Content-Type")) : status === 404 && path === "/counts";
+}
+
+/**
+ * The address above the folder of this module; after a bundler, that is the own site.
+ *
+ * It is cut as text, because bundlers take a `URL` that is relative to the module for a file to include.
+ */
+function defaultUrl() {
+  return /^(https?:\/\/[^?#]+?)(?:\/[^/?#]*){1,2}(?:[?#]|$)/.exec(import.meta.url)?.[1] ?? "";
 }
 
 /**
@@ -156,8 +192,7 @@ class Feed {
   leave() {
     this.#letGo();
     this.#channel?.close();
-    this.#channel = null;
-    this.#etag = null;
+    this.#name = this.#channel = this.#etag = null;
   }
 
   /** Pass on counts that this tab got from the server. `null` only means that the server is responding. */
@@ -172,10 +207,13 @@ class Feed {
     try {
       const headers = this.#etag ? { "If-None-Match": this.#etag } : {};
       const response = await this.#connection.send("/counts", { headers });
+      const name = this.#name;
       const counts = response.status === 304 ? null : await response.json();
+      if (name !== this.#name || this.#ended.signal.aborted) return;
       this.#etag = response.headers.get("ETag");
       this.share(counts);
     } catch (error) {
+      if (this.#ended.signal.aborted) return;
       this.#failures += 1;
       this.#etag = null; // the next success must bring the counts, which end the error
       this.#askAt = Date.now() + Math.min(TICK_MS * 2 ** this.#failures, LONGEST_PAUSE_MS);
@@ -233,6 +271,7 @@ class Feed {
       try {
         const response = await this.#connection.send("/stream", { signal: attempt });
         for await (const counts of countsIn(response.body)) {
+          if (signal.aborted) break;
           failures = 0;
           this.#streamAt = Date.now();
           this.share(counts);
@@ -243,7 +282,7 @@ class Feed {
       // After a restart of the server, not all browsers return at the same moment.
       await pause(Math.random() * Math.min(2_000 * 2 ** failures, LONGEST_PAUSE_MS), attempt);
     }
-    this.#attempt = null;
+    if (!this.#turn) this.#attempt = null;
   }
 }
 
@@ -287,17 +326,21 @@ const EMPTY = Object.freeze({
 /**
  * One person's inbox without a design, for React, Vue, Svelte and others.
  *
- * It is connected as long as it has subscribers. The list is only loaded between `open` and `close`.
+ * It is connected as long as it has subscribers, and forgets the person afterwards. The list is only loaded between
+ * `open` and `close`.
  */
 export class Inbox {
   #connection;
+  #getToken;
   #url;
+  #visit = 0; // increases when a person is forgotten, so that late responses are dropped
+  #refreshing = null;
   #feed = null;
   #listeners = new Set();
   #state = EMPTY;
   #view = null;
   #listed = -1; // the revision of the list that is shown
-  #isLoading = false;
+  #loading = null; // the connection over which the list is being loaded
   #changes = 0;
   #writing = Promise.resolve();
   #channel = null;
@@ -307,29 +350,56 @@ export class Inbox {
    * @param {() => Promise<string | {access_token: string}>} options.getToken  a new token from the site's own backend
    * @param {string} [options.url]  the address of Tidings; by default where this module came from
    */
-  constructor({ getToken, url = new URL("..", import.meta.url) }) {
+  constructor({ getToken, url = defaultUrl() }) {
     this.#url = String(url);
-    this.#connection = new Connection(url, getToken, (person) => this.#meet(person));
+    this.#getToken = getToken;
+    this.#connect();
   }
 
   /** The current state. It is the same object until something changes. */
   getState = () => this.#state;
 
+  /** The state for rendering on a server, which is always empty. */
+  getServerState = () => EMPTY;
+
   /** Call `listener` immediately and after each change. Returns a function that ends the subscription. */
   subscribe = (listener) => {
     this.#listeners.add(listener);
     if (!this.#feed) {
-      this.#feed = new Feed(this.#connection, (counts) => this.#count(counts), (error) => this.#set({ error }));
-      if (this.#channel) this.#feed.join(this.#channel);
+      this.#connection.renew();
+      this.#startFeed();
     }
     listener(this.#state);
     return () => {
-      this.#listeners.delete(listener);
-      if (this.#listeners.size > 0) return;
-      this.#feed?.end();
+      if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return;
+      this.#feed.end();
       this.#feed = null;
+      // React may subscribe again with each render. An empty state in between would make it render without end.
+      queueMicrotask(() => this.#feed || this.reset());
     };
   };
+
+  /** Forget the person and their token immediately, after a sign-out or a sign-in. Subscribers stay connected. */
+  reset() {
+    this.#feed?.end();
+    this.#connect();
+    this.#meet(null);
+    if (this.#feed) this.#startFeed();
+  }
+
+  /** Check with a new token who is signed in. The state stays if the person is the same. */
+  refresh() {
+    if (this.#refreshing) {
+      this.#refreshing.isDue = true;
+      return;
+    }
+    const refreshing = (this.#refreshing = { isDue: false });
+    this.#connection.renew();
+    Promise.all([this.#feed?.ask(), pause(REFRESH_MS)]).then(() => {
+      this.#refreshing = null;
+      if (refreshing.isDue) this.refresh();
+    });
+  }
 
   /** Load the list, and keep it up to date. `status` is `all`, `unread`, `read` or `archived`. */
   open({ status = "all", category = null } = {}) {
@@ -381,19 +451,39 @@ export class Inbox {
     return this.#write("POST", "/mark", body, (item) => ({ ...item, ...timesOf({ read: true }) }));
   }
 
-  /** Report that the person opened the item's link, or that of one of its actions. */
+  /** Report that the person opened the item's link, or pressed one of its buttons. */
   click(id, action) {
+    const press = (one) => (one.id === action ? { ...one, pressed: true } : one);
     return this.#write("POST", `/${encodeURIComponent(id)}/click`, action ? { action } : {}, (item) =>
-      item.id === id ? { ...item, ...timesOf({ read: true }) } : item,
+      item.id === id ? { ...item, ...timesOf({ read: true }), actions: item.actions.map(press) } : item,
     );
   }
 
-  /** Forget the previous person, for example after another one has signed in. */
+  /** Changes that are on their way keep the previous connection, with its token. */
+  #connect() {
+    const connection = new Connection(this.#url, this.#getToken, (person) => {
+      if (connection === this.#connection) this.#meet(person);
+    });
+    this.#connection = connection;
+  }
+
+  #startFeed() {
+    this.#feed = new Feed(this.#connection, (counts) => this.#count(counts), (error) => this.#set({ error }));
+    if (this.#channel) this.#feed.join(this.#channel);
+  }
+
+  /** Forget the previous person. `person` is the next one, or null. */
   #meet(person) {
+    if (this.#channel) {
+      this.#visit += 1;
+      this.#writing = Promise.resolve();
+    }
     this.#listed = -1;
+    if (this.#view) this.#view.wanted = PAGE;
+    this.#channel = person && `tidings-inbox ${this.#url} ${person}`;
+    if (person) this.#feed?.join(this.#channel);
+    else this.#feed?.leave();
     this.#set({ ...EMPTY, status: this.#state.status, category: this.#state.category });
-    this.#channel = `tidings-inbox ${this.#url} ${person}`;
-    this.#feed?.join(this.#channel);
   }
 
   #count(counts) {
@@ -407,34 +497,38 @@ export class Inbox {
 
   /** Load the list until it is as new as the counts. */
   async #load() {
-    if (this.#isLoading) return;
-    this.#isLoading = true;
+    const connection = this.#connection;
+    if (this.#loading === connection) return;
+    this.#loading = connection;
     try {
       for (;;) {
         await this.#writing;
-        if (!this.#view || (this.#listed >= 0 && this.#listed >= this.#state.counts.revision)) return;
+        if (connection !== this.#connection || !this.#view) return;
+        if (this.#listed >= 0 && this.#listed >= this.#state.counts.revision) return;
         if (!(await this.#loadOnce())) await pause(TICK_MS / 10);
       }
     } catch (error) {
-      this.#set({ error });
+      if (connection === this.#connection) this.#set({ error });
     } finally {
-      this.#isLoading = false;
+      if (this.#loading === connection) this.#loading = null;
     }
   }
 
   /** Returns false if something has changed in the meantime. */
   async #loadOnce() {
     const [view, changes, wanted] = [this.#view, this.#changes, this.#view.wanted];
+    const [connection, visit] = [this.#connection, this.#visit];
     const items = [];
     let [next, revision] = [null, Infinity];
     do {
       const page = await this.#page(view, Math.min(wanted - items.length, MOST_IN_PAGE), next);
+      if (connection !== this.#connection || visit !== this.#visit) return true;
       items.push(...page.items);
       next = page.next;
       revision = Math.min(revision, page.counts.revision);
       this.#count(page.counts);
     } while (next && items.length < wanted);
-    if (view !== this.#view) return true;
+    if (view !== this.#view || visit !== this.#visit) return true;
     // The response may not include what the person has done since.
     if (changes !== this.#changes) return false;
     this.#listed = revision;
@@ -449,37 +543,40 @@ export class Inbox {
 
   /** Show a change immediately, and send it after those before it, so that the last one wins. */
   #write(method, path, body, edit) {
+    const [connection, visit] = [this.#connection, this.#visit];
+    const isCurrent = () => connection === this.#connection && visit === this.#visit;
     this.#changes += 1;
     if (this.#state.items) {
       const items = this.#state.items.map(edit).filter((item) => belongs(item, this.#state.status));
       this.#set({ items });
     }
     const sent = this.#writing.then(async () => {
-      const { counts } = await this.#save(path, { method, body });
+      const { counts } = await save(connection, path, { method, body });
+      if (!isCurrent()) return;
       // If nothing else has changed, the list is complete without loading it again.
       if (counts.revision <= this.#listed + 1) this.#listed = counts.revision;
       this.#feed?.share(counts);
     });
     this.#writing = sent.catch(() => { this.#listed = -1; });
-    this.#writing.then(() => this.#load());
+    this.#writing.then(() => isCurrent() && this.#load());
     return sent;
-  }
-
-  /** Retry a request after a temporary error. Setting a mark twice changes nothing. */
-  async #save(path, options) {
-    for (const wait of [...PAUSES_MS, null]) {
-      try {
-        return await (await this.#connection.send(path, options)).json();
-      } catch (error) {
-        if (wait === null || !TEMPORARY.has(error.status)) throw error;
-        await pause(wait);
-      }
-    }
   }
 
   #set(changes) {
     this.#state = Object.freeze({ ...this.#state, ...changes });
     for (const listener of this.#listeners) listener(this.#state);
+  }
+}
+
+/** Retry a request after a temporary error. Setting a mark twice changes nothing. */
+async function save(connection, path, options) {
+  for (const wait of [...PAUSES_MS, null]) {
+    try {
+      return await (await connection.send(path, options)).json();
+    } catch (error) {
+      if (wait === null || !TEMPORARY.has(error.status)) throw error;
+      await pause(wait);
+    }
   }
 }
 
@@ -501,6 +598,7 @@ const TEXTS = {
     close: "Close", more: "Show more", empty: "No notifications yet", allRead: "No unread notifications",
     emptyArchive: "The archive is empty", failed: "Could not load your notifications", retry: "Try again",
     notSaved: "Could not save the change", arrived: "New notification",
+    unfold: "Read more", fold: "Show less",
   },
   de: {
     title: "Benachrichtigungen", unread: "Ungelesen", all: "Alle", archived: "Archiv",
@@ -510,6 +608,7 @@ const TEXTS = {
     emptyArchive: "Das Archiv ist leer", failed: "Die Benachrichtigungen konnten nicht geladen werden",
     retry: "Erneut versuchen", notSaved: "Die Änderung konnte nicht gespeichert werden",
     arrived: "Neue Benachrichtigung",
+    unfold: "Weiterlesen", fold: "Weniger anzeigen",
   },
   es: {
     title: "Notificaciones", unread: "No leídas", all: "Todas", archived: "Archivo",
@@ -518,6 +617,7 @@ const TEXTS = {
     empty: "Aún no hay notificaciones", allRead: "No hay notificaciones sin leer",
     emptyArchive: "El archivo está vacío", failed: "No se pudieron cargar las notificaciones",
     retry: "Reintentar", notSaved: "No se pudo guardar el cambio", arrived: "Nueva notificación",
+    unfold: "Leer más", fold: "Mostrar menos",
   },
   fr: {
     title: "Notifications", unread: "Non lues", all: "Toutes", archived: "Archives",
@@ -526,6 +626,7 @@ const TEXTS = {
     empty: "Aucune notification pour l’instant", allRead: "Aucune notification non lue",
     emptyArchive: "Les archives sont vides", failed: "Impossible de charger les notifications",
     retry: "Réessayer", notSaved: "Impossible d’enregistrer la modification", arrived: "Nouvelle notification",
+    unfold: "Lire la suite", fold: "Afficher moins",
   },
   pt: {
     title: "Notificações", unread: "Não lidas", all: "Todas", archived: "Arquivo",
@@ -534,6 +635,7 @@ const TEXTS = {
     empty: "Ainda não há notificações", allRead: "Não há notificações por ler",
     emptyArchive: "O arquivo está vazio", failed: "Não foi possível carregar as notificações",
     retry: "Tentar novamente", notSaved: "Não foi possível guardar a alteração", arrived: "Nova notificação",
+    unfold: "Ler mais", fold: "Mostrar menos",
   },
   ar: {
     title: "الإشعارات", unread: "غير المقروءة", all: "الكل", archived: "الأرشيف",
@@ -542,6 +644,7 @@ const TEXTS = {
     empty: "لا توجد إشعارات بعد", allRead: "لا توجد إشعارات غير مقروءة",
     emptyArchive: "الأرشيف فارغ", failed: "تعذّر تحميل الإشعارات",
     retry: "إعادة المحاولة", notSaved: "تعذّر حفظ التغيير", arrived: "إشعار جديد",
+    unfold: "قراءة المزيد", fold: "عرض أقل",
   },
 };
 
@@ -553,6 +656,9 @@ const ICONS = {
   restore: "M9 6 4.5 10.5 9 15M5 10.5h9a4.5 4.5 0 0 1 0 9h-3",
   close: "m6.5 6.5 11 11M17.5 6.5l-11 11",
 };
+
+/** On screens that are so narrow, the list covers the page. */
+const NARROW = "(max-width: 480px)";
 
 const STYLE = `
 :host {
@@ -588,21 +694,25 @@ svg {
   position: relative; display: grid; place-items: center; min-width: 40px; min-height: 40px; border-radius: 20px;
 }
 [part~="bell"] svg { width: 24px; height: 24px; }
+/* The bar around the bell may have any text style. "all" leaves the direction and the variables alone. */
+[part~="badge"], [part~="panel"] {
+  all: initial; box-sizing: border-box; color-scheme: inherit; font: inherit; visibility: inherit;
+}
 [part~="badge"] {
+  cursor: inherit; white-space: nowrap;
   position: absolute; inset-block-start: 0; inset-inline-start: 21px; min-width: 18px; padding: 0 5px;
   border-radius: 9px; background: var(--badge); color: var(--badge-text); font-size: 11px; font-weight: 600;
   line-height: 18px; text-align: center; font-variant-numeric: tabular-nums;
 }
 
 [part~="panel"] {
-  position: fixed; inset: var(--top, auto) auto var(--bottom, auto) auto;
+  display: none; position: fixed; inset: var(--top, auto) auto var(--bottom, auto) auto;
   left: clamp(8px, var(--x, 0px), 100vw - var(--width) - 8px);
   width: var(--width); max-height: min(var(--space, 100vh), 620px); margin: 0; padding: 0; flex-direction: column;
   overflow: hidden; border: 1px solid var(--line); border-radius: var(--radius); background: var(--background);
   color: var(--text); box-shadow: 0 12px 32px rgb(0 0 0 / 0.16), 0 2px 6px rgb(0 0 0 / 0.08);
 }
 [part~="panel"]:popover-open { display: flex; }
-[part~="panel"]:focus-visible { outline: none; }
 [part~="header"] { display: flex; align-items: center; gap: 8px; padding-block: 14px 6px; padding-inline: 16px 12px; }
 [part~="heading"] { flex: 1; font-size: 16px; font-weight: 600; }
 [part~="read-all"] { padding: 4px; color: var(--accent); font-size: 13px; }
@@ -610,6 +720,9 @@ svg {
 [part~="filters"] { display: flex; gap: 4px; padding: 4px 6px 10px; border-block-end: 1px solid var(--line); }
 [part~="filter"] { padding: 3px 10px; border-radius: 14px; color: var(--quiet); font-size: 13px; }
 [part~="filter"][aria-pressed="true"] { background: var(--hover); color: var(--text); font-weight: 600; }
+
+[part~="problem"] { padding: 8px 16px; background: var(--badge); color: var(--badge-text); font-size: 13px; }
+[part~="problem"]:empty { padding: 0; }
 
 [part~="scroller"] { flex: 1; overflow-y: auto; overscroll-behavior: contain; }
 [part~="list"][aria-busy="true"] { height: 160px; }
@@ -631,12 +744,15 @@ svg {
   display: -webkit-box; -webkit-box-orient: vertical; -webkit-line-clamp: 3; overflow: hidden; color: var(--quiet);
   white-space: pre-line;
 }
-[part~="title"]:has([aria-expanded="true"]) + [part~="body"] { display: block; }
+[part~="body"].unfolded { display: block; }
+[part~="unfold"] { position: relative; padding-block: 3px; color: var(--accent); font-size: 13px; }
 [part~="actions"] { display: flex; flex-wrap: wrap; gap: 8px; margin-block: 8px 4px; }
 [part~="action"] {
   position: relative; padding: 4px 12px; border: 1px solid var(--line); border-radius: 6px;
   background: var(--background); font-size: 13px; font-weight: 600;
 }
+[part~="pressed"] { border-color: var(--accent); color: var(--accent); }
+[part~="pressed"]::before { content: "✓"; margin-inline-end: 6px; }
 [part~="details"] { display: flex; align-items: center; min-height: 28px; color: var(--quiet); font-size: 12px; }
 [part~="tools"] { position: relative; display: flex; gap: 4px; margin-inline-start: auto; }
 [part~="tool"] { padding: 5px; }
@@ -658,7 +774,7 @@ svg {
   [part~="item"]:is(:hover, :focus-within) { background: var(--hover); }
   [part~="item"]:not(:hover, :focus-within) [part~="tools"] { opacity: 0; }
 }
-@media (max-width: 480px) {
+@media ${NARROW} {
   [part~="panel"] { inset: 0; width: 100%; height: 100%; max-height: none; border: 0; border-radius: 0; }
   [part~="close"] { display: block; }
 }
@@ -674,24 +790,27 @@ const ENOUGH_PX = 400;
 /**
  * The bell, and the list that it opens.
  *
- * Events: `tidings-click` with `{ item, action, link }`, before a link is followed. If it is cancelled, the page
+ * Events: `tidings-click` with `{ item, action, link, path }`, before a link is followed. If it is cancelled, the page
  * follows the link itself. `tidings-counts` with `{ unseen, unread }`, whenever they change.
  */
 // A server that renders pages has no HTMLElement, but imports the module.
 export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
-  static observedAttributes = ["badge", "lang", "token-url", "url"];
+  static observedAttributes = ["badge", "lang", "texts", "token-url", "url"];
 
   #getToken = null;
   #inbox = null;
   #unsubscribe = null;
-  #texts = TEXTS.en;
-  #locale = "en";
+  #isInPage = false;
+  #ownTexts = null;
+  #language = null;
+  #pageWatcher = null;
   #parts = {};
   #rows = new Map();
   #counts = null;
   #reported = null;
   #watcher = null;
-  #clock = null;
+  #sizes = null;
+  #opened = null;
 
   /** The inbox without its design; null until the element is in the page and knows where to get tokens. */
   get inbox() {
@@ -703,57 +822,101 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     return this.#getToken;
   }
 
+  // Frameworks set a new function with each render, which may or may not belong to another person.
   set getToken(getToken) {
-    this.#getToken = getToken;
-    this.#restart();
+    const before = this.#getToken;
+    this.#getToken = getToken ?? null;
+    if (this.#getToken === before) return;
+    if (this.#inbox && getToken) this.#inbox.refresh();
+    else this.#restart();
+  }
+
+  /** Own texts by name, as an object or as JSON. They replace the attribute `texts`. */
+  get texts() {
+    return this.#ownTexts;
+  }
+
+  set texts(texts) {
+    this.#ownTexts = texts ?? null;
+    this.#translate();
+  }
+
+  /** Forget the person immediately, and request a new token. Call it after a sign-out or a sign-in. */
+  reset() {
+    this.#close();
+    this.#inbox?.reset();
   }
 
   connectedCallback() {
-    // Frameworks may set the property before the element is defined. It then hides the setter.
-    const early = Object.getOwnPropertyDescriptor(this, "getToken");
-    if (early) {
-      delete this.getToken;
-      this.#getToken = early.value;
+    // Frameworks may set a property before the element is defined. It then hides the setter.
+    for (const name of ["getToken", "texts"].filter((one) => Object.hasOwn(this, one))) {
+      const early = this[name];
+      delete this[name];
+      this[name] = early;
     }
+    this.#isInPage = true;
     this.#restart();
   }
 
   disconnectedCallback() {
+    this.#isInPage = false;
     this.#stop();
   }
 
-  attributeChangedCallback() {
-    if (this.#inbox) this.#restart();
+  attributeChangedCallback(name, before, value) {
+    if (name === "lang" || name === "texts") this.#translate();
+    else if (name === "badge") this.#showBadge();
+    else if (before === value) this.#inbox?.refresh();
+    else this.#restart();
   }
 
   #restart() {
+    const wasCounted = this.#counts?.revision >= 0;
     this.#stop();
+    if (!this.#isInPage) return;
     const url = this.getAttribute("token-url");
-    const getToken = this.#getToken ?? (url === null ? null : () => tokenFrom(url));
-    if (!this.isConnected || !getToken) return;
-    this.#inbox = new Inbox({ getToken, url: this.getAttribute("url") ?? undefined });
-    this.#speak(this.lang || this.closest("[lang]")?.lang || document.documentElement.lang || navigator.language);
-    this.#build();
-    this.#unsubscribe = this.#inbox.subscribe((state) => this.#show(state));
+    if (this.#getToken || url) this.#start(() => (this.#getToken ? this.#getToken() : tokenFrom(url)));
+    if (wasCounted) this.#tell("tidings-counts", { unseen: 0, unread: 0 });
+  }
+
+  #start(getToken) {
+    const inbox = (this.#inbox = new Inbox({ getToken, url: this.getAttribute("url") ?? undefined }));
+    this.#translate();
+    this.#pageWatcher = new MutationObserver(() => this.#translate());
+    this.#pageWatcher.observe(document, { subtree: true, attributeFilter: ["lang"] });
+    this.#unsubscribe = inbox.subscribe((state) => this.#show(state));
   }
 
   #stop() {
+    this.#clear();
     this.#unsubscribe?.();
-    this.#watcher?.disconnect();
-    clearInterval(this.#clock);
-    this.#rows.clear();
-    this.shadowRoot?.replaceChildren();
-    this.#inbox = this.#unsubscribe = this.#counts = null;
+    this.#pageWatcher?.disconnect();
+    this.#inbox = this.#unsubscribe = this.#counts = this.#language = null;
   }
 
-  #speak(language) {
-    const short = language.split("-")[0].toLowerCase();
-    this.#texts = TEXTS[short] ?? TEXTS.en;
-    this.#locale = Object.hasOwn(TEXTS, short) && isLocale(language) ? language : "en";
+  /** Remove the bell and the list. */
+  #clear() {
+    this.#close();
+    this.#watcher?.disconnect();
+    this.#sizes?.disconnect();
+    this.#rows.clear();
+    this.shadowRoot?.replaceChildren();
+  }
+
+  /** Build the bell and the list, unless they already have the right texts. */
+  #translate() {
+    if (!this.#inbox) return;
+    const tag = this.lang || this.closest("[lang]")?.lang || document.documentElement.lang || navigator.language;
+    const language = languageOf(tag, this.#ownTexts ?? this.getAttribute("texts"));
+    if (JSON.stringify(language) === JSON.stringify(this.#language)) return;
+    this.#clear();
+    this.#language = language;
+    this.#build();
+    this.#show(this.#inbox.getState());
   }
 
   #build() {
-    const texts = this.#texts;
+    const { texts } = this.#language;
     const badge = make("span", { part: "badge", dir: "ltr", hidden: "" });
     const bell = make(
       "button",
@@ -762,9 +925,10 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
       badge,
     );
     const status = make("p", { class: "spoken", role: "status" });
+    const problem = make("p", { part: "problem", "aria-live": "assertive" });
     const readAll = button("read-all", texts.readAll, () => this.#try(this.#inbox.markAllRead()));
     const filters = ["all", "unread", "archived"].map((name) => {
-      const filter = button("filter", texts[name], () => this.#inbox.open({ status: name }));
+      const filter = button("filter", texts[name], () => this.#open(name));
       filter.name = name;
       return filter;
     });
@@ -773,16 +937,18 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     const notice = make("div", { part: "notice", hidden: "" });
     const more = button("more", texts.more, () => this.#inbox.loadMore());
     const scroller = make("div", { part: "scroller" }, notice, list, more);
-    const panel = this.#panel(readAll, filters, scroller);
+    const panel = this.#panel(readAll, filters, problem, scroller);
     const root = this.shadowRoot ?? this.attachShadow({ mode: "open" });
     root.adoptedStyleSheets = [styleSheet()];
     root.replaceChildren(bell, status, panel);
-    this.#parts = { bell, badge, status, panel, readAll, filters, list, notice, more };
+    this.#parts = { bell, badge, status, problem, panel, readAll, filters, list, notice, more };
     this.#watcher = new IntersectionObserver((entries) => this.#see(entries), { root: scroller, threshold: 0.5 });
+    this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.#rows.forEach((row) => row.measure())));
+    this.#sizes.observe(list);
   }
 
-  #panel(readAll, filters, scroller) {
-    const { title, close } = this.#texts;
+  #panel(readAll, filters, problem, scroller) {
+    const { texts: { title, close }, locale, isRtl } = this.#language;
     const panel = make(
       "div",
       { part: "panel", id: "panel", popover: "", role: "dialog", "aria-labelledby": "heading" },
@@ -794,27 +960,67 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
         make("button", { part: "close", type: "button", popovertarget: "panel", "aria-label": close }, icon("close")),
       ),
       make("div", { part: "filters", role: "group", "aria-labelledby": "heading" }, ...filters),
+      problem,
       scroller,
     );
-    panel.lang = this.#locale;
-    panel.dir = this.#texts === TEXTS.ar ? "rtl" : "ltr";
+    panel.lang = locale;
+    if (isRtl) panel.dir = "rtl";
     panel.tabIndex = -1;
     panel.autofocus = true;
     panel.addEventListener("beforetoggle", (event) => this.#toggle(event.newState === "open"));
+    panel.addEventListener("keydown", (event) => this.#keepFocus(event));
     return panel;
   }
 
   #toggle(isOpen) {
-    clearInterval(this.#clock);
     if (!isOpen) {
-      this.#inbox?.close();
+      this.#leave();
       // Browsers do this only outside a shadow tree.
       if (this.#parts.panel.contains(this.shadowRoot.activeElement)) this.#parts.bell.focus();
       return;
     }
+    const { signal } = (this.#opened = new AbortController());
+    const clock = setInterval(() => this.#rows.forEach((row) => row.showTime()), MINUTE_MS);
+    signal.addEventListener("abort", () => clearInterval(clock));
+    for (const name of ["scroll", "resize"]) {
+      globalThis.addEventListener(name, () => this.#place(), { signal, capture: true, passive: true });
+    }
+    globalThis.addEventListener("popstate", () => this.#close(), { signal });
     this.#place();
-    this.#clock = setInterval(() => this.#rows.forEach((row) => row.showTime()), MINUTE_MS);
-    this.#inbox.open({ status: this.#inbox.getState().status });
+    // Another person may have signed in, for example in another tab.
+    this.#inbox.refresh();
+    this.#open(this.#inbox.getState().status);
+  }
+
+  #open(status) {
+    this.#rows.forEach((row) => row.fold());
+    this.#inbox.open({ status });
+  }
+
+  #close() {
+    if (this.#opened && this.#parts.panel.matches(":popover-open")) this.#parts.panel.hidePopover();
+    this.#leave();
+  }
+
+  /** End what only runs while the list is open. */
+  #leave() {
+    if (!this.#opened) return;
+    this.#opened.abort();
+    this.#opened = null;
+    this.#rows.forEach((row) => row.fold());
+    this.#parts.problem.textContent = "";
+    this.#inbox.close();
+  }
+
+  /** If the list covers the page, Tab stays in the list. */
+  #keepFocus(event) {
+    if (event.key !== "Tab" || !matchMedia(NARROW).matches) return;
+    const { panel } = this.#parts;
+    const stops = [...panel.querySelectorAll("a, button")].filter((one) => one.checkVisibility());
+    const [from, to] = event.shiftKey ? [[panel, stops[0]], stops.at(-1)] : [[stops.at(-1)], stops[0]];
+    if (!from.includes(event.target)) return;
+    event.preventDefault();
+    to.focus();
   }
 
   /** Put the list below the bell, or above if there is more room. The style sheet keeps it on the screen. */
@@ -837,34 +1043,45 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.#report(state.error);
     const focused = this.shadowRoot.activeElement;
     const rows = [...this.#parts.list.children];
-    this.#showCounts(state.counts);
+    this.#showBadge();
     this.#showFrame(state);
     this.#showItems(state.items ?? []);
-    if (!focused || focused.checkVisibility()) return;
-    this.#focusAfter(focused, rows.findIndex((row) => row.contains(focused)));
+    if (focused && !focused.checkVisibility()) {
+      this.#focusAfter(focused, rows.findIndex((row) => row.contains(focused)));
+    }
+    this.#announce(state.counts);
   }
 
-  /** Tell the developer of the page why there is no token. The browser reports only responses that are errors. */
+  /** Tell the developer of the page what to correct. The browser reports only responses that are errors. */
   #report(error) {
-    if (error?.code !== "token_failed" || error.message === this.#reported) return;
+    if (!["token_failed", "wrong_url"].includes(error?.code) || error.message === this.#reported) return;
     this.#reported = error.message;
     console.warn(error.message);
   }
 
-  #showCounts(counts) {
-    const before = this.#counts;
-    if (before === counts) return;
-    this.#counts = counts;
-    const { bell, badge, status } = this.#parts;
-    const { title, unread, arrived } = this.#texts;
+  #showBadge() {
+    if (!this.#inbox) return;
+    const { counts } = this.#inbox.getState();
+    const { bell, badge } = this.#parts;
+    const { title, unread } = this.#language.texts;
     const [shown, spoken] = [counts[this.getAttribute("badge")] ?? counts.unread, counts.unread].map(numberOf);
     badge.textContent = shown;
     badge.hidden = shown === "0";
     bell.ariaLabel = spoken === "0" ? title : `${title}. ${unread}: ${spoken}`;
+  }
+
+  /** Report new counts to the page, and a new message to the person. Counts that are not known yet are no news. */
+  #announce(counts) {
+    const before = this.#counts;
+    this.#counts = counts;
+    if (before === counts || (!before && counts.revision < 0)) return;
+    const { bell, status } = this.#parts;
+    const { unread, arrived } = this.#language.texts;
+    if (counts.revision < 0) status.textContent = "";
     this.#tell("tidings-counts", { unseen: counts.unseen, unread: counts.unread });
     const hasArrived = before?.revision >= 0 && counts.newest !== before.newest;
     if (!hasArrived || counts.unseen < Math.min(before.unseen + 1, MANY)) return;
-    status.textContent = `${arrived}. ${unread}: ${spoken}`;
+    status.textContent = `${arrived}. ${unread}: ${numberOf(counts.unread)}`;
     if (matchMedia("(prefers-reduced-motion: reduce)").matches) return;
     bell.querySelector("slot").assignedElements({ flatten: true })[0]?.animate(SWING, 900);
   }
@@ -883,7 +1100,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   }
 
   #notice(kind) {
-    const { failed, retry, empty, allRead, emptyArchive } = this.#texts;
+    const { failed, retry, empty, allRead, emptyArchive } = this.#language.texts;
     if (kind === "") return [];
     if (kind !== "failed") {
       const text = { all: empty, unread: allRead, archived: emptyArchive }[kind];
@@ -907,10 +1124,12 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
       this.#rows.delete(id);
       element.remove();
     }
+    if (this.#opened) this.#rows.forEach((row) => row.measure());
   }
 
   #add(item) {
-    const row = new Row(item, this.#texts, this.#locale, {
+    const row = new Row(item, this.#language, {
+      isFiltered: () => this.#inbox.getState().status === "unread",
       change: (changes) => this.#try(this.#inbox.change(item.id, changes)),
       follow: (event, action) => this.#follow(event, item, action),
     });
@@ -938,7 +1157,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
 
   /** Items count as seen once half of them has been on the screen. */
   #see(entries) {
-    const items = new Map(this.#inbox.getState().items?.map((item) => [item.id, item]));
+    const items = new Map(this.#inbox?.getState().items?.map((item) => [item.id, item]));
     const seen = entries
       .filter(({ isIntersecting, target }) => isIntersecting && items.get(target.id)?.seen_at === null)
       .map(({ target }) => target.id);
@@ -947,9 +1166,13 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
 
   #follow(event, item, action) {
     const link = event.currentTarget.href ?? null;
-    if (!this.#tell("tidings-click", { item, action: action ?? null, link })) event.preventDefault();
-    if (event.defaultPrevented) this.#parts.panel.hidePopover();
+    const isPlain = event.button === 0 && !(event.ctrlKey || event.metaKey || event.shiftKey || event.altKey);
+    const path = link && isPlain ? pathOf(link) : null;
+    // The click is reported first, because a router may remove the element.
     this.#try(this.#inbox.click(item.id, action?.id));
+    if (!this.#tell("tidings-click", { item, action: action ?? null, link, path })) event.preventDefault();
+    // The link may lead to a place on this page, which the list would cover.
+    if (event.defaultPrevented || (link && isPlain)) this.#close();
   }
 
   /** Returns false if the page has cancelled the event. */
@@ -958,12 +1181,38 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   }
 
   async #try(change) {
+    const [{ problem }, { texts }] = [this.#parts, this.#language];
+    problem.textContent = "";
     try {
       await change;
     } catch {
-      this.#parts.status.textContent = this.#texts.notSaved;
+      problem.textContent = texts.notSaved;
+      if (!this.#opened) this.#parts.status.textContent = texts.notSaved;
     }
   }
+}
+
+/** The texts for a language tag, with the page's `own` ones. Times are written in the language of the texts. */
+function languageOf(tag, own) {
+  const short = tag.split("-")[0].toLowerCase();
+  const [isKnown, given] = [Object.hasOwn(TEXTS, short), ownTextsIn(own)];
+  const locale = (isKnown || Object.keys(given).length > 0) && isLocale(tag) ? tag : "en";
+  return { texts: { ...TEXTS[isKnown ? short : "en"], ...given }, locale, isRtl: short === "ar" };
+}
+
+function ownTextsIn(own) {
+  let entries = [];
+  try {
+    entries = Object.entries((typeof own === "string" ? JSON.parse(own || "{}") : own) ?? {});
+  } catch (error) {
+    console.warn(`The \`texts\` of the inbox are not valid JSON: ${error}`);
+  }
+  const unknown = entries.map(([name]) => name).filter((name) => !Object.hasOwn(TEXTS.en, name));
+  if (unknown.length > 0) {
+    console.warn(`The inbox has no text ${unknown.join(", ")}. Its \`texts\` are ${Object.keys(TEXTS.en).join(", ")}`);
+  }
+  const usable = entries.filter(([name, text]) => !unknown.includes(name) && text && typeof text === "string");
+  return Object.fromEntries(usable);
 }
 
 /** An item of the list. `act` contains the actions of its buttons. */
@@ -974,8 +1223,16 @@ class Row {
   #unread;
   #time;
   #tools;
+  #act;
+  #link;
+  #body;
+  #unfold;
+  #actions;
+  #isUnfolded = false;
+  #isReadLater = false;
 
-  constructor(item, texts, locale, act) {
+  constructor(item, { texts, locale }, act) {
+    this.#act = act;
     this.#texts = texts;
     this.#locale = locale;
     this.#unread = make("span", { class: "spoken" }, `${texts.unread}: `);
@@ -985,15 +1242,20 @@ class Row {
       archive: button("tool", "", () => act.change({ archived: !this.#item.archived_at })),
     };
     for (const [name, tool] of Object.entries(this.#tools)) tool.name = name;
+    this.#link = this.#title(item);
+    this.#body = make("p", { part: "body" }, make("bdi", {}, item.body));
+    this.#unfold = button("unfold", texts.unfold, () => this.#toggle());
+    this.#unfold.hidden = true;
+    this.#actions = actionsOf(item, act);
     this.element = make(
       "li",
       { id: item.id },
       make(
         "div",
         { part: "text" },
-        make("p", { part: "title" }, this.#link(item, act)),
-        ...(item.body ? [make("p", { part: "body" }, make("bdi", {}, item.body))] : []),
-        ...actionsOf(item, act),
+        make("p", { part: "title" }, this.#link),
+        ...(item.body ? [this.#body, this.#unfold] : []),
+        ...(this.#actions.length > 0 ? [make("div", { part: "actions" }, ...this.#actions)] : []),
         make(
           "div",
           { part: "details" },
@@ -1004,7 +1266,7 @@ class Row {
     );
   }
 
-  /** Show what can change: the marks and the age. */
+  /** Show what can change: the marks, the pressed buttons and the age. */
   show(item) {
     this.#item = item;
     const { read, unreadAgain, archive, restore } = this.#texts;
@@ -1013,6 +1275,7 @@ class Row {
     this.#unread.hidden = !isUnread;
     describe(this.#tools.read, isUnread ? "read" : "unread", isUnread ? read : unreadAgain);
     describe(this.#tools.archive, item.archived_at ? "restore" : "archive", item.archived_at ? restore : archive);
+    this.#actions.forEach((one, index) => one.part.toggle("pressed", Boolean(item.actions[index]?.pressed)));
     this.showTime();
   }
 
@@ -1020,28 +1283,49 @@ class Row {
     this.#time.textContent = ageOf(new Date(this.#item.created_at), this.#locale);
   }
 
+  /** Offer to unfold the text if it is cut off. */
+  measure() {
+    if (!this.#isUnfolded) this.#unfold.hidden = this.#body.scrollHeight <= this.#body.clientHeight + 1;
+  }
+
+  fold() {
+    this.#setUnfolded(false);
+    const isDue = this.#isReadLater && !this.#item.read_at;
+    this.#isReadLater = false;
+    if (isDue) this.#act.change({ read: true });
+  }
+
   /** The title is a link. Without an address, it is a button that marks the item as read and shows all its text. */
-  #link(item, act) {
+  #title(item) {
     const content = make("span", {}, this.#unread, make("bdi", {}, item.title));
     const href = linkOf(item.link);
-    const link = linked("link", href, content, (event) => (href ? act.follow(event) : this.#unfold(event, act)));
+    const link = linked("link", href, content, (event) => (href ? this.#act.follow(event) : this.#toggle()));
     if (!href) link.ariaExpanded = "false";
     return link;
   }
 
-  #unfold({ currentTarget }, { change }) {
-    currentTarget.ariaExpanded = String(currentTarget.ariaExpanded === "false");
-    if (!this.#item.read_at) change({ read: true });
+  /** In a list of unread items, the mark would remove the text. It waits until the text is folded again. */
+  #toggle() {
+    if (this.#isUnfolded) return this.fold();
+    this.#isReadLater = !this.#unfold.hidden && this.#act.isFiltered();
+    this.#setUnfolded(true);
+    if (!this.#isReadLater && !this.#item.read_at) this.#act.change({ read: true });
+  }
+
+  #setUnfolded(isUnfolded) {
+    this.#isUnfolded = isUnfolded;
+    this.#body.classList.toggle("unfolded", isUnfolded);
+    this.#unfold.textContent = isUnfolded ? this.#texts.fold : this.#texts.unfold;
+    if (!this.#link.href) this.#link.ariaExpanded = String(isUnfolded);
   }
 }
 
 /** Buttons below the text. A button without a link opens the link of the item. */
 function actionsOf(item, { follow }) {
-  const actions = (item.actions ?? []).map((action) => {
+  return (item.actions ?? []).map((action) => {
     const content = make("bdi", {}, action.title);
     return linked("action", linkOf(action.link ?? item.link), content, (event) => follow(event, action));
   });
-  return actions.length > 0 ? [make("div", { part: "actions" }, ...actions)] : [];
 }
 
 /** A link that reports clicks, also those that open a new tab; a button if there is no address. */
@@ -1064,6 +1348,12 @@ function linkOf(text) {
   if (!text || !URL.canParse(text, document.baseURI)) return null;
   const { protocol, href } = new URL(text, document.baseURI);
   return protocol === "https:" || protocol === "http:" ? href : null;
+}
+
+/** The part of an address that a router needs; null for another site. Routers read `//` as the start of a host. */
+function pathOf(link) {
+  const { origin, pathname, search, hash } = new URL(link);
+  return origin === location.origin && !pathname.startsWith("//") ? pathname + search + hash : null;
 }
 
 function ageOf(date, locale) {
@@ -1090,7 +1380,8 @@ function isLocale(tag) {
 }
 
 async function tokenFrom(url) {
-  const response = await fetch(url, { cache: "no-store", headers: { Accept: "application/json" } });
+  const signal = AbortSignal.timeout(REQUEST_MS);
+  const response = await fetch(url, { signal, cache: "no-store", headers: { Accept: "application/json" } });
   if (!response.ok) throw new Error(`${url} responded with HTTP ${response.status}`);
   return response.json().catch(() => {
     // The application may have redirected to its sign-in page.
