@@ -15,6 +15,7 @@ from tidings.kit.errors import Conflict, NotFound, invalid_field
 from tidings.kit.ids import new_id
 from tidings.users.audiences.members import add_members, lock_list
 from tidings.users.audiences.store import AUDIENCE
+from tidings.users.audiences.walk import BY_KEY
 from tidings.users.imports.batches import Stored
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.formats import Row
@@ -124,6 +125,7 @@ class ImportStore:
         """
         by_key = _one_each(rows)
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(BY_KEY)
             proposed = {new_id(): key for key in by_key}
             await self._name_known(connection, [one.person for one in by_key.values()])
             ids = await self._with_external_id(connection, proposed, by_key)

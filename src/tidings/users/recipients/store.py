@@ -24,11 +24,12 @@ from tidings.users.recipients.rules import Key, Named, as_new, changes, each_onc
 # Find the user with the external id, otherwise the first one stored with the address, otherwise the first one
 # with the phone number, otherwise the one with the device. A user only gets an external id from a request if
 # they have none. The same applies to an address for the owner of a phone number or a device.
+# The last `limit` makes PostgreSQL read each user by id. For a plain join, it may read the whole table.
 _MEANT = """
     select said.place, {}
     from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bytea[]) with ordinality
         as said (external_id, email, phone, provider, token_sha256, place)
-    join users on users.id = coalesce(
+    cross join lateral (select * from users where id = coalesce(
         (select id from users where external_id = said.external_id),
         (
             select id from users
@@ -50,7 +51,7 @@ _MEANT = """
                 or coalesce(owner.external_id, owner.email, owner.phone) is null
             )
         )
-    )
+    ) limit 1) as users
 """
 FIND = _MEANT.format("users.*")
 FIND_IDS = _MEANT.format("users.id, users.external_id")
