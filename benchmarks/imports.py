@@ -44,7 +44,9 @@ async def main(sizes: list[int]) -> None:
         await database.execute("select pg_reload_conf()")
         async with service(*urls) as http, http.put("/audiences/list", json={"name": "List"}) as answer:
             answer.raise_for_status()
-        print(f"{LINES:,} lines; for each line:\n\n{'users':>12}{'PostgreSQL, µs of CPU':>24}{'rows read':>12}")
+        print(
+            f"{LINES:,} lines; for each line:\n\n{'users':>12}{'PostgreSQL, µs of CPU':>24}{'rows read':>12}"
+        )
         for filled, size in zip([0, *sizes], sizes, strict=False):
             await database.execute(PEOPLE, filled, size)
             await database.execute("analyze; checkpoint; select pg_stat_force_next_flush()")

@@ -20,7 +20,7 @@ async def test_managing_audiences(stack: Stack, tmp_path: Path) -> None:
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         await tidings.users.import_many(NewUser(external_id=f"{name}-{number}") for number in range(1_001))
     listed = tmp_path / "ids.txt"
-    listed.write_text("\n".join(f"{name}-{number}" for number in range(1_001)) + "\n\n")
+    listed.write_text("\n".join(f"{name}-{number}" for number in range(1_001)) + "\n\n", "utf-16")
 
     async def ask(command: str, *words: str) -> tuple[int, str]:
         return await run_command("audiences", command, *words, "--home", str(stack.home))
@@ -28,7 +28,10 @@ async def test_managing_audiences(stack: Stack, tmp_path: Path) -> None:
     assert (await ask("put", name, "--name", "Beta testers"))[0] == 0
     code, shown = await ask("add", name, "nobody", "--file", str(listed))
     assert (code, "1,001 users added" in shown, "1 id: nobody" in shown) == (1, True, True)
-    assert "1 user removed" in (await ask("remove", name, f"{name}-7"))[1]
+    listed.write_text(f"{name}-7\r\n", "utf-8-sig")
+    assert "1 user removed" in (await ask("remove", name, "--file", str(listed)))[1]
+    listed.write_text("zoë", "cp1252")
+    assert "Save it as UTF-8" in (await ask("remove", name, "--file", str(listed)))[1]
     assert json.loads((await ask("show", name, "--json"))[1])["count"] == 1_000
     assert (await ask("show", name))[1].startswith("1,000 users\nNEWEST")
 

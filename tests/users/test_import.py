@@ -77,7 +77,7 @@ async def test_invalid_lines_are_reported(users: httpx.AsyncClient) -> None:
             b'{"external_id": "f-1"}',
             b"",
             b'{"external_id": "f-2", "email": "ada", "time_zone": "Mars/Olympus"}',
-            b'{"external_id": 3}',
+            b'{"external_id": 3.5}',
             b"{broken",
             b'{"external_id": "f-5", "surname": "L"}',
             b'{"external_id": "f-6", "name": "nul\\u0000"}',

@@ -12,12 +12,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tidings.users.imports.batches import Report
 from tidings.users.imports.cells import tidy
 from tidings.users.imports.columns import OtherColumns
-from tidings.users.imports.formats import Row, read_csv
+from tidings.users.imports.formats import Options, Row, read_csv
 from tidings.users.imports.lines import UnreadableImport
 from tidings.users.imports.phones import ImportedPhones
-from tidings.users.phone_numbers import PhoneNumbers
+from tidings.users.imports.uploads import csv_lines
 
 ADA = {"external_id": "c-1", "name": "Zoë Lovelace", "email": "ada@example.com"}
 BEA = {"external_id": "c-2", "name": "Bea", "attributes": {"plan": "gold"}}
@@ -33,7 +34,7 @@ async def read(
     *,
     charset: str | None = None,
     others: OtherColumns = OtherColumns.REFUSE,
-    phones: PhoneNumbers = INTERNATIONAL,
+    phones: ImportedPhones = INTERNATIONAL,
     size: int = 7,
 ) -> list[Row]:
     """The rows of a file that arrives in small pieces."""
@@ -43,7 +44,8 @@ async def read(
         for begin in range(0, len(data), size):
             yield data[begin : begin + size]
 
-    return [row async for row in read_csv(chunks(), phones, charset, others)]
+    rows = read_csv(csv_lines(chunks(), charset), Options(phones, others), Report())
+    return [row async for row in rows if row]
 
 
 def people(rows: list[Row]) -> list[dict[str, Any]]:
@@ -85,7 +87,7 @@ def faults(rows: list[Row]) -> dict[int, str]:
         CLEAN.replace("c-2,", "c-2 ,").replace("ada@", "\u00a0ada@"),
         CLEAN.replace("external_id,name,email,attributes.plan", "EXTERNAL_ID,NAME,EMAIL,ATTRIBUTES.PLAN"),
         CLEAN.replace("external_id,name,email", "External ID,Full name,E-Mail"),
-        CLEAN.replace("name", "First name,Surname", 1).replace("Zoë ", "Zoë,").replace("Bea", "Bea,"),
+        CLEAN.replace("Bea,", "Bea,NULL"),
     ],
     ids=lambda content: repr(content[:40]),
 )

@@ -182,7 +182,7 @@ async def test_cleaned_address_is_suppressed(users: httpx.AsyncClient) -> None:
     assert (await person_at(users, address))["opt_outs"] == []
 
 
-@pytest.mark.parametrize(("column", "wanted"), [("status", "emails"), ("SMS status", "text messages")])
+@pytest.mark.parametrize(("column", "wanted"), [("Email status", "emails"), ("SMS status", "text messages")])
 async def test_ambiguous_status_is_reported(users: httpx.AsyncClient, column: str, wanted: str) -> None:
     """It could mean that the user unsubscribed, so the line is not stored."""
     answer = await sent(users, f"email,{column}\n{uuid4().hex}@example.com,platinum\n")

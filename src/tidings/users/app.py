@@ -37,6 +37,7 @@ from tidings.users.devices.retention import delete_old_removals
 from tidings.users.devices.store import DeviceStore
 from tidings.users.imports import api as imports
 from tidings.users.imports.store import ImportStore
+from tidings.users.imports.workbooks import open_workbooks
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people import api as people
 from tidings.users.people import erasures, time_zone_changes
@@ -89,6 +90,7 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
         open_storage("users", settings) as database,
         open_redis(settings.cache_url) as redis,
         keeping_audit_log(database, settings.audit_retention_days),
+        open_workbooks() as workbooks,
     ):
         contact_cache = ContactCache(redis)
         opt_outs = OptOuts(settings.service_secrets, contact_cache.forget)
@@ -118,7 +120,11 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
                 authenticator=Authenticator(tokens, checks.key, checks.access_token),
                 checks={"postgresql": database.ping},
                 optional_checks={"redis": Cache(redis, "users:").ping, **concerns},
-                provides=[*_collaborators(settings, database, contact_cache, opt_outs), examination],
+                provides=[
+                    *_collaborators(settings, database, contact_cache, opt_outs),
+                    workbooks,
+                    examination,
+                ],
             )
 
 

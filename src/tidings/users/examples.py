@@ -11,8 +11,8 @@ from tidings.contracts.users import (
     Contact,
     ContactQuery,
     Contacts,
-    ImportCounts,
     ImportEvent,
+    ImportSummary,
     NewPushToken,
     NewUser,
     Preferences,
@@ -90,4 +90,4 @@ SUPPRESSED_CSV = """email,reason
 bob@example.com,hard_bounce
 eve@example.com,unsubscribe
 """
-IMPORT_ANSWER = ImportEvent(summary=ImportCounts(lines=2, created=1, failed=1))
+IMPORT_ANSWER = ImportEvent(summary=ImportSummary(lines=2, created=1, failed=1))

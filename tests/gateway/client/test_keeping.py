@@ -19,6 +19,8 @@ from tidings.contracts.templates import NewTemplate, TemplateContent
 from tidings.contracts.users import NewCategory, NewSuppression, NewUser, SuppressionReason
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
+from users.conftest import fresh_phone
+from users.test_import_workbooks import as_csv, as_xlsx
 
 
 @pytest.fixture(scope="module")
@@ -52,6 +54,17 @@ async def test_importing_users(tidings: Tidings) -> None:
     (found,) = [user async for user in tidings.users.find(external_id=f"{run}-7")]
     assert (found.name, found.locale) == ("Ada", "pt-BR")
     assert (await tidings.users.contact(found.id)).locale == "pt-BR"
+
+
+async def test_importing_a_file(tidings: Tidings) -> None:
+    """The client recognises CSV and .xlsx. A dry run returns the columns, and stores nothing."""
+    rows = [["email", "unsubscribed", "mobile"], [f"{uuid4().hex}@example.com", "yes", fresh_phone()[1:]]]
+    plan = await tidings.users.import_file(as_xlsx(People=rows), dry_run=True)
+    assert [column.fields for column in plan.columns] == [["email"], [], ["phone"]]
+    done = await tidings.users.import_file(as_csv(rows, ""), other_columns="ignore")
+    for result in (plan, done):
+        assert (result.created, result.opted_out, result.guessed_phones) == (1, 1, 1)
+        assert [warning.line for warning in result.warnings] == [2]
 
 
 async def test_suppressions_are_imported(tidings: Tidings) -> None:

@@ -1,8 +1,8 @@
 """The requests of `tidings audiences` to the gateway."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import islice
-from typing import Any
+from typing import IO, Any
 
 import click
 import msgspec
@@ -12,6 +12,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.output import answer, counted, out
 from tidings.cli.target import Target
 from tidings.contracts.audiences import MAX_CHANGES, NewAudience
+from tidings.kit.text_files import decode_text
 
 MAX_SHOWN = 10
 """How many unknown ids an error lists."""
@@ -37,14 +38,18 @@ async def put(target: Target, audience_id: str, name: str, said: str | None) -> 
 
 
 async def change(
-    target: Target, audience_id: str, users: Sequence[str], listed: Iterable[str] | None, *, removing: bool
+    target: Target, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, *, removing: bool
 ) -> None:
     """Add or remove users, in requests of 1,000, and print the progress after each one.
 
     Raises:
-        CannotContinue: some ids belong to no user.
+        CannotContinue: the file cannot be read, or some ids belong to no user.
     """
-    lines = (line.strip() for line in listed or ())
+    try:
+        text = decode_text(listed.read()) if listed else ""
+    except UnicodeDecodeError as error:
+        raise CannotContinue("The file is not text in UTF-8 or UTF-16. Save it as UTF-8") from error
+    lines = map(str.strip, text.split("\n"))
     waiting = iter([*users, *(line for line in lines if line)])
     done, unknown = 0, list[str]()
     async with target.open() as tidings:

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
 audience_argument = click.argument("audience_id", metavar="ID")
 users_argument = click.argument("users", metavar="USER...", nargs=-1)
 file_option = click.option(
-    "--file", "listed", type=click.File(), help="File with one id on each line, or `-` for standard input."
+    "--file",
+    "listed",
+    type=click.File("rb"),
+    help="File with one id on each line, or `-` for standard input.",
 )
 
 
@@ -69,7 +72,7 @@ def put(*, audience_id: str, name: str, said: str | None, target: "Target") -> N
 @users_argument
 @file_option
 @target_options
-def add(*, audience_id: str, users: Sequence[str], listed: IO[str] | None, target: "Target") -> None:
+def add(*, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, target: "Target") -> None:
     """Add users to a list, by their id or external id.
 
     Exits with code 1 if an id belongs to no user. The other users are added anyway.
@@ -84,7 +87,7 @@ def add(*, audience_id: str, users: Sequence[str], listed: IO[str] | None, targe
 @users_argument
 @file_option
 @target_options
-def remove(*, audience_id: str, users: Sequence[str], listed: IO[str] | None, target: "Target") -> None:
+def remove(*, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, target: "Target") -> None:
     """Remove users from a list, by their id or external id."""
     from tidings.cli.audiences import client
 

@@ -2,12 +2,14 @@
 
 from collections.abc import Collection, Iterable
 from datetime import datetime
+from typing import Literal
 from urllib.parse import quote
 from uuid import UUID
 
 from tidings.client.http import ServiceHttp
-from tidings.client.imports import Imported, import_each
+from tidings.client.imports import Imported, import_each, import_table
 from tidings.client.paging import Listing, each, query
+from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import (
     Categories,
     Category,
@@ -51,14 +53,42 @@ class PeopleClient:
         path = f"{PATH}/external/{quote(external_id, safe='')}"
         return (await self._http.call("PUT", path, body=user, attempts=REPEATS)).read(User)
 
-    async def import_many(self, people: Iterable[NewUser], *, audience: str | None = None) -> Imported:
+    async def import_many(
+        self, people: Iterable[NewUser], *, audience: str | None = None, dry_run: bool = False
+    ) -> Imported:
         """Create or update any number of users, and add them to an `audience` if you name one.
 
         The `external_id` identifies a user; without one, the address does. Fields that you leave out do not
         change. The result lists each user that was rejected, with the reason. You can repeat the import: if
-        there is no response, or only a part of one, some users may be stored.
+        there is no response, or only a part of one, some users may be stored. A `dry_run` stores nothing.
         """
-        return await import_each(self._http, f"{PATH}/import", people, query(audience=audience))
+        params = query(audience=audience, dry_run=dry_run or None)
+        return await import_each(self._http, f"{PATH}/import", people, params)
+
+    async def import_file(
+        self,
+        content: bytes,
+        *,
+        audience: str | None = None,
+        other_columns: Literal["refuse", "attributes", "ignore"] | None = None,
+        sheet: str | None = None,
+        date_order: DateOrder | None = None,
+        decimal_mark: DecimalMark | None = None,
+        dry_run: bool = False,
+    ) -> Imported:
+        """Import the users in a CSV or .xlsx file. A `dry_run` stores nothing, and returns the `columns`.
+
+        The file is sent in one request, so a large one needs a client with a longer time limit.
+        """
+        params = query(
+            audience=audience,
+            other_columns=other_columns,
+            sheet=sheet,
+            date_order=date_order,
+            decimal_mark=decimal_mark,
+            dry_run=dry_run or None,
+        )
+        return await import_table(self._http, f"{PATH}/import", content, params)
 
     async def read(self, user_id: UUID) -> User:
         """A user with preferences and devices."""

@@ -18,7 +18,13 @@ from tidings.contracts.users.contacts import (
 )
 from tidings.contracts.users.devices import NewPushToken, PushToken, SubscriptionKeys, WebPushSubscription
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
-from tidings.contracts.users.imports import ImportCounts, ImportEvent, ImportFault
+from tidings.contracts.users.imports import (
+    ImportColumn,
+    ImportCounts,
+    ImportEvent,
+    ImportFault,
+    ImportSummary,
+)
 from tidings.contracts.users.people import (
     Erasure,
     Erasures,
@@ -73,9 +79,11 @@ __all__ = [
     "Erasures",
     "ExternalId",
     "FrequencyCap",
+    "ImportColumn",
     "ImportCounts",
     "ImportEvent",
     "ImportFault",
+    "ImportSummary",
     "Moves",
     "Name",
     "NewCategory",

@@ -1,6 +1,9 @@
 """Importing many users: the progress, and errors by line."""
 
+from msgspec import UNSET, UnsetType
+
 from tidings.contracts.base import Outgoing
+from tidings.contracts.readings import ColumnKind, DateOrder, DecimalMark
 
 
 class ImportCounts(Outgoing, frozen=True, kw_only=True):
@@ -13,19 +16,51 @@ class ImportCounts(Outgoing, frozen=True, kw_only=True):
 
 
 class ImportFault(Outgoing, frozen=True, kw_only=True):
-    """Why a line was not imported. `line` counts from 1. `field` is a JSONPath; `$` means the whole line."""
+    """An error or a warning about a line. `line` counts from 1. `field` is a JSONPath, or `$` for all."""
 
     line: int
     field: str
     message: str
 
 
-class ImportEvent(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
-    """One line of the response to an import: exactly one of the three.
+class ImportSummary(ImportCounts, frozen=True, kw_only=True):
+    """The result of an import. The following fields are left out if there is nothing to report.
 
-    If the response has no `summary`, the import was interrupted.
+    `opted_out` counts the lines with an opt-out, and `suppressed` those whose address is put on the
+    suppression list. `guessed_phones` counts the numbers whose country is a guess, and `guesses` lists the
+    first 100.
+    """
+
+    opted_out: int | UnsetType = UNSET
+    suppressed: int | UnsetType = UNSET
+    guessed_phones: int | UnsetType = UNSET
+    guesses: list[ImportFault] | UnsetType = UNSET
+
+
+class ImportColumn(Outgoing, frozen=True, kw_only=True):
+    """How a column is read, with its first different cells. Without `fields` and `consent`, it is ignored.
+
+    Only attributes have a `kind`.
+    """
+
+    name: str
+    fields: list[str]
+    consent: str | None = None
+    kind: ColumnKind | None = None
+    date_order: DateOrder | None = None
+    decimal_mark: DecimalMark | None = None
+    examples: list[str] = []
+
+
+class ImportEvent(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
+    """One line of the response to an import, with exactly one field.
+
+    A `warning` is about something that is stored, but may not be what you meant. Only a dry run of a table
+    has `columns`. If the response has no `summary`, the import was interrupted.
     """
 
     progress: ImportCounts | None = None
     error: ImportFault | None = None
-    summary: ImportCounts | None = None
+    warning: ImportFault | None = None
+    columns: list[ImportColumn] | None = None
+    summary: ImportSummary | None = None

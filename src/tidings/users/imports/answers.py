@@ -8,14 +8,14 @@ import structlog
 from litestar.exceptions import HTTPException
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example, OpenAPIMediaType, Operation, RequestBody, Schema
-from litestar.openapi.spec.enums import OpenAPIType
+from litestar.openapi.spec.enums import OpenAPIFormat, OpenAPIType
 
 from tidings.contracts.users import ImportEvent
 from tidings.kit.errors import ContentTooLarge, FieldFault, Unprocessable, UnsupportedMediaType
 from tidings.kit.http.duplex import DuplexResponse
 from tidings.kit.http.problems import refusals
 from tidings.users import examples
-from tidings.users.imports.lines import Chunks, TooLargeImport, UnreadableImport
+from tidings.users.imports.lines import XLSX, Chunks, TooLargeImport, UnreadableImport
 
 NDJSON, CSV = "application/x-ndjson", "text/csv"
 MAX_UNREAD_BYTES = 64 * 1024 * 1024
@@ -29,7 +29,7 @@ RESPONSES = {
     ),
     **refusals(
         {
-            413: "`body_too_large`: An import can have up to 64 MiB",
+            413: "`body_too_large`: The limit is 64 MiB; for .xlsx, 16 MiB and 128 MiB unpacked",
             415: "`unsupported_media_type`",
             422: "`unreadable_import`: The format, the encoding or a column is unknown. Nothing was stored",
         }
@@ -53,6 +53,9 @@ def upload_of(shown: Mapping[str, str]) -> type[Operation]:
                 media_type: OpenAPIMediaType(schema=text, examples={"example": Example(value=value)})
                 for media_type, value in shown.items()
             }
+            content[XLSX] = OpenAPIMediaType(
+                schema=Schema(type=OpenAPIType.STRING, format=OpenAPIFormat.BINARY)
+            )
             self.request_body = RequestBody(content=content, required=True)
 
     return Described
@@ -60,7 +63,8 @@ def upload_of(shown: Mapping[str, str]) -> type[Operation]:
 
 def unsupported() -> UnsupportedMediaType:
     """The error for an upload in another format."""
-    return UnsupportedMediaType(f"Send {NDJSON} or {CSV} as Content-Type", code="unsupported_media_type")
+    message = f"Send {NDJSON} or {CSV} as Content-Type, or {XLSX} for an .xlsx spreadsheet"
+    return UnsupportedMediaType(message, code="unsupported_media_type")
 
 
 async def answer_to(upload: Chunks, events: AsyncIterator[ImportEvent]) -> DuplexResponse:

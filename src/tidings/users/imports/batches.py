@@ -1,13 +1,15 @@
 """Imports rows in batches. Each is stored as a whole or not at all, and every line is reported."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from dataclasses import dataclass
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from itertools import islice
 from typing import Protocol, TypeVar
 from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.users import ImportCounts, ImportEvent, ImportFault
+from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportSummary
 from tidings.kit.errors import FieldFault, NotFound, Unavailable
 from tidings.kit.ids import new_id
 from tidings.users.imports.lines import Unreadable, UnreadableImport
@@ -16,6 +18,7 @@ BATCH_ROWS = 500
 BATCH_BYTES = 1024 * 1024
 """A batch ends when its rows have more bytes, because encoding a batch blocks other requests."""
 MAX_ROWS = 100_000
+MOST_GUESSES = 100
 
 
 class ReadRow(Protocol):
@@ -33,24 +36,42 @@ class ReadRow(Protocol):
     def notes(self) -> Sequence[FieldFault]:
         """Errors despite which the line is stored."""
 
+    @property
+    def guesses(self) -> Sequence[FieldFault]:
+        """Warnings about a phone number whose country is a guess."""
+
+    @property
+    def counted(self) -> Sequence[str]:
+        """The fields of the summary that count this line."""
+
 
 Row = TypeVar("Row", bound=ReadRow)
 
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """The numbers of users that a batch created and updated."""
+    """The numbers of items that a batch created and updated."""
 
     created: int
     updated: int
+
+
+@dataclass(slots=True)
+class Report:
+    """Facts about the whole file, which its reader adds: `warnings` at any time, `columns` last."""
+
+    warnings: list[ImportFault] = field(default_factory=list)
+    columns: list[ImportColumn] = field(default_factory=list)
 
 
 Store = Callable[[Sequence[Row], UUID], Awaitable[Stored]]
 """Stores rows without errors, all or none, under the id of their import."""
 
 
-async def import_rows(rows: AsyncIterator[Row], store: Store[Row]) -> AsyncIterator[ImportEvent]:
-    """Store rows, and report after each batch its errors and the progress.
+async def import_rows(
+    rows: AsyncIterator[Row | None], store: Store[Row], report: Report, *, dry_run: bool
+) -> AsyncIterator[ImportEvent]:
+    """Store rows, and report after each batch its errors and the progress. None only asks for the progress.
 
     The last event is the summary. If the import ends early, because there are too many rows, the database is
     not responding or the audience was deleted, the error before it names the first line that was not stored.
@@ -59,7 +80,11 @@ async def import_rows(rows: AsyncIterator[Row], store: Store[Row]) -> AsyncItera
         UnreadableImport: before anything is stored.
     """
     counts, import_id = ImportCounts(), new_id()
+    counted, guesses = Counter[str](), list[ImportFault]()
     async for batch, end in _batches(rows):
+        if batch is None:
+            yield ImportEvent(progress=counts)
+            continue
         if isinstance(end, UnreadableImport) and not counts.lines:
             raise end
         good = [row for row in batch if not row.faults]
@@ -71,26 +96,48 @@ async def import_rows(rows: AsyncIterator[Row], store: Store[Row]) -> AsyncItera
         counts = ImportCounts(
             lines=counts.lines + len(batch),
             created=counts.created + stored.created,
-            # If a user is in the batch twice, the first line counts as created or updated.
-            updated=counts.updated + len(good) - stored.created,
+            updated=counts.updated + stored.updated,
             failed=counts.failed + len(batch) - len(good),
         )
-        for row in batch:
-            for fault in (*row.faults, *row.notes):
-                yield ImportEvent(error=ImportFault(line=row.line, field=fault.field, message=fault.message))
+        counted.update(name for row in good for name in row.counted)
+        guessed = (_at(row, guess) for row in good for guess in row.guesses)
+        guesses += islice(guessed, MOST_GUESSES - len(guesses))
+        for event in _remarks(batch, report):
+            yield event
         if batch:
             yield ImportEvent(progress=counts)
         if end:
             yield _ended(end.line, str(end))
-    yield ImportEvent(summary=counts)
+    if dry_run and report.columns:
+        yield ImportEvent(columns=report.columns)
+    yield ImportEvent(
+        summary=ImportSummary(**msgspec.structs.asdict(counts), **counted, guesses=guesses or msgspec.UNSET)
+    )
 
 
-async def _batches(rows: AsyncIterator[Row]) -> AsyncIterator[tuple[list[Row], Unreadable | None]]:
+def _remarks(batch: Sequence[ReadRow], report: Report) -> Iterator[ImportEvent]:
+    while report.warnings:
+        yield ImportEvent(warning=report.warnings.pop(0))
+    for row in batch:
+        yield from (ImportEvent(error=_at(row, fault)) for fault in (*row.faults, *row.notes))
+        yield from (ImportEvent(warning=_at(row, guess)) for guess in row.guesses)
+
+
+def _at(row: ReadRow, fault: FieldFault) -> ImportFault:
+    return ImportFault(line=row.line, field=fault.field, message=fault.message)
+
+
+async def _batches(
+    rows: AsyncIterator[Row | None],
+) -> AsyncIterator[tuple[list[Row] | None, Unreadable | None]]:
     """Split the rows into batches. If reading has failed, the error comes with the last one."""
     batch: list[Row] = []
     read = size = 0
     try:
         async for row in rows:
+            if row is None:
+                yield None, None
+                continue
             if len(batch) == BATCH_ROWS or size > BATCH_BYTES:
                 yield batch, None
                 batch, size = [], 0

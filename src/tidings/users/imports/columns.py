@@ -3,9 +3,10 @@
 import csv
 import re
 from collections.abc import AsyncIterator, Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from tidings.contracts.readings import FIRST_NAME, LAST_NAME
 from tidings.users.imports.cells import split
 from tidings.users.imports.lines import Line, UnreadableImport
 from tidings.users.imports.names import (
@@ -16,11 +17,13 @@ from tidings.users.imports.names import (
     TEXTS,
     ColumnPart,
     attribute_named,
+    consent_name,
     field_of,
     is_about_texts,
     may_be_address,
     may_refuse,
     plain,
+    resembles_consent,
 )
 
 SEPARATORS = ",;\t|"
@@ -32,7 +35,7 @@ IGNORED = ""
 
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
 """A first line that tells Excel the separator."""
-_PARTS = (ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME)
+_PARTS: dict[str, str] = {ColumnPart.GIVEN_NAME: FIRST_NAME, ColumnPart.FAMILY_NAME: LAST_NAME}
 _BESIDE = {
     ("nom", "prenom"): ColumnPart.FAMILY_NAME,
     ("name", "vorname"): ColumnPart.FAMILY_NAME,
@@ -60,6 +63,8 @@ class ColumnNames:
     cells: list[str]
     fields: list[str | None]
     separator: str
+    line: int
+    warnings: Sequence[str] = ()
 
 
 Names = Callable[[str], str | None]
@@ -75,7 +80,27 @@ async def find_header(
         UnreadableImport: there is no header, or it has an unknown column or the same one twice.
     """
     hint = f"external_id,name,email. {_known()}"
-    return await first_header(lines, field_of, lambda line, cells: _fields(line, cells, others), hint)
+    header = await first_header(lines, field_of, lambda line, cells: _fields(line, cells, others), hint)
+    return header and replace(header, warnings=_warnings(header.cells))
+
+
+def _warnings(cells: Sequence[str]) -> list[str]:
+    has_phone = "phone" in map(field_of, cells)
+    return [
+        f"The column {cell!r} is not read as consent"
+        f"{', so phone numbers are not used' if has_phone and _hides_refused_texts(cell) else ''}. "
+        f"{about_consent(cell)}"
+        for cell in cells
+        if field_of(cell) is None and (may_refuse(cell) or resembles_consent(cell))
+    ]
+
+
+def about_consent(name: str) -> str:
+    """The advice for an unknown column that looks like consent."""
+    return (
+        f"If it says who wants messages, rename it to {consent_name(name)!r}, with yes or no in its cells. "
+        f"To store its text, rename it to {attribute_named(name)}"
+    )
 
 
 async def first_header(
@@ -97,9 +122,9 @@ async def first_header(
         if chosen := _SEPARATOR_LINE.fullmatch(line.text):
             separators = chosen[1]
             continue
-        cells, separator = _best_split(line, separators, name)
+        cells, separator = best_split(line, separators, name)
         if any(field and field not in CONSENT for field in map(name, cells)):
-            return ColumnNames(cells, checked(line.number, cells), separator)
+            return ColumnNames(cells, checked(line.number, cells), separator, line.number)
         if line.number - first.number >= MOST_ABOVE:
             break
     if first is None:
@@ -107,7 +132,7 @@ async def first_header(
     raise UnreadableImport(first.number, f"The file has no header, such as {hint}")
 
 
-def _best_split(line: Line, separators: str, name: Names) -> tuple[list[str], str]:
+def best_split(line: Line, separators: str, name: Names) -> tuple[list[str], str]:
     """The cells, split by the separator that results in the most known columns."""
     found = [(_split(line, one), one) for one in separators]
     return max(found, key=lambda split: sum(name(cell) is not None for cell in split[0]))
@@ -121,7 +146,7 @@ def _split(line: Line, separator: str) -> list[str]:
 
 
 def _fields(line: int, cells: Sequence[str], others: OtherColumns) -> list[str | None]:
-    fields = _with_one_phone(cells, _with_one_name(line, cells, [field_of(cell) for cell in cells]))
+    fields = with_one_phone(cells, _with_one_name(line, cells, [field_of(cell) for cell in cells]))
     unknown = [cell for cell, field in zip(cells, fields, strict=True) if cell and field is None]
     if others is not OtherColumns.REFUSE and any(map(_hides_refused_texts, unknown)):
         # The file does not say clearly who refuses text messages, so its phone numbers are not used.
@@ -129,16 +154,26 @@ def _fields(line: int, cells: Sequence[str], others: OtherColumns) -> list[str |
         unknown = [cell for cell in unknown if not _hides_refused_texts(cell)]
     _refuse_unknown(line, unknown, others, has_address="email" in fields)
     refuse_twice(line, cells, fields)
+    # Some known columns are also attributes, because templates and audiences use them.
+    named = [
+        f"{field}\n{ATTRIBUTE}{_PARTS[field]}"
+        if field in _PARTS and f"{ATTRIBUTE}{_PARTS[field]}" not in fields
+        else field
+        for field in fields
+    ]
     if others is OtherColumns.IGNORE:
         return [
-            IGNORED if field is None and cell else field for cell, field in zip(cells, fields, strict=True)
+            IGNORED if field is None and cell else field for cell, field in zip(cells, named, strict=True)
         ]
-    if others is OtherColumns.REFUSE:
-        return fields
-    # These columns are also kept as attributes, because existing templates and audiences may use them.
-    new = [field if field and (field == "phone" or field.startswith(TEXTS)) else None for field in fields]
-    kept = _kept(cells, [None if is_new else field for field, is_new in zip(fields, new, strict=True)])
-    return [f"{field}\n{name}" if field else name for field, name in zip(new, kept, strict=True)]
+    both = [field if field and _is_also_attribute(field, others) else None for field in named]
+    kept = _kept(cells, [None if twice else field for field, twice in zip(named, both, strict=True)])
+    return [f"{field}\n{name}" if field else name for field, name in zip(both, kept, strict=True)]
+
+
+def _is_also_attribute(field: str, others: OtherColumns) -> bool:
+    if field in CONSENT and field.endswith(ColumnPart.ANY_STATUS):
+        return True
+    return others is OtherColumns.ATTRIBUTES and (field == "phone" or field.startswith(TEXTS))
 
 
 def _hides_refused_texts(cell: str) -> bool:
@@ -146,7 +181,7 @@ def _hides_refused_texts(cell: str) -> bool:
     return is_about_texts(cell) and may_refuse(cell)
 
 
-def _with_one_phone(cells: Sequence[str], fields: list[str | None]) -> list[str | None]:
+def with_one_phone(cells: Sequence[str], fields: list[str | None]) -> list[str | None]:
     """The same fields, but of several phone numbers only a mobile one, or the first."""
     places = [place for place, field in enumerate(fields) if field == "phone"]
     best = min(places, key=lambda place: PHONE_NAMES.index(plain(cells[place])), default=None)
@@ -172,12 +207,7 @@ def _with_one_name(line: int, cells: Sequence[str], fields: list[str | None]) ->
 
 def _refuse_unknown(line: int, unknown: Sequence[str], others: OtherColumns, *, has_address: bool) -> None:
     if refusing := [cell for cell in unknown if may_refuse(cell)]:
-        name = "sms unsubscribed" if is_about_texts(refusing[0]) else "unsubscribed"
-        message = (
-            f"The column {refusing[0]!r} may contain opt-outs. If so, rename it to "
-            f"{name!r}, with yes or no in its cells. To store its text, rename it to "
-            f"{attribute_named(refusing[0])}"
-        )
+        message = f"The column {refusing[0]!r} may contain opt-outs. {about_consent(refusing[0])}"
         raise UnreadableImport(line, message)
     if not has_address and (address := next(filter(may_be_address, unknown), None)):
         message = (
@@ -216,7 +246,7 @@ def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) 
 def _kept(cells: Sequence[str], fields: Sequence[str | None]) -> list[str | None]:
     """The fields, with a different attribute for each unknown column."""
     kept: list[str | None] = []
-    taken = {field for field in fields if field}
+    taken = {one for field in fields if field for one in field.splitlines()}
     for cell, field in zip(cells, fields, strict=True):
         if field is None and cell:
             name, number = attribute_named(cell), 1

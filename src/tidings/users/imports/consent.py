@@ -3,36 +3,59 @@
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import Enum
+from enum import Enum, auto
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import SuppressionReason
-from tidings.users.imports.names import EVERYTHING, TEXTS, ColumnPart, plain
+from tidings.users.imports.names import EVERYTHING, MAY_REFUSE, TEXTS, ColumnPart, plain
 from tidings.users.opt_outs.rules import Choice
+from tidings.users.readings.dates import is_date
+from tidings.users.readings.words import boolean_of, is_nothing
 
 _WANTED = {Channel.EMAIL: "emails", Channel.SMS: "text messages"}
 
 
 class _Said(Enum):
-    YES = "yes"
-    NO = "no"
-    REFUSED = "refused"
-    BOUNCED = "bounced"
-    COMPLAINED = "complained"
+    NOTHING = auto()
+    YES = auto()
+    NO = auto()
+    AGREED = auto()
+    NEVER_AGREED = auto()
+    REFUSED = auto()
+    BOUNCED = auto()
+    COMPLAINED = auto()
 
 
-_WORDS = {
-    _Said.YES: "yes y true t 1 x on ja wahr oui vrai si verdadero subscribed active enabled confirmed "
-    "optedin granted valid verified delivered abonniert abonne aktiv actif activo suscrito",
-    _Said.NO: "no n false f 0 off none nein falsch non faux falso never notsubscribed nonsubscribed "
-    "neversubscribed unconfirmed pending notoptedin transactional notset notspecified unknown",
-    _Said.REFUSED: "unsubscribed unsubscribe optedout optout blocklisted blacklisted blocked suppressed "
-    "disabled denied revoked redacted stop stopped abgemeldet abbestellt desabonne "
-    "desinscrit baja dadodebaja cancelado",
-    _Said.BOUNCED: "cleaned bounced bounce hardbounce hardbounced invalid invalidemail undeliverable",
-    _Said.COMPLAINED: "complained complaint spam spamcomplaint spamreport markedasspam abuse junk",
+_CLEAR = {
+    _Said.AGREED: "subscribed optedin abonniert abonne suscrito",
+    _Said.NEVER_AGREED: "notsubscribed nonsubscribed neversubscribed notoptedin",
+    _Said.REFUSED: "unsubscribed unsubscribe optedout optout blocklisted blacklisted suppressed "
+    "usersuppressed abgemeldet abbestellt desabonne desinscrit dadodebaja",
+    _Said.BOUNCED: "cleaned bounced bounce hardbounce hardbounced invalidemail undeliverable",
+    _Said.COMPLAINED: "complained spamcomplaint spamreport markedasspam",
 }
-_MEANINGS = {word: said for said, words in _WORDS.items() for word in words.split()}
+"""Words that are about consent in any column."""
+_OF_ACCOUNTS = {
+    _Said.AGREED: "active enabled confirmed granted valid verified delivered aktiv actif activo",
+    _Said.NEVER_AGREED: "unconfirmed pending transactional notset notspecified",
+    _Said.REFUSED: "blocked disabled denied revoked redacted stop stopped baja cancelado",
+    _Said.BOUNCED: "invalid",
+    _Said.COMPLAINED: "complaint spam abuse junk",
+}
+"""Words that can also describe an account, so they only count in a column that is surely consent."""
+_TICKS = {_Said.YES: "x on", _Said.NO: "off none never"}
+
+
+def _by_word(words: dict[_Said, str]) -> dict[str, _Said]:
+    return {word: said for said, some in words.items() for word in some.split()}
+
+
+_CLEAR_WORDS = _by_word(_CLEAR)
+_WORDS = _CLEAR_WORDS | _by_word(_OF_ACCOUNTS) | _by_word(_TICKS)
+_UNSET = re.compile(r"\[\]|\{\}|(?:0001|1970)-01-01(?:[ T]00:00[0:.Z+ UTC]*)?")
+"""Empty lists, and the dates that programs write for a time that was never set."""
+_REASON = re.compile(r'"reason":\s*"(\w+)"')
+"""Klaviyo writes a JSON list of suppressions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,9 +80,15 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:
         ValueError: a cell's meaning is unknown. The text says what to do.
     """
     consent = Consent()
+    cells = [
+        (field, one)
+        for field, cell in cells
+        for one in _REASON.findall(cell) or [cell]
+        if _said(one) is not _Said.NOTHING
+    ]
     for_all = has_phone and not any(field.startswith(TEXTS) for field, _ in cells)
     for field, cell in cells:
-        part = ColumnPart(field.removeprefix(TEXTS).removeprefix(EVERYTHING))
+        part = part_of(field)
         if not field.startswith(TEXTS):
             consent |= _consent(Channel.EMAIL, part, cell)
         if field.startswith(TEXTS) or (for_all and field.startswith(EVERYTHING)):
@@ -68,40 +97,76 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:
     return consent
 
 
+def part_of(field: str) -> ColumnPart:
+    """The meaning of a consent column, on any channel."""
+    return ColumnPart(field.removeprefix(TEXTS).removeprefix(EVERYTHING))
+
+
+def says_subscribed(cell: str) -> bool:
+    """Whether a cell shows that its column `status` is about subscriptions."""
+    return _CLEAR_WORDS.get(plain(cell)) is _Said.AGREED
+
+
+def may_be_refusal(cell: str) -> bool:
+    """Whether a cell of the column `status` is not read as consent, but would be in a column about it."""
+    word = plain(cell)
+    return word not in _CLEAR_WORDS and _WORDS.get(word) not in {None, _Said.AGREED, _Said.YES}
+
+
+def _said(cell: str) -> _Said | None:
+    if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
+        return _Said.YES if boolean else _Said.NO
+    if said := _WORDS.get(plain(cell)):
+        return said
+    if is_nothing(cell) or _UNSET.fullmatch(cell):
+        return _Said.NOTHING
+    return _Said.YES if is_date(cell) else None
+
+
 def _consent(channel: Channel, part: ColumnPart, cell: str) -> Consent:
-    said = _MEANINGS.get(plain(cell))
-    if part in {ColumnPart.SUBSCRIBED, ColumnPart.STATUS} and said not in {_Said.BOUNCED, _Said.COMPLAINED}:
-        return _of_wish(channel, part, said, cell)
-    # Anything except a "no" means yes, such as the date of the opt-out or the mail server's response.
-    if said is _Said.NO:
-        return Consent()
-    if said is _Said.BOUNCED or part is ColumnPart.BOUNCED:
-        return Consent(suppressed=SuppressionReason.HARD_BOUNCE)
-    if said is _Said.COMPLAINED or part is ColumnPart.COMPLAINED:
-        return Consent(_nothing(channel), SuppressionReason.COMPLAINT)
-    return Consent(_no_marketing(channel) if part is ColumnPart.NO_MARKETING else _nothing(channel))
-
-
-def _of_wish(channel: Channel, part: ColumnPart, said: _Said | None, cell: str) -> Consent:
-    if said is _Said.REFUSED:
-        return Consent(_nothing(channel))
-    if said is _Said.NO:
-        return Consent(_no_marketing(channel))
-    if said is _Said.YES or (part is ColumnPart.SUBSCRIBED and re.match(r"\d{1,4}[-./]\d", cell)):
-        return Consent()
+    match _meant(part, cell):
+        case _Said.AGREED:
+            return Consent()
+        case _Said.NEVER_AGREED:
+            # Shops write `no` for customers who never agreed to marketing. They still get their orders.
+            return Consent(frozenset({Choice(channel=channel, category="marketing")}))
+        case _Said.REFUSED:
+            return Consent(frozenset({Choice(channel=channel)}))
+        case _Said.BOUNCED:
+            return Consent(suppressed=SuppressionReason.HARD_BOUNCE)
+        case _Said.COMPLAINED:
+            return Consent(frozenset({Choice(channel=channel)}), SuppressionReason.COMPLAINT)
+    words = (
+        "subscribed or unsubscribed" if part in {ColumnPart.STATUS, ColumnPart.ANY_STATUS} else "yes or no"
+    )
     raise ValueError(
-        f"{cell!r} does not say whether this user wants {_WANTED[channel]}. Write subscribed or "
-        "unsubscribed. If the column is about something else, rename it to attributes.<name>"
+        f"{cell!r} in the column for {part.value!r} does not say whether this user wants "
+        f"{_WANTED[channel]}. Write {words}. If the column is about something else, rename it to "
+        "attributes.<name>"
     )
 
 
-def _nothing(channel: Channel) -> frozenset[Choice]:
-    return frozenset({Choice(channel=channel)})
+_YES_MEANS = {
+    ColumnPart.UNSUBSCRIBED: _Said.REFUSED,
+    ColumnPart.NO_MARKETING: _Said.NEVER_AGREED,
+    ColumnPart.BOUNCED: _Said.BOUNCED,
+    ColumnPart.BOUNCE_REASON: _Said.BOUNCED,
+    ColumnPart.COMPLAINED: _Said.COMPLAINED,
+}
 
 
-def _no_marketing(channel: Channel) -> frozenset[Choice]:
-    """The choice of customers who never agreed to marketing, for whom shops write `no`.
-
-    These customers still get notifications about their orders.
-    """
-    return frozenset({Choice(channel=channel, category="marketing")})
+def _meant(part: ColumnPart, cell: str) -> _Said | None:
+    """The state of the subscription, from a cell and its column; None if it is unclear."""
+    word, said = plain(cell), _said(cell)
+    if part is ColumnPart.ANY_STATUS:
+        return _CLEAR_WORDS.get(word) or (None if MAY_REFUSE.search(word) else _Said.AGREED)
+    if part not in _YES_MEANS:
+        return _Said.AGREED if said is _Said.YES else _Said.NEVER_AGREED if said is _Said.NO else said
+    if said is _Said.NO or says_subscribed(cell):
+        return _Said.AGREED
+    if said is _Said.YES or part is ColumnPart.BOUNCE_REASON:
+        return _YES_MEANS[part]
+    if said is _Said.REFUSED:
+        return _Said.NEVER_AGREED if part is ColumnPart.NO_MARKETING else said
+    # `active` below `unsubscribed` can describe the subscription or the opt-out.
+    return said if said in {_Said.BOUNCED, _Said.COMPLAINED} else None

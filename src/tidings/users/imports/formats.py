@@ -1,23 +1,28 @@
 """Reads users from the lines of an import."""
 
 import re
-from collections.abc import AsyncIterator, Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import lru_cache, partial
 
 import msgspec
 from babel import Locale
 
+from tidings.contracts.readings import FIRST_NAME, LAST_NAME, DateOrder, DecimalMark, Reading
 from tidings.contracts.users import NewUser
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.spellings import respelled
 from tidings.kit.phone_numbers import LONGEST
-from tidings.users.imports.columns import OtherColumns, find_header
+from tidings.users.imports.batches import Report
+from tidings.users.imports.columns import OtherColumns, about_consent, find_header
 from tidings.users.imports.consent import Consent, consent_in
-from tidings.users.imports.lines import Chunks
-from tidings.users.imports.names import ATTRIBUTE, CONSENT, TEXTS, ColumnPart, plain
+from tidings.users.imports.lines import Line
+from tidings.users.imports.names import ATTRIBUTE, CONSENT, TEXTS, ColumnPart, field_of, may_refuse, plain
+from tidings.users.imports.phones import ImportedPhones
+from tidings.users.imports.surveys import Table
 from tidings.users.imports.uploads import read_objects, read_table
-from tidings.users.phone_numbers import PhoneNumbers
+from tidings.users.readings.columns import readings_of
+from tidings.users.readings.words import is_surely_nothing
 from tidings.users.validation import fit_user
 
 _HEADERS_IN = ("en", "de", "fr", "es")
@@ -32,6 +37,7 @@ _ADDRESS = re.compile(
 )
 """An address as programs write it: as a link, with a name, or as the first in a list."""
 _IDENTIFYING = {"external_id", "email", "phone", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
+_FIELDS = {plain(name) for name in NewUser.__struct_fields__}
 _ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!)")
 
 
@@ -44,52 +50,59 @@ class Row:
     faults: Sequence[FieldFault] = ()
     notes: Sequence[FieldFault] = ()
     consent: Consent = Consent()  # noqa: RUF009 - it cannot be changed
+    guesses: Sequence[FieldFault] = ()
+    readings: Mapping[str, Reading | None] = field(default_factory=dict)
+
+    @property
+    def counted(self) -> list[str]:
+        """The fields of the summary that count this line."""
+        facts = {
+            "opted_out": self.consent.refused,
+            "suppressed": self.consent.suppressed and self.person and self.person.email,
+            "guessed_phones": self.guesses,
+        }
+        return [name for name, fact in facts.items() if fact]
 
 
-Format = Callable[[Chunks, PhoneNumbers, str | None, OtherColumns], AsyncIterator[Row]]
+@dataclass(frozen=True, slots=True)
+class Options:
+    """How the caller wants a file to be read."""
+
+    phones: ImportedPhones
+    others: OtherColumns = OtherColumns.REFUSE
+    date_order: DateOrder | None = None
+    decimal_mark: DecimalMark | None = None
 
 
-def read_ndjson(
-    chunks: Chunks,
-    phones: PhoneNumbers,
-    charset: str | None = None,
-    _others: OtherColumns = OtherColumns.REFUSE,
-) -> AsyncIterator[Row]:
+def read_ndjson(lines: AsyncIterator[Line], options: Options) -> AsyncIterator[Row]:
     """Read a user from each line, in the format of `POST /users`.
 
     Raises:
         UnreadableImport: the file does not begin with a JSON object.
     """
-    return read_objects(chunks, charset, row_of=partial(_row, phones=phones), refuse=_at_fault)
+    return read_objects(lines, row_of=partial(_of_object, options=options), refuse=_at_fault)
 
 
-def read_csv(
-    chunks: Chunks,
-    phones: PhoneNumbers,
-    charset: str | None = None,
-    others: OtherColumns = OtherColumns.REFUSE,
-) -> AsyncIterator[Row]:
-    """Read CSV with a header: Tidings' fields, those of common exports, and `attributes.<name>` for texts.
+async def read_csv(lines: AsyncIterator[Line], options: Options, report: Report) -> AsyncIterator[Row | None]:
+    """Read CSV with a header: Tidings' fields, those of common exports, and `attributes.<name>`.
 
     Empty cells are left out, and empty rows are skipped.
 
     Raises:
         UnreadableImport: the header or the encoding is unknown.
     """
-    return read_table(
-        chunks,
-        charset,
-        find_header=partial(find_header, others=others),
-        row_of=partial(_of_cells, phones=phones, keeps_others=others is not OtherColumns.REFUSE),
-        refuse=_at_fault,
-    )
+    if header := await find_header(lines, options.others):
+        table = Table(header, report, options.date_order, options.decimal_mark)
+        row_of = partial(_of_cells, options=options, table=table)
+        async for row in read_table(lines, table, row_of=row_of, refuse=_at_fault):
+            yield row
 
 
 def cell_faults(cells: Sequence[tuple[str, str]]) -> list[FieldFault]:
     """The errors for cells that contain a spreadsheet error, such as `#REF!`."""
     return [
-        FieldFault(field=f"$.{field}", message=f"{cell} is a spreadsheet error. Correct or empty the cell")
-        for field, cell in cells
+        FieldFault(field=f"$.{name}", message=f"{cell} is a spreadsheet error. Correct or empty the cell")
+        for name, cell in cells
         if _ERROR_VALUE.fullmatch(cell)
     ]
 
@@ -104,9 +117,39 @@ def _at_fault(line: int, faults: Sequence[FieldFault]) -> Row:
     return Row(line, None, faults)
 
 
-def _of_cells(line: int, cells: list[tuple[str, str]], *, phones: PhoneNumbers, keeps_others: bool) -> Row:
-    faults = cell_faults(cells)
-    said = {field: cell for field, cell in cells if field not in CONSENT}
+def _of_object(line: int, said: object, *, options: Options) -> Row:
+    if not isinstance(said, dict):
+        return _row(line, said, phones=options.phones)
+    if type(said.get("external_id")) is int:
+        said["external_id"] = str(said["external_id"])
+    if options.others is OtherColumns.REFUSE:
+        return _row(line, said, phones=options.phones)
+    others = {key: said.pop(key) for key in list(said) if plain(key) not in _FIELDS}
+    choices = []
+    for key, value in list(others.items()):
+        if (name := field_of(key)) in CONSENT:
+            choices.append((str(name), "" if value is None else str(value)))
+        elif name is None and may_refuse(key):
+            message = f"{key!r} may contain an opt-out. {about_consent(key)}"
+            return _at_fault(line, [FieldFault(field="$", message=message)])
+    try:
+        consent = consent_in(choices, has_phone=bool(said.get("phone")))
+    except ValueError as error:
+        return _at_fault(line, [FieldFault(field="$", message=str(error))])
+    if options.others is OtherColumns.ATTRIBUTES and isinstance(own := said.get("attributes") or {}, dict):
+        said["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
+    return _row(line, said, consent, phones=options.phones)
+
+
+def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, table: Table) -> Row:
+    faults, keeps_others = cell_faults(cells), options.others is not OtherColumns.REFUSE
+    said = {name: cell for name, cell in cells if name not in CONSENT}
+    if "external_id" in said and is_surely_nothing(said["external_id"]) and not faults:
+        # As an id, it would make one user of all such lines.
+        message = f"{said['external_id']!r} is not an id. If this user has none, empty the cell"
+        faults.append(FieldFault(field="$.external_id", message=message))
+    if "name" in said and is_surely_nothing(said["name"]) and not faults:
+        table.warn(f"{said['name']!r} is stored as a name. If it means no value, empty those cells", "$.name")
     if _LOST_DIGITS.fullmatch(said.get("external_id", "")):
         message = (
             f"A spreadsheet has changed this id to the number {said['external_id']}. Format the "
@@ -127,8 +170,9 @@ def _of_cells(line: int, cells: list[tuple[str, str]], *, phones: PhoneNumbers, 
         faults.append(FieldFault(field="$", message=message))
     if faults:
         return _at_fault(line, faults)
-    row = _row(line, _fields(said), consent, phones=phones, needs_phone=not keeps_others)
-    return replace(row, notes=[*row.notes, *notes])
+    texts = {name.removeprefix(ATTRIBUTE): cell for name, cell in said.items() if name.startswith(ATTRIBUTE)}
+    row = _row(line, _fields(said), consent, phones=options.phones, needs_phone=not keeps_others)
+    return replace(row, notes=[*row.notes, *notes], readings=readings_of(table.readers, texts))
 
 
 def _consent_of(
@@ -154,8 +198,8 @@ def _fields(said: dict[str, str]) -> dict[str, object]:
     attributes: dict[str, object] = {}
     if ColumnPart.ATTRIBUTES in said:
         attributes |= msgspec.json.decode(said.pop(ColumnPart.ATTRIBUTES), type=dict[str, object])
-    for field in [field for field in said if field.startswith(ATTRIBUTE)]:
-        attributes[field.removeprefix(ATTRIBUTE)] = said.pop(field)
+    for name in [name for name in said if name.startswith(ATTRIBUTE)]:
+        attributes[name.removeprefix(ATTRIBUTE)] = said.pop(name)
     if "email" in said:
         said["email"] = bare_address(said["email"])
     if "phone" in said:
@@ -175,16 +219,19 @@ def _row(
     said: object,
     consent: Consent = Consent(),  # noqa: B008 - it cannot be changed
     *,
-    phones: PhoneNumbers,
+    phones: ImportedPhones,
     needs_phone: bool = True,
 ) -> Row:
-    fitted, faults = fit_user(msgspec.convert(respelled(said, NewUser), NewUser), phones)
+    written = msgspec.convert(respelled(said, NewUser), NewUser)
+    fitted, faults = fit_user(written, phones)
     # Such files may contain landlines, and the caller may not know that Tidings reads this column.
     if not needs_phone and [fault.field for fault in faults] == ["$.phone"]:
         message = f"{faults[0].message}. The user was stored without it"
         notes = [FieldFault(field="$.phone", message=message)]
         return Row(line, msgspec.structs.replace(fitted, phone=None), notes=notes, consent=consent)
-    return Row(line, None, faults) if faults else Row(line, fitted, consent=consent)
+    if faults:
+        return _at_fault(line, faults)
+    return Row(line, fitted, consent=consent, guesses=phones.guesses(written.phone, fitted.phone))
 
 
 def language_tag(cell: str) -> str:

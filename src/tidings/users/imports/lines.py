@@ -13,6 +13,8 @@ MAX_LINE = 64 * 1024
 MAX_BYTES = 64 * 1024 * 1024
 TOO_LONG = f"This line is longer than {MAX_LINE // 1024} KiB"
 
+XLSX = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"
+
 Chunks = AsyncIterator[bytes]
 
 _WORKBOOKS = (b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
@@ -114,7 +116,10 @@ async def _decoded(chunks: Chunks, charset: str | None) -> AsyncIterator[str]:
 def _decoder(head: bytes, charset: str | None) -> tuple[bytes, IncrementalNewlineDecoder]:
     """The byte-order mark, which may be empty, and a decoder for the rest that does not split line ends."""
     if head.startswith(_WORKBOOKS):
-        message = "This is a spreadsheet file. Save the sheet as “CSV UTF-8”, and send that file"
+        message = (
+            f"This is a spreadsheet file. Send an .xlsx file with Content-Type: {XLSX}. Save other kinds as "
+            ".xlsx or “CSV UTF-8”"
+        )
         raise UnreadableImport(1, message)
     mark, marked = read_mark(head)
     encoding = marked or _without_mark(head) or charset or UTF_8

@@ -1,7 +1,7 @@
 """Column names of common exports, in English, German, French and Spanish.
 
-They cover exports of Mailchimp, SendGrid, HubSpot, Brevo, Klaviyo, listmonk, Google Contacts, Outlook and
-Shopify.
+They cover exports of Mailchimp, SendGrid, HubSpot, Brevo, Klaviyo, listmonk, Ghost, Google Contacts,
+Outlook and Shopify.
 """
 
 import re
@@ -22,7 +22,9 @@ class ColumnPart(StrEnum):
     NO_MARKETING = "opted out of marketing"
     SUBSCRIBED = "subscribed"
     STATUS = "subscription status"
+    ANY_STATUS = "status of the subscription or the account"
     BOUNCED = "bounced"
+    BOUNCE_REASON = "reason of a bounce"
     COMPLAINED = "reported spam"
 
 
@@ -58,27 +60,43 @@ FIELDS: Mapping[str, str] = {
     "unsub time; opt out; opted out; email opt out; opted out of email; portal unsubscribe; "
     "global unsubscribe; blacklisted; blocklisted; email blacklist; email blacklisted; email blocklist; "
     "email blocklisted; do not email; email unsubscribed; email suppressions; opt out date; "
+    "is unsubscribed; unsubscribed on; email unsubscribed at; email opted out; has opted out of email; "
     "opted out at; opted out date; abgemeldet; abbestellt; désabonné; désinscrit; dado de baja; baja; "
     "cancelado",
-    ColumnPart.NO_MARKETING: "opted out of marketing; do not market",
+    ColumnPart.NO_MARKETING: "opted out of marketing; do not market; marketing opt out; newsletter opt out",
     ColumnPart.SUBSCRIBED: "subscribed; accepts email marketing; accepts marketing; email marketing; "
     "email marketing consent; marketing consent; email consent; opt in; email opt in; opted in; newsletter; "
+    "is subscribed; subscribed to emails; subscribed to email; subscribed to newsletter; email subscribed; "
+    "newsletter subscribed; marketing opt in; email marketing opt in; newsletter opt in; "
+    "newsletter consent; "
     "akzeptiert E-Mail-Marketing; abonniert; accepte le marketing par e-mail; abonné; "
     "acepta marketing por correo electrónico; suscrito",
-    ColumnPart.STATUS: "status; subscription status; subscriber status; subscribe status; email status; "
-    "email marketing status; email subscriber status; statut; estado",
+    ColumnPart.STATUS: "subscription status; subscriber status; subscribe status; email status; "
+    "email marketing status; email subscriber status; newsletter status",
+    ColumnPart.ANY_STATUS: "status; statut; estado",
     ColumnPart.BOUNCED: "bounced; hard bounced; clean time; portal bounce; global bounce; "
-    "email hard bounce reason; invalid email address",
+    "invalid email address",
+    ColumnPart.BOUNCE_REASON: "email hard bounce reason",
     ColumnPart.COMPLAINED: "complained; spam report; reported spam; portal spam report",
 }
 
 _OPTED_OUT_OF = re.compile(r"(?:optedoutofemail|unsubscribedfrom)(?!.*(?:time|date|campaign|reason))")
 """HubSpot has such a column for each type of email: `Opted out of email: Marketing Information`."""
-_MAY_REFUSE = re.compile(
+MAY_REFUSE = re.compile(
     r"unsub|optedout|optout|blacklist|blocklist|suppress|donot|abgemeldet|abbestell|desabonn|desinscri|debaja"
 )
 _OTHER_CHANNEL = re.compile(r"whatsapp|phone|push|fax|call")
-_DETAIL = re.compile(r"(?:reason|reasonother|campaign|campaignid|campaigntitle|ip|time|date|at)$")
+_OTHER_TOPIC = re.compile(r"cookie|terms|tracking|privacy|analytics|location")
+_TIME = re.compile(r"(?:timestamp|time|date|(?<=ed)at|(?<=ed)on)$")
+_ASKS_CONSENT = re.compile(
+    r"(?:consent|consented|optin|optedin|subscribed?|newsletters?|einwilligung|consentement|consentimiento)$"
+    r"|^(?:is|has)?(?:subscribed|consent|consented|optin|optedin)to"
+    r"|(?:accepts?|allows?|wants?|receives?|can|may|okto)(?:e?mails?|marketing|news)$"
+)
+_NEAR_CONSENT = re.compile(
+    r"consent|optin|optedin|subscri(?!ption(?:plan|id|tier|type))|newsletter|marketing|mailing|permission|"
+    r"gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|mail(?:s|ok|able|sallowed|senabled|disabled)$"
+)
 _EMAILS = re.compile(r"mail|correo|courriel")
 _TEXTS = re.compile(r"sms|textmessag(?:es?|ing)|text(?=marketing|opt)|(?<=donot)text")
 _MAY_CONSENT = re.compile(r"consent|optin|optedin|permission|subscri|accept|marketing")
@@ -108,7 +126,8 @@ def field_of(header: str) -> str | None:
     if is_about_texts(header) and letters not in PHONE_NAMES:
         # Such a column has the name of one about emails, as in `Accepts SMS Marketing`, or of a general one.
         parts = (_named(_TEXTS.sub(instead, letters)) for instead in ("email", ""))
-        return next((f"{TEXTS}{part}" for part in parts if part in CONSENT), None)
+        part = next((part for part in parts if part in CONSENT), None)
+        return part and f"{TEXTS}{ColumnPart.STATUS if part == ColumnPart.ANY_STATUS else part}"
     field = _named(letters)
     return f"{EVERYTHING}{field}" if field in CONSENT and not _EMAILS.search(letters) else field
 
@@ -127,12 +146,29 @@ def may_refuse(header: str) -> bool:
     letters = plain(header)
     if is_about_texts(header):
         # This consent has many names, and a "no" that is overlooked leads to unwanted text messages.
-        if _MAY_REFUSE.search(letters):
+        if MAY_REFUSE.search(letters):
             return not _DETAIL_OF_REFUSAL.search(letters)
         return bool(_MAY_CONSENT.search(letters)) and not _DETAIL_OF_CONSENT.search(letters)
-    return bool(_MAY_REFUSE.search(letters)) and not any(
-        other.search(letters) for other in (_OTHER_CHANNEL, _DETAIL)
-    )
+    if any(other.search(letters) for other in (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL, _TIME)):
+        return False
+    return bool(MAY_REFUSE.search(letters) or _ASKS_CONSENT.search(letters)) and "doubleoptin" not in letters
+
+
+def resembles_consent(header: str) -> bool:
+    """Whether an unknown column deserves a warning, although it is probably about something else."""
+    letters = plain(header)
+    if any(other.search(letters) for other in (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL)):
+        return False
+    if MAY_REFUSE.search(letters):
+        return True
+    is_detail = _DETAIL_OF_CONSENT.search(letters) and not letters.endswith("edat")
+    return bool(_NEAR_CONSENT.search(letters)) and not is_detail
+
+
+def consent_name(header: str) -> str:
+    """The known column that an unknown one about consent probably means."""
+    name = "unsubscribed" if MAY_REFUSE.search(plain(header)) else "subscribed"
+    return f"sms {name}" if is_about_texts(header) else name
 
 
 def may_be_address(header: str) -> bool:

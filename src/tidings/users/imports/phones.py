@@ -1,7 +1,10 @@
 """Phone numbers as spreadsheets and address books write them."""
 
 import re
+from contextlib import suppress
 
+from tidings.kit.errors import FieldFault
+from tidings.kit.phone_numbers import country_of
 from tidings.users.phone_numbers import PhoneNumbers
 
 _ROUNDED = re.compile(r"[0-9](?:[.,][0-9]+)?E\+[0-9]+")
@@ -9,7 +12,7 @@ _DIGITS = re.compile(r"[1-9][0-9]+")
 
 
 class ImportedPhones(PhoneNumbers):
-    """Also reads numbers that have lost their plus sign, if they can only mean one phone."""
+    """Also reads numbers that have lost their plus sign, and says where that is a guess."""
 
     def normal(self, text: str) -> str:
         """The number in the form in which it is stored.
@@ -23,13 +26,37 @@ class ImportedPhones(PhoneNumbers):
                 "the numbers again, and save the file"
             )
             raise ValueError(message)
-        text = text.removeprefix("'").removesuffix(".0")  # an apostrophe marks text, and `.0` a number
         try:
-            return super().normal(text)
-        except ValueError as error:
-            if _DIGITS.fullmatch(text):
-                try:
-                    return super().normal(f"+{text}")
-                except ValueError:
-                    pass
-            raise error from error.__cause__
+            return super().normal(_bare(text))
+        except ValueError:
+            if with_plus := self._with_plus(text):
+                return with_plus
+            raise
+
+    def guesses(self, text: str | None, stored: str | None) -> list[FieldFault]:
+        """The warning for a number whose country is a guess; none for other numbers."""
+        with_plus = self._with_plus(text) if text and stored else None
+        if not (text and stored and with_plus):
+            return []
+        country = country_of(stored)
+        if with_plus != stored:
+            doubt = f"It can also be {with_plus} ({country_of(with_plus)})"
+        elif self.country and country == self.country:
+            return []
+        else:
+            doubt = "It can also be a number of another country, without its country code"
+        message = (
+            f"{_bare(text)} has no plus sign, and is read as {stored} ({country}). {doubt}. To be sure, "
+            "write it with + and its country code"
+        )
+        return [FieldFault(field="$.phone", message=message)]
+
+    def _with_plus(self, text: str) -> str | None:
+        if _DIGITS.fullmatch(digits := _bare(text)):
+            with suppress(ValueError):
+                return super().normal(f"+{digits}")
+        return None
+
+
+def _bare(text: str) -> str:
+    return text.removeprefix("'").removesuffix(".0")  # an apostrophe marks text, and `.0` a number

@@ -1,6 +1,7 @@
 """SQL for imports, with few statements for each batch."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import asdict, dataclass
 from uuid import UUID
 
@@ -8,6 +9,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.base import is_slug
+from tidings.contracts.readings import Reading
 from tidings.contracts.users import NewSuppression, NewUser
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
@@ -23,7 +25,6 @@ from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import FIELD_COLUMNS, Forget, columns_of
 from tidings.users.recipients.store import (
     LOCK,
-    SAID,
     TAKE_TURNS,
     addresses_of,
     find_ids,
@@ -36,16 +37,24 @@ from tidings.users.suppressions.store import SuppressionStore
 BATCH_TIMEOUT = 10.0
 """Time limit of a batch. It is longer than for a page, because imports run longer anyway."""
 
+_SAID = f"""
+    unnest(
+        $1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[], $8::jsonb[],
+        $9::jsonb[]
+    ) as said (id, {FIELD_COLUMNS}, readings)
+"""
+
 # Fields that a line leaves out do not change, because imports often have only a few columns.
 IMPORT_USERS = f"""
-    insert into users as kept (id, {FIELD_COLUMNS}) select * from {SAID}
+    insert into users as kept (id, {FIELD_COLUMNS}, readings) select * from {_SAID}
     on conflict (external_id) do update set
-        name = coalesce(excluded.name, kept.name),
+        name = merged_name(excluded.name, excluded.attributes, kept.name, kept.attributes),
         email = coalesce(excluded.email, kept.email),
         phone = coalesce(excluded.phone, kept.phone),
         locale = coalesce(excluded.locale, kept.locale),
         time_zone = coalesce(excluded.time_zone, kept.time_zone),
         attributes = kept.attributes || excluded.attributes,
+        readings = kept.readings || excluded.readings,
         updated_at = now()
     returning id, external_id
 """  # noqa: S608 - constants of ours
@@ -61,14 +70,15 @@ _MOVING = """
 # The owner of a phone number only gets an address if they have none.
 _UPDATE_KNOWN = f"""
     update users set
-        name = coalesce(said.name, users.name),
+        name = merged_name(said.name, said.attributes, users.name, users.attributes),
         email = coalesce(users.email, said.email),
         phone = coalesce(said.phone, users.phone),
         locale = coalesce(said.locale, users.locale),
         time_zone = coalesce(said.time_zone, users.time_zone),
         attributes = users.attributes || said.attributes,
+        readings = users.readings || said.readings,
         updated_at = now()
-    from {SAID} where users.id = said.id
+    from {_SAID} where users.id = said.id
 """  # noqa: S608 - constants of ours
 _NAME = """
     update users set external_id = said.external_id
@@ -83,6 +93,7 @@ class _Imported:
 
     person: NewUser
     consent: Consent
+    readings: Mapping[str, Reading | None]
 
 
 class ImportStore:
@@ -123,25 +134,64 @@ class ImportStore:
         Raises:
             NotFound: the audience has been deleted.
         """
-        by_key = _one_each(rows)
+        async with self._transaction() as connection:
+            created = await self._store(
+                connection, _one_each(rows), import_id, actor=actor, audience=audience
+            )
+        # If a user is in the batch twice, the second line counts as an update.
+        return Stored(created=created, updated=len(rows) - created)
+
+    async def rehearse(self, rows: Sequence[Row], import_id: UUID, *, seen: set[str]) -> Stored:
+        """The result that `store` would have. `seen` collects the users of earlier batches."""
+        by_key = {key: one for key, one in _one_each(rows).items() if key not in seen}
+        seen.update(by_key)
+        async with self._transaction(undone=True) as connection:
+            created = await self._store(connection, by_key, import_id, actor="dry run", audience=None)
+        return Stored(created=created, updated=len(rows) - created)
+
+    async def rehearse_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
+        """The number of entries that would be new. `seen` collects those of earlier batches."""
+        by_key = {f"{(one.email or '').lower()} {one.phone} {one.token}": one for one in entries}
+        unseen = [one for key, one in by_key.items() if key not in seen]
+        seen.update(by_key)
+        async with self._transaction(undone=True) as connection:
+            return sum(is_new for _, is_new in await self._suppressions.add_all(connection, unseen))
+
+    @asynccontextmanager
+    async def _transaction(self, *, undone: bool = False) -> AsyncIterator[Connection]:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
-            proposed = {new_id(): key for key in by_key}
-            await self._name_known(connection, [one.person for one in by_key.values()])
-            ids = await self._with_external_id(connection, proposed, by_key)
-            ids |= await self._with_address(connection, proposed, by_key)
-            updated = set(ids.values()).difference(proposed)
-            stored = Stored(created=len(set(ids.values())) - len(updated), updated=len(updated))
-            opted_out = await self._keep_consent(connection, [(ids[key], one) for key, one in by_key.items()])
-            detail = {**asdict(stored), **({"opted_out": opted_out} if opted_out else {})}
-            if audience is not None:
-                # This comes after the locks on users, as in an erasure, so that the two cannot deadlock.
-                await add_members(connection, audience, set(ids.values()))
-                detail["audience"] = audience
-            await record(connection, actor, "users.imported", str(import_id), detail)
-            if updated:
-                await self._forget(updated)
-        return stored
+            if undone:
+                await connection.execute("savepoint rehearsal")
+            yield connection
+            if undone:
+                await connection.execute("rollback to rehearsal")
+
+    async def _store(
+        self,
+        connection: Connection,
+        by_key: Mapping[str, _Imported],
+        import_id: UUID,
+        *,
+        actor: str,
+        audience: str | None,
+    ) -> int:
+        proposed = {new_id(): key for key in by_key}
+        await self._name_known(connection, [one.person for one in by_key.values()])
+        ids = await self._with_external_id(connection, proposed, by_key)
+        ids |= await self._with_address(connection, proposed, by_key)
+        updated = set(ids.values()).difference(proposed)
+        stored = Stored(created=len(set(ids.values())) - len(updated), updated=len(updated))
+        opted_out = await self._keep_consent(connection, [(ids[key], one) for key, one in by_key.items()])
+        detail = {**asdict(stored), **({"opted_out": opted_out} if opted_out else {})}
+        if audience is not None:
+            # This comes after the locks on users, as in an erasure, so that the two cannot deadlock.
+            await add_members(connection, audience, set(ids.values()))
+            detail["audience"] = audience
+        await record(connection, actor, "users.imported", str(import_id), detail)
+        if updated:
+            await self._forget(updated)
+        return stored.created
 
     async def _name_known(self, connection: Connection, people: Sequence[NewUser]) -> None:
         """Lock the recipients, and give users known by their address alone the external id of their line."""
@@ -172,7 +222,7 @@ class ImportStore:
         )
         if not own:
             return {}
-        columns = _columns([by_key[key].person for _, key, _ in own])
+        columns = _columns([by_key[key] for _, key, _ in own])
         external_ids, _, emails, phones, *_ = columns
         moving = [row["id"] for row in await connection.fetch(_MOVING, external_ids, emails, phones)]
         ids = [user_id for *_, user_id in own]
@@ -184,10 +234,10 @@ class ImportStore:
         self, connection: Connection, proposed: Mapping[UUID, str], by_key: Mapping[str, _Imported]
     ) -> dict[str, UUID]:
         """Store the users without an external id: first those with an address, then all others."""
-        others = {key: one.person for key in proposed.values() if not (one := by_key[key]).person.external_id}
+        others = {key: one for key in proposed.values() if not (one := by_key[key]).person.external_id}
         ids: dict[str, UUID] = {}
         for has_email in (True, False):
-            some = {key: one for key, one in others.items() if bool(one.email) is has_email}
+            some = {key: one for key, one in others.items() if bool(one.person.email) is has_email}
             known = await self._update_known(connection, some)
             new = {key: user_id for user_id, key in proposed.items() if key in some and key not in known}
             if new:
@@ -197,9 +247,9 @@ class ImportStore:
             ids |= known | new
         return ids
 
-    async def _update_known(self, connection: Connection, people: Mapping[str, NewUser]) -> dict[str, UUID]:
+    async def _update_known(self, connection: Connection, people: Mapping[str, _Imported]) -> dict[str, UUID]:
         """Update the users who are stored with the address or the phone number of a line."""
-        found = await find_ids(connection, list(people.values()))
+        found = await find_ids(connection, [one.person for one in people.values()])
         owners = {user_id: list(people)[place] for place, (user_id, _) in reversed(found.items())}
         rows = {row["id"]: row for row in await connection.fetch(LOCK, list(owners))} if owners else {}
         if not rows:
@@ -208,7 +258,8 @@ class ImportStore:
         moving = [
             user_id
             for user_id, one in known.items()
-            if (one.email and not rows[user_id]["email"]) or one.phone not in {None, rows[user_id]["phone"]}
+            if (one.person.email and not rows[user_id]["email"])
+            or one.person.phone not in {None, rows[user_id]["phone"]}
         ]
         await self._move(connection, moving, _UPDATE_KNOWN, list(known), *_columns(list(known.values())))
         return {owners[user_id]: user_id for user_id in known}
@@ -250,9 +301,13 @@ def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
         key = _key(row.line, row.person)
         earlier = known.get(key)
         known[key] = (
-            _Imported(row.person, row.consent)
+            _Imported(row.person, row.consent, row.readings)
             if earlier is None
-            else _Imported(_updated(earlier.person, row.person), earlier.consent | row.consent)
+            else _Imported(
+                _updated(earlier.person, row.person),
+                earlier.consent | row.consent,
+                {**earlier.readings, **row.readings},
+            )
         )
     return known
 
@@ -280,5 +335,6 @@ def _updated(earlier: NewUser, later: NewUser) -> NewUser:
     )
 
 
-def _columns(people: Sequence[NewUser]) -> list[list[object]]:
-    return [list(column) for column in zip(*map(columns_of, people), strict=True)]
+def _columns(people: Sequence[_Imported]) -> list[list[object]]:
+    rows = [(*columns_of(one.person), one.readings) for one in people]
+    return [list(column) for column in zip(*rows, strict=True)]

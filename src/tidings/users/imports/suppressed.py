@@ -1,6 +1,7 @@
 """Reads entries of the suppression list from an import, including exports of providers."""
 
-from collections.abc import AsyncIterator, Callable, Sequence
+import re
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -9,16 +10,30 @@ import msgspec
 from tidings.contracts.users import NewSuppression, SuppressionReason
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.kit.http.spellings import respelled
-from tidings.users.imports.columns import IGNORED, ColumnNames, first_header, refuse_twice
+from tidings.kit.phone_numbers import is_phone
+from tidings.users.imports.batches import Report
+from tidings.users.imports.columns import (
+    IGNORED,
+    MOST_ABOVE,
+    SEPARATORS,
+    best_split,
+    first_header,
+    refuse_twice,
+    with_one_phone,
+)
 from tidings.users.imports.formats import bare_address, cell_faults
-from tidings.users.imports.lines import Chunks, Line
+from tidings.users.imports.lines import Line
 from tidings.users.imports.names import FIELDS, PHONE_NAMES, plain
+from tidings.users.imports.phones import ImportedPhones
+from tidings.users.imports.surveys import Table
 from tidings.users.imports.uploads import read_objects, read_table
-from tidings.users.phone_numbers import PhoneNumbers
+from tidings.users.readings.words import is_surely_nothing
 from tidings.users.suppressions.rules import checked_suppression
 
+_VAGUE = ("recipient", "address")
+"""Names of the column with the email address, if there is no better one. Mailchimp's `Address` is postal."""
 _NAMES = {
-    **{plain(name): "email" for name in [*FIELDS["email"].split("; "), "recipient", "address"]},
+    **{plain(name): "email" for name in [*FIELDS["email"].split("; "), *_VAGUE]},
     **dict.fromkeys(PHONE_NAMES, "phone"),
     "token": "token",
     "reason": "reason",
@@ -40,48 +55,77 @@ _REASONS = {
     SuppressionReason.STOPPED: "stopped stop",
 }
 _REASON_OF = {word: reason for reason, words in _REASONS.items() for word in words.split()}
+_ABOUT_PEOPLE = {SuppressionReason.UNSUBSCRIBE, SuppressionReason.MANUAL}
+"""Reasons that apply to both the address and the phone number in a line."""
+_ADDRESS = re.compile(r"[^@\s,;|]+@[^@\s,;|]+")
+_PHONE = re.compile(r"\+[0-9 ()./-]{7,}")
 
 
 @dataclass(frozen=True, slots=True)
 class SuppressionRow:
-    """The entry in a line, or the line's errors."""
+    """The entries in a line, or the line's errors."""
 
     line: int
-    suppression: NewSuppression | None
+    entries: Sequence[NewSuppression] = ()
     faults: Sequence[FieldFault] = ()
     notes: Sequence[FieldFault] = ()
+    guesses: Sequence[FieldFault] = ()
 
-
-SuppressionFormat = Callable[
-    [Chunks, PhoneNumbers, str | None, SuppressionReason | None], AsyncIterator[SuppressionRow]
-]
+    @property
+    def counted(self) -> list[str]:
+        """The fields of the summary that count this line."""
+        return ["guessed_phones"] if self.guesses else []
 
 
 def read_ndjson(
-    chunks: Chunks, phones: PhoneNumbers, charset: str | None, reason: SuppressionReason | None
+    lines: AsyncIterator[Line], phones: ImportedPhones, reason: SuppressionReason | None
 ) -> AsyncIterator[SuppressionRow]:
     """Read an entry from each line, in the format of `POST /suppressions`. `reason` is the default.
 
     Raises:
         UnreadableImport: the file does not begin with a JSON object.
     """
-    return read_objects(chunks, charset, row_of=partial(_row, phones=phones, reason=reason), refuse=_at_fault)
+    return read_objects(lines, row_of=partial(_row, phones=phones, reason=reason), refuse=_at_fault)
 
 
-def read_csv(
-    chunks: Chunks, phones: PhoneNumbers, charset: str | None, reason: SuppressionReason | None
-) -> AsyncIterator[SuppressionRow]:
+async def read_csv(
+    lines: AsyncIterator[Line], phones: ImportedPhones, reason: SuppressionReason | None, report: Report
+) -> AsyncIterator[SuppressionRow | None]:
     """Read CSV with a column for addresses, phone numbers or tokens. `reason` is the default.
 
     Raises:
         UnreadableImport: the header or the encoding is unknown.
     """
-    row_of = partial(_of_cells, phones=phones, reason=reason)
-    return read_table(chunks, charset, find_header=_find_header, row_of=row_of, refuse=_at_fault)
+    lines = _with_header(lines)
+    if header := await first_header(lines, _field_of, _fields, "email,reason"):
+        row_of = partial(_of_cells, phones=phones, reason=reason)
+        async for row in read_table(lines, Table(header, report), row_of=row_of, refuse=_at_fault):
+            yield row
 
 
-async def _find_header(lines: AsyncIterator[Line]) -> ColumnNames | None:
-    return await first_header(lines, _field_of, _fields, "email,reason")
+async def _with_header(lines: AsyncIterator[Line]) -> AsyncIterator[Line]:
+    """The same lines. A list that has no header gets one, from the cells of its first line."""
+    first, has_header = list[Line](), False
+    while not has_header and len(first) <= MOST_ABOVE and (line := await anext(lines, None)):
+        if line.text.strip():
+            first.append(line)
+            cells, _ = best_split(line, SEPARATORS, _field_of)
+            has_header = "@" not in line.text and any(map(_field_of, cells))
+    if first and not has_header:
+        cells, separator = best_split(first[0], SEPARATORS, _field_with)
+        names = [_field_with(cell) or "other" for cell in cells]
+        if {"email", "phone"} & {*names}:
+            yield Line(first[0].number, separator.join(names))
+    for line in first:
+        yield line
+    async for line in lines:
+        yield line
+
+
+def _field_with(cell: str) -> str | None:
+    if _ADDRESS.fullmatch(bare_address(cell)):
+        return "email"
+    return "phone" if _PHONE.fullmatch(cell) else "reason" if plain(cell) in _REASON_OF else None
 
 
 def _field_of(header: str) -> str | None:
@@ -89,41 +133,59 @@ def _field_of(header: str) -> str | None:
 
 
 def _fields(line: int, cells: Sequence[str]) -> list[str | None]:
-    fields = [_field_of(cell) or (IGNORED if cell else None) for cell in cells]
-    refuse_twice(line, cells, fields)
-    return fields
+    names = [plain(cell) for cell in cells]
+    vague = [name for name in _VAGUE if name in names]
+    has_better = any(_NAMES.get(name) == "email" for name in names if name not in vague)
+    unused = vague if has_better else vague[1:]
+    fields = with_one_phone(cells, [None if name in unused else _NAMES.get(name) for name in names])
+    refuse_twice(line, cells, [None if field == "reason" else field for field in fields])
+    return [field or (IGNORED if cell else None) for cell, field in zip(cells, fields, strict=True)]
 
 
 def _at_fault(line: int, faults: Sequence[FieldFault]) -> SuppressionRow:
-    return SuppressionRow(line, None, faults)
+    return SuppressionRow(line, faults=faults)
 
 
 def _of_cells(
-    line: int, cells: list[tuple[str, str]], *, phones: PhoneNumbers, reason: SuppressionReason | None
+    line: int, cells: list[tuple[str, str]], *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
     if faults := cell_faults(cells):
         return _at_fault(line, faults)
     said = dict(cells)
     if "email" in said:
-        said["email"] = bare_address(said["email"])
-    if "reason" in said:
-        known = _REASON_OF.get(plain(said["reason"]))
-        if known is None and reason is not None:  # providers write the mail server's response there
-            del said["reason"]
-        else:
-            said["reason"] = known or said["reason"]
-    return _row(line, said, phones=phones, reason=reason)
+        address = bare_address(said.pop("email"))
+        said["phone" if is_phone(address) else "email"] = address
+    # Providers also write the mail server's response, or the kind of email, in such columns.
+    words = [plain(cell) for field, cell in cells if field == "reason"]
+    if known := next((_REASON_OF[word] for word in words if word in _REASON_OF), reason):
+        said["reason"] = known
+    if not {"email", "phone"} <= said.keys():
+        return _row(line, said, phones=phones, reason=None)
+    email, phone = (
+        _row(line, {key: said[key] for key in said if key != other}, phones=phones, reason=None)
+        for other in ("phone", "email")
+    )
+    if known is SuppressionReason.STOPPED:
+        return phone
+    if email.faults or known not in _ABOUT_PEOPLE:
+        return email
+    notes = [
+        FieldFault(field=fault.field, message=f"{fault.message}. Only the email address is on the list")
+        for fault in phone.faults
+    ]
+    return SuppressionRow(line, [*email.entries, *phone.entries], notes=notes, guesses=phone.guesses)
 
 
 def _row(
-    line: int, said: object, *, phones: PhoneNumbers, reason: SuppressionReason | None
+    line: int, said: object, *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
     if reason is not None and isinstance(said, dict):
         said = {"reason": reason, **said}
     if isinstance(said, dict):
         said = {"source": "import", **said}
+    written = msgspec.convert(respelled(said, NewSuppression), NewSuppression)
     try:
-        entry = checked_suppression(msgspec.convert(respelled(said, NewSuppression), NewSuppression), phones)
+        entry = checked_suppression(written, phones)
     except Unprocessable as error:
         return _at_fault(line, error.errors)
-    return SuppressionRow(line, entry)
+    return SuppressionRow(line, [entry], guesses=phones.guesses(written.phone, entry.phone))

@@ -1,7 +1,7 @@
 """Reads an upload of NDJSON or CSV line by line, in limited memory."""
 
 import re
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from typing import TypeVar
 
 import msgspec
@@ -11,16 +11,24 @@ from tidings.kit.http.patterns import in_words
 from tidings.users.imports.cells import Cells, read_rows
 from tidings.users.imports.columns import ColumnNames
 from tidings.users.imports.lines import TOO_LONG, Chunks, Line, UnreadableImport, read_lines
+from tidings.users.imports.names import ColumnPart
+from tidings.users.imports.surveys import Table
+from tidings.users.readings.words import is_surely_nothing
 
 Row = TypeVar("Row")
 Refuse = Callable[[int, list[FieldFault]], Row]
 """Creates the row for an invalid line."""
 
+_NEVER_TEXT = {"email", "phone", "token", "locale", "time_zone", "expires_at", ColumnPart.ATTRIBUTES}
+"""Fields in which `NULL` cannot be a value."""
+_NAMING = {"external_id", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
+_NULL = "\\N"
+"""A missing value in exports of PostgreSQL and MySQL. Unlike `NULL`, it cannot be a name or an id."""
 _TOTAL = re.compile(r"(?:grand )?total:?|sum:?", re.IGNORECASE)
 
 
 async def read_objects(
-    chunks: Chunks, charset: str | None, *, row_of: Callable[[int, object], Row], refuse: Refuse[Row]
+    lines: AsyncIterator[Line], *, row_of: Callable[[int, object], Row], refuse: Refuse[Row]
 ) -> AsyncIterator[Row]:
     """Read a JSON object from each line. Empty lines are skipped.
 
@@ -28,7 +36,7 @@ async def read_objects(
         UnreadableImport: the file does not begin with a JSON object.
     """
     begun = False
-    async for line in read_lines(chunks, charset):
+    async for line in lines:
         if line.too_long:
             yield refuse(line.number, [FieldFault(field="$", message=TOO_LONG)])
             continue
@@ -44,30 +52,36 @@ async def read_objects(
 
 
 async def read_table(
-    chunks: Chunks,
-    charset: str | None,
+    lines: AsyncIterator[Line],
+    table: Table,
     *,
-    find_header: Callable[[AsyncIterator[Line]], Awaitable[ColumnNames | None]],
     row_of: Callable[[int, list[tuple[str, str]]], Row],
     refuse: Refuse[Row],
-) -> AsyncIterator[Row]:
-    """Read CSV with a header. `row_of` gets the cells that are not empty, each with its field.
+) -> AsyncIterator[Row | None]:
+    """Read the rows below a header. `row_of` gets the cells that are not empty, each with its field."""
+    async for row in table.rows(_fitting(lines, table.header)):
+        if row is None:
+            yield None
+        elif row.fault:
+            yield refuse(row.line, [FieldFault(field="$", message=row.fault)])
+        else:
+            try:
+                yield row_of(row.line, _filled(row, table.header))
+            except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+                yield refuse(row.line, [_shape_fault(error)])
 
-    Raises:
-        UnreadableImport: the header or the encoding is unknown.
-    """
-    lines = _in_one_encoding(read_lines(chunks, charset), charset or "UTF-8")
-    header = await find_header(lines)
-    if header is None:
-        return
+
+async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIterator[Cells]:
+    fields = [(one or "").partition("\n")[0] for one in header.fields]
     async for row in read_rows(lines, header.separator, lambda cells: _misfit(cells, header) is None):
-        if message := row.fault or _misfit(row.cells, header):
-            yield refuse(row.line, [FieldFault(field="$", message=message)])
-            continue
-        try:
-            yield row_of(row.line, _filled(row, header))
-        except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-            yield refuse(row.line, [_shape_fault(error)])
+        fault = row.fault or _misfit(row.cells, header)
+        yield Cells(row.line, [] if fault else list(map(_present, fields, row.cells)), fault)
+
+
+def _present(field: str, cell: str) -> str:
+    """The cell, or an empty one if it says that the field has no value. `#N/A` stays an error."""
+    is_missing = is_surely_nothing(cell) if field in _NEVER_TEXT else field in _NAMING and cell == _NULL
+    return "" if is_missing and not cell.startswith("#") else cell
 
 
 def _filled(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:
@@ -93,13 +107,13 @@ def _refuse_other_text(line: int, text: str) -> None:
             raise UnreadableImport(line, message) from error
 
 
-async def _in_one_encoding(lines: AsyncIterator[Line], name: str) -> AsyncIterator[Line]:
-    """The same lines, unless the first letters beyond ASCII show that the file has another encoding.
+async def csv_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]:
+    """The lines of a CSV file, unless the first letters beyond ASCII show that it has another encoding.
 
     The encoding is not guessed, because `è` in Paris has the same byte as `č` in Prague.
     """
-    proven = False
-    async for line in lines:
+    proven, name = False, charset or "UTF-8"
+    async for line in read_lines(chunks, charset):
         if not proven and not line.text.isascii():
             if not line.is_text:
                 message = (

@@ -1,0 +1,155 @@
+"""Looks at whole columns before the first row is stored, and reports how each column is read."""
+
+import asyncio
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass, field
+from tempfile import SpooledTemporaryFile
+
+import msgspec
+
+from tidings.contracts.readings import DateOrder, DecimalMark
+from tidings.contracts.users import ImportColumn, ImportFault
+from tidings.users.imports.batches import BATCH_ROWS, MAX_ROWS, Report
+from tidings.users.imports.cells import Cells
+from tidings.users.imports.columns import ColumnNames
+from tidings.users.imports.consent import may_be_refusal, part_of, says_subscribed
+from tidings.users.imports.lines import Unreadable
+from tidings.users.imports.names import ATTRIBUTE, CONSENT, EVERYTHING, TEXTS, ColumnPart, plain
+from tidings.users.readings.columns import ColumnReader, ColumnSurvey
+
+CELLS_IN_SILENCE = 50_000
+"""After so many cells, the response gets a line, so that proxies keep waiting."""
+IN_MEMORY = 1024 * 1024
+MOST_EXAMPLES = 3
+LONGEST_EXAMPLE = 100
+
+_ROWS_AT_ONCE = 50
+_ANY_STATUS = f"{EVERYTHING}{ColumnPart.ANY_STATUS}"
+
+_Surveys = list[tuple[int, str, ColumnSurvey]]
+_Statuses = dict[int, set[str]]
+"""The words about consent in each column `status`, by its place."""
+
+
+@dataclass(slots=True)
+class Table:
+    """The columns of a file. `readers` has one for each attribute, as soon as `rows` returns a row."""
+
+    header: ColumnNames
+    report: Report
+    date_order: DateOrder | None = None
+    decimal_mark: DecimalMark | None = None
+    readers: dict[str, ColumnReader] = field(default_factory=dict)
+    _warned: set[str] = field(default_factory=set)
+
+    async def rows(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
+        """The same rows. If columns need a survey, rows wait in a file, and None is a sign of life."""
+        for message in self.header.warnings:
+            self.warn(message)
+        examples: list[dict[str, None]] = [{} for _ in self.header.cells]
+        try:
+            async for row in self._surveyed(rows) if self._attributes() or self._statuses() else rows:
+                for some, cell in zip(examples, row.cells if row else (), strict=False):
+                    if cell and len(some) < MOST_EXAMPLES:
+                        some[cell[:LONGEST_EXAMPLE]] = None
+                yield row
+        finally:
+            self.report.columns = [
+                _described(name, (fields or "").splitlines(), list(some), self.readers)
+                for name, fields, some in zip(self.header.cells, self.header.fields, examples, strict=True)
+                if name
+            ]
+
+    async def _surveyed(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
+        surveys = [(place, name, ColumnSurvey(name)) for place, name in self._attributes()]
+        statuses = {place: set[str]() for place in self._statuses()}
+        end, count = None, 0
+        silent_rows = max(1, CELLS_IN_SILENCE // len(self.header.cells))
+        with SpooledTemporaryFile(IN_MEMORY) as waiting:
+            try:
+                while count <= MAX_ROWS and (row := await anext(rows, None)):
+                    waiting.write(msgspec.json.encode(row) + b"\n")
+                    _see(dict(enumerate(row.cells)), surveys, statuses)
+                    count += 1
+                    # An error in the first batch rejects the file, so the response must not begin before.
+                    if count % silent_rows == 0 and count > BATCH_ROWS:
+                        yield None
+                    if count % _ROWS_AT_ONCE == 0:
+                        await asyncio.sleep(0)
+            except Unreadable as error:
+                end = error
+            self._decide(surveys, statuses)
+            waiting.seek(0)
+            for line in waiting:
+                yield msgspec.json.decode(line, type=Cells)
+        if end:
+            raise end
+
+    def _decide(self, surveys: _Surveys, statuses: _Statuses) -> None:
+        for _, name, survey in surveys:
+            self.readers[name] = survey.decide(date_order=self.date_order, decimal_mark=self.decimal_mark)
+            if problem := self.readers[name].problem:
+                self.warn(problem, f"$.{ATTRIBUTE}{name}")
+        for place, words in statuses.items():
+            self._decide_status(place, words)
+
+    def _decide_status(self, place: int, words: set[str]) -> None:
+        """A column `status` is about subscriptions if a cell says `subscribed`, and else about accounts."""
+        if any(map(says_subscribed, words)):
+            fields = self.header.fields
+            fields[place] = str(fields[place]).replace(ColumnPart.ANY_STATUS, ColumnPart.STATUS, 1)
+        elif words:
+            self.warn(
+                f"In the column {self.header.cells[place]!r}, {', '.join(map(repr, sorted(words)[:10]))} may "
+                "describe an account, so these users are not opted out. If the column is about consent, "
+                "rename it to 'subscription status'"
+            )
+
+    def _attributes(self) -> list[tuple[int, str]]:
+        return [
+            (place, one.removeprefix(ATTRIBUTE)) for place, one in self._all() if one.startswith(ATTRIBUTE)
+        ]
+
+    def _statuses(self) -> list[int]:
+        return [place for place, one in self._all() if one == _ANY_STATUS]
+
+    def _all(self) -> list[tuple[int, str]]:
+        return [
+            (place, one) for place, some in enumerate(self.header.fields) for one in (some or "").splitlines()
+        ]
+
+    def warn(self, message: str, path: str = "$") -> None:
+        """Warn about a column, once."""
+        if message not in self._warned:
+            self._warned.add(message)
+            self.report.warnings.append(ImportFault(line=self.header.line, field=path, message=message))
+
+
+def _see(cells: Mapping[int, str], surveys: _Surveys, statuses: _Statuses) -> None:
+    for place, _, survey in surveys:
+        survey.see(cells.get(place, ""))
+    for place, words in statuses.items():
+        if says_subscribed(cell := cells.get(place, "")) or may_be_refusal(cell):
+            words.add(plain(cell))
+
+
+def _described(
+    name: str, fields: list[str], examples: list[str], readers: Mapping[str, ColumnReader]
+) -> ImportColumn:
+    reader = next((readers.get(one[len(ATTRIBUTE) :]) for one in fields if one.startswith(ATTRIBUTE)), None)
+    parts = {ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
+    return ImportColumn(
+        name=name,
+        fields=["name" if one in parts else one for one in fields if one not in CONSENT],
+        consent=next((_consent_of(one) for one in fields if one in CONSENT), None),
+        kind=reader.kind if reader else None,
+        date_order=reader.date_order if reader else None,
+        decimal_mark=reader.decimal_mark if reader else None,
+        examples=examples,
+    )
+
+
+def _consent_of(column: str) -> str:
+    if column.startswith(EVERYTHING):
+        return f"{part_of(column)} (emails and text messages)"
+    return f"{part_of(column)} ({'text messages' if column.startswith(TEXTS) else 'emails'})"

@@ -1,0 +1,165 @@
+"""Turns a sheet of an .xlsx file into the lines of a CSV file, in a separate process and within limits."""
+
+import csv
+import re
+import zlib
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager
+from datetime import datetime
+from io import BytesIO, StringIO
+from typing import TYPE_CHECKING
+from xml.etree.ElementTree import ParseError, fromstring
+from zipfile import BadZipFile, ZipFile
+
+from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
+from tidings.kit.subprocesses.pool import ProcessPool, open_pool
+from tidings.users.imports.lines import MAX_BYTES, MAX_LINE, Chunks, Line, TooLargeImport, UnreadableImport
+
+if TYPE_CHECKING:
+    from python_calamine import CalamineWorkbook
+
+MAX_PACKED = 16 * 1024 * 1024
+MAX_UNPACKED = 128 * 1024 * 1024
+LIMITS = ProcessLimits(seconds=8, memory=768 * 1024 * 1024)
+"""The gateway waits ten seconds for the response to begin."""
+
+_EXACT = 10**15
+"""Spreadsheets round numbers with more digits."""
+_TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
+_ERROR_CELL = re.compile(
+    rb'<c (?=[^>]*\bt="e")[^>]*\br="([A-Z]+)(\d+)"[^>]*(?<!/)>(?:<f[^<]*(?:</f>)?)?<v>(#[^<]*)</v>'
+)
+
+
+class _Refused(Exception):
+    """The workbook cannot be read. The text says why."""
+
+
+class _TooLarge(_Refused):
+    """The workbook is larger than a limit."""
+
+
+class Workbooks:
+    """Reads workbooks. A small file can describe a huge sheet, so that happens in a process with limits."""
+
+    def __init__(self, pool: ProcessPool) -> None:
+        self._pool = pool
+
+    async def lines(self, chunks: Chunks, sheet: str | None) -> AsyncIterator[Line]:
+        """The rows of a sheet, each as one line of CSV with the number of its row.
+
+        Raises:
+            TooLargeImport: the workbook exceeds a limit.
+            UnreadableImport: it is not a workbook, or it is not clear which sheet to read.
+        """
+        content = bytearray()
+        async for chunk in chunks:
+            content += chunk
+            if len(content) > MAX_PACKED:
+                raise TooLargeImport(1, f"An .xlsx file can have up to {MAX_PACKED // 1024**2} MiB")
+        try:
+            rows = await self._pool.run(_read, bytes(content), sheet)
+        except LimitExceeded as error:
+            raise TooLargeImport(1, _TOO_MANY_CELLS) from error
+        except _TooLarge as error:
+            raise TooLargeImport(1, str(error)) from error
+        except _Refused as error:
+            raise UnreadableImport(1, str(error)) from error
+        for number, text in rows:
+            yield Line(number, text) if len(text) <= MAX_LINE else Line(number, "\n", too_long=True)
+
+
+@asynccontextmanager
+async def open_workbooks() -> AsyncIterator[Workbooks]:
+    async with open_pool(LIMITS, preload=[__name__]) as pool:
+        yield Workbooks(pool)
+
+
+def _read(content: bytes, sheet: str | None) -> list[tuple[int, str]]:
+    from python_calamine import CalamineError, CalamineWorkbook  # noqa: PLC0415 - only this process needs it
+
+    try:
+        with ZipFile(BytesIO(content)) as archive:
+            if sum(part.file_size for part in archive.infolist()) > MAX_UNPACKED:
+                raise _TooLarge(f"An .xlsx file can have up to {MAX_UNPACKED // 1024**2} MiB when unpacked")
+            workbook = CalamineWorkbook.from_filelike(BytesIO(content))
+            name = _chosen(workbook, sheet)
+            errors = _errors(archive, name)
+            rows: list[list[object]] = [
+                list(row) for row in workbook.get_sheet_by_name(name).to_python(skip_empty_area=False)
+            ]
+    except (BadZipFile, CalamineError, KeyError, ParseError, zlib.error) as error:
+        if "limit exceeded" in str(error):
+            raise _TooLarge(_TOO_MANY_CELLS) from error
+        message = (
+            "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel "
+            "workbook, or as “CSV UTF-8”"
+        )
+        raise _Refused(message) from error
+    for row, column, text in errors:
+        rows[row][column] = text
+    return list(_as_csv(rows))
+
+
+def _chosen(workbook: "CalamineWorkbook", sheet: str | None) -> str:
+    from python_calamine import SheetVisibleEnum  # noqa: PLC0415 - the same
+
+    names = [one.name for one in workbook.sheets_metadata if one.visible == SheetVisibleEnum.Visible]
+    if sheet in workbook.sheet_names:
+        return str(sheet)
+    if sheet is None and len(names) > 1:
+        names = [name for name in names if workbook.get_sheet_by_name(name).start is not None] or names[:1]
+    if sheet is None and len(names) == 1:
+        return names[0]
+    raise _Refused(f"The workbook has the sheets {', '.join(map(repr, names))}. Choose one with ?sheet=")
+
+
+def _errors(archive: ZipFile, sheet: str) -> list[tuple[int, int, str]]:
+    """The row, column and text of cells such as `#N/A`. Calamine returns them as empty cells."""
+    sheets, links = (
+        fromstring(archive.read(name))  # noqa: S314 - in a process with limits
+        for name in ("xl/workbook.xml", "xl/_rels/workbook.xml.rels")
+    )
+    targets = {link.get("Id"): link.get("Target", "") for link in links}
+    ids = {
+        one.get("name"): value
+        for one in sheets.iterfind("{*}sheets/{*}sheet")
+        for key, value in one.items()
+        if key.endswith("}id")
+    }
+    target = targets[ids[sheet]]
+    xml = archive.read(target[1:] if target.startswith("/") else f"xl/{target}")
+    found = _ERROR_CELL.findall(xml) if b't="e"' in xml else []
+    return [(int(row) - 1, _column(letters), text.decode()) for letters, row, text in found]
+
+
+def _column(letters: bytes) -> int:
+    return sum((letter - ord("A") + 1) * int(26**place) for place, letter in enumerate(letters[::-1])) - 1
+
+
+def _as_csv(rows: list[list[object]]) -> Iterator[tuple[int, str]]:
+    line, size = StringIO(newline=""), 0
+    writer = csv.writer(line)
+    for number, row in enumerate(rows, 1):
+        if any(cells := [cell if isinstance(cell, str) else _text(cell) for cell in row]):
+            line.seek(0)
+            line.truncate()
+            size += writer.writerow(cells)
+            if size > MAX_BYTES:
+                raise _TooLarge(f"The cells of a sheet can have up to {MAX_BYTES // 1024**2} MiB")
+            yield number, line.getvalue()
+
+
+def _text(cell: object) -> str:
+    """A typed cell in the spelling that means the same in every country."""
+    match cell:
+        case bool():
+            return "true" if cell else "false"
+        case int() | float() if abs(cell) >= _EXACT:
+            return f"{cell:.14E}"
+        case float():
+            return f"{cell:.15g}"
+        case datetime():
+            return cell.isoformat(" ", "seconds")
+        case _:
+            return str(cell)
