@@ -2,29 +2,63 @@
 
 import pytest
 
-from tidings.kit.ids import now
-from tidings.sms.answers import subscription_change
+from tidings.contracts.messages import SubscriptionChange
+from tidings.sms.answers import ReplyReader
+
+PHONE = "+447400123456"
+MEANINGS = {
+    ("stop",): [
+        "STOP", " Stop. ", "Stop all", "opt-out", "ARRÊT", "Stopp!", "إيقاف", "TD", "СТОП", "S T O P",
+        "STOP please", "STOP STOP", "Please stop texting me", "Bitte abmelden", "Remove me", "S\0T\0O\0P",
+        "stop" + " " * 1_000,
+    ],
+    ("stop", "kept"): [
+        "Stop. Who is this?", "Wrong number, stop texting me", "Don\u2019t text me again", "No more texts",
+        "Take me off your list",
+    ],
+    ("start",): ["Start", "start please"],
+    ("kept",): [
+        "HELP", "Yes", "Please stop by tomorrow", "Cancel my order", "I want to cancel", "Don't stop",
+        "Please don't stop texting me", "I don't want to stop the messages", "When does it start?", "👍",
+        "Don't text me before nine", "Thanks",
+    ],
+    (): ["", " "],
+}  # fmt: skip
+
+
+def meaning_of(event):
+    return ("start" if event.wanted else "stop") if isinstance(event, SubscriptionChange) else "kept"
 
 
 @pytest.mark.parametrize(
-    ("answer", "wanted"),
+    ("text", "expected"), [(one, key) for key, texts in MEANINGS.items() for one in texts]
+)
+def test_meaning_of_a_reply(text, expected):
+    """A plain request is an opt-out, and every reply that says something else is kept."""
+    assert tuple(map(meaning_of, ReplyReader("main").events(text, event_id="1", phone=PHONE))) == expected
+
+
+@pytest.mark.parametrize(
+    ("written", "stored"),
     [
-        ("STOP", False),
-        (" Stop. ", False),
-        ("Stop all", False),
-        ("opt-out", False),
-        ("ARRÊT", False),
-        ("Stopp!", False),
-        ("إيقاف", False),
-        ("Start", True),
-        ("HELP", None),
-        ("Yes", None),
-        ("", None),
-        ("Please stop by tomorrow", None),
-        ("stop" + " " * 1_000_000, None),
+        *((one, PHONE) for one in ("447400123456", " 447400123456", "00447400123456", "07400 123456")),
+        ("011447400123456", PHONE),
+        ("+5215541234567", "+525541234567"),
+        ("541143456789", "+5491143456789"),
+        ("2025550123", "+12025550123"),
     ],
 )
-def test_keywords(answer, wanted):
-    """STOP and its translations are opt-outs, and START ends them, if the reply contains nothing else."""
-    change = subscription_change(answer, event_id="1", at=now(), provider="twilio", phone="+447900900123")
-    assert (change and change.wanted) is wanted
+def test_stop_from_any_spelling(written, stored):
+    """The number of a STOP gets the form in which users have it."""
+    [change] = ReplyReader("main", countries=["GB", "US"]).events("STOP", event_id="1", phone=written)
+    assert change.address == stored
+
+
+def test_stop_from_an_unclear_number():
+    """Our own number decides between countries. Otherwise each reading is stopped, and the reply is kept."""
+    reader = ReplyReader("main", countries=["IN", "GB"])
+    [change] = reader.events("STOP", event_id="1", phone="07400123456", to="447900900123")
+    assert change.address == PHONE
+    *changes, kept = reader.events("STOP", event_id="1", phone="07400123456")
+    assert ({one.address for one in changes}, kept.text) == ({PHONE, "+917400123456"}, "STOP")
+    assert reader.events("STOP", event_id="1", phone="12345")[-1].phone == "12345"

@@ -1,5 +1,6 @@
 """Documented responses of SMS providers, with their meaning and source."""
 
+import json
 from dataclasses import dataclass
 
 from support.answering import http
@@ -86,6 +87,7 @@ JASMIN = [
     ),
     SmsSaid("jasmin", 403, 'Error "User throughput exceeded"', THROTTLE),
     SmsSaid("jasmin", 412, 'Error "No route found"', CONTENT, elsewhere=True),
+    SmsSaid("jasmin", 412, 'Error "Failover route has no bound connectors"', OUTAGE),
     SmsSaid("jasmin", 500, 'Error "Cannot send submit_sm, check SMPPClientManagerPB log file"', OUTAGE),
     SmsSaid("jasmin", 200, 'Error "modem"', AMBIGUOUS),
 ]
@@ -103,6 +105,10 @@ VONAGE = [
     SmsSaid("vonage", 200, _vonage(("9", "Partner Quota Violation")), CREDENTIAL),
     SmsSaid("vonage", 200, _vonage(("10", "Too Many Existing Binds")), THROTTLE),
     SmsSaid("vonage", 200, _vonage(("15", "Invalid Sender Address")), CONTENT, elsewhere=True),
+    SmsSaid("vonage", 200, _vonage(("22", "Invalid Network Code")), CONTENT, elsewhere=True),
+    SmsSaid("vonage", 200, _vonage(("23", "Invalid Callback Url")), CONTENT),
+    SmsSaid("vonage", 200, _vonage(("32", "Signature And API Secret Disallowed")), CREDENTIAL),
+    SmsSaid("vonage", 200, _vonage(("33", "Number De-activated")), RECIPIENT),
     # One part was sent, so the text message must not be sent again. The response is from Vonage's own tests:
     # https://github.com/Vonage/vonage-python-sdk/blob/main/sms/tests/data/send_sms_partial_error.json
     SmsSaid("vonage", 200, _vonage(("0", ""), ("1", "Throttled")), AMBIGUOUS),
@@ -116,7 +122,7 @@ TWILIO = [
     _twilio(21635, "'To' number cannot be a landline", owner=RECIPIENT),
     _twilio(21610, "Attempt to send to unsubscribed recipient", owner=RECIPIENT, opted_out=True),
     _twilio(21408, "Permission to send an SMS has not been enabled", 403, owner=CONTENT, elsewhere=True),
-    _twilio(21606, "The 'From' phone number is not valid for this", owner=CONTENT, elsewhere=True),
+    _twilio(21606, "The 'From' phone number is not valid for this", owner=CREDENTIAL, sender=True),
     _twilio(21608, "The 'to' number is not yet verified for this", owner=CONTENT, elsewhere=True),
     _twilio(21612, "Message cannot be sent with the current", owner=CONTENT, elsewhere=True),
     _twilio(21659, "'From' is not a Twilio phone number or Short", owner=CONTENT, elsewhere=True),
@@ -169,9 +175,30 @@ AWS = [
     SmsSaid("aws", 200, {}, AMBIGUOUS),
 ]
 
-ERRORS = [*KANNEL, *JASMIN, *VONAGE, *TWILIO, *AWS]
+
+def _africas_talking(code: int, status: str) -> dict[str, object]:
+    recipient = {"statusCode": code, "status": status, "cost": "KES 0.8000", "messageId": "ATXid_1"}
+    return {"SMSMessageData": {"Message": "Sent to 1/1", "Recipients": [recipient]}}
+
+
+OTHERS = [
+    SmsSaid("infobip", 200, {"messages": [{"status": {"groupName": "REJECTED"}}]}, CONTENT, elsewhere=True),
+    # https://developers.telnyx.com/docs/messaging/messages/error-codes
+    SmsSaid("telnyx", 400, {"errors": [{"code": "40300"}]}, RECIPIENT, opted_out=True),
+    SmsSaid("telnyx", 400, {"errors": [{"code": "40305"}]}, CREDENTIAL),
+    SmsSaid("africastalking", 201, _africas_talking(403, "InvalidPhoneNumber"), RECIPIENT),
+    SmsSaid("africastalking", 201, _africas_talking(405, "InsufficientBalance"), CREDENTIAL),
+]
+
+ERRORS = [*OTHERS, *KANNEL, *JASMIN, *VONAGE, *TWILIO, *AWS]
 
 SUCCESSES = [
+    Taken(
+        "infobip", http(200, '{"messages": [{"messageId": "17", "status": {"groupName": "PENDING"}}]}'), "17"
+    ),
+    Taken("telnyx", http(200, '{"data": {"record_type": "message", "id": "40", "cost": null}}'), "40"),
+    Taken("africastalking", http(201, json.dumps(_africas_talking(101, "Success"))), "ATXid_1", "KES 0.8000"),
+    Taken("android", http(202, '{"id": "Py", "state": "Pending"}'), "Py"),
     Taken("kannel", http(202, "0: Accepted for delivery")),
     Taken("kannel", http(202, "3: Queued for later delivery")),
     Taken(

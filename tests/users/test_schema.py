@@ -73,6 +73,8 @@ async def test_every_path_is_described(schema: Schema) -> None:
         "/suppressions/import",
         "/suppressions/check",
         "/suppressions/success",
+        "/replies",
+        "/replies/{reply_id}",
         "/audit-log",
     }
 

@@ -15,6 +15,7 @@ from tidings.client.api.dead_letters import DeadLettersClient
 from tidings.client.api.inboxes import UserInboxesClient
 from tidings.client.api.installation import AuditLogClient, DiagnosisClient, LimitsClient, ProvidersClient
 from tidings.client.api.notifications import NotificationsClient
+from tidings.client.api.replies import RepliesClient
 from tidings.client.api.schedules import SchedulesClient
 from tidings.client.api.senders import SendersClient
 from tidings.client.api.statistics import StatisticsClient
@@ -46,6 +47,7 @@ class Tidings:
     senders: SendersClient
     audiences: AudiencesClient
     suppressions: SuppressionsClient
+    replies: RepliesClient
     authoring: AuthoringClient
     dead_letters: DeadLettersClient
     callbacks: CallbacksClient
@@ -85,6 +87,7 @@ class Tidings:
         self.senders = SendersClient(http())
         self.audiences = AudiencesClient(http())
         self.suppressions = SuppressionsClient(http())
+        self.replies = RepliesClient(http())
         self.authoring = AuthoringClient(http())
         self.dead_letters = DeadLettersClient(http())
         self.callbacks = CallbacksClient(http())

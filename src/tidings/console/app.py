@@ -31,6 +31,7 @@ from tidings.console.people.api import PEOPLE_ROUTES
 from tidings.console.people.changes import CHANGE_ROUTES
 from tidings.console.people.inbox import INBOX_ROUTES
 from tidings.console.providers.api import PROVIDER_PAGES
+from tidings.console.replies.api import REPLY_ROUTES
 from tidings.console.schedules.api import SCHEDULE_PAGES
 from tidings.console.search.api import SEARCH_ROUTES
 from tidings.console.search.places import PlaceFinder
@@ -61,6 +62,7 @@ PAGES: list[ControllerRouterHandler] = [
     *INBOX_ROUTES,
     *ACCESS_ROUTES,
     *SUPPRESSION_ROUTES,
+    *REPLY_ROUTES,
     *SENDER_ROUTES,
     *AUDIENCE_ROUTES,
     *SENDING_ROUTES,

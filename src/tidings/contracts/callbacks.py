@@ -11,12 +11,13 @@ from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.broadcasts import BroadcastProgress, BroadcastStatus
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import RecordedRecipient
+from tidings.contracts.replies import Reply
 
 
 class EventType(StrEnum):
     """An event that a callback reports.
 
-    It is a notification's new state, an error, or a change to a broadcast or an endpoint.
+    It is a notification's new state, an error, a reply, or a change to a broadcast or an endpoint.
     """
 
     SENT = "notification.sent"
@@ -34,6 +35,7 @@ class EventType(StrEnum):
     BROADCAST_PAUSED = "broadcast.paused"
     BROADCAST_STOPPED = "broadcast.stopped"
     BROADCAST_FINISHED = "broadcast.finished"
+    REPLY_RECEIVED = "reply.received"
     ENDPOINT_SUSPENDED = "callback_endpoint.suspended"
     ENDPOINT_DISABLED = "callback_endpoint.disabled"
     TEST = "callback_endpoint.test"
@@ -318,6 +320,14 @@ class BroadcastCallback(Outgoing, frozen=True, kw_only=True):
     type: EventType
     timestamp: datetime
     data: BroadcastNews
+
+
+class ReplyCallback(Outgoing, frozen=True, kw_only=True):
+    """The body of a callback about a reply from a phone. After its deletion, `phone` and `text` are empty."""
+
+    type: EventType
+    timestamp: datetime
+    data: Reply
 
 
 class EndpointCallback(Outgoing, frozen=True, kw_only=True):

@@ -10,6 +10,7 @@ import msgspec
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.contents import MessageContent
 from tidings.contracts.email import EmailParts
+from tidings.contracts.replies import NewReply
 
 QUEUED_AT = "x-queued-at"
 """The header with the time at which a delivery message was published."""
@@ -149,16 +150,17 @@ class SubscriptionChange(msgspec.Struct, frozen=True, kw_only=True, omit_default
 
 
 class ReceiptReport(msgspec.Struct, frozen=True, kw_only=True):
-    """Several receipts in one broker message; with `subscriptions` its schema is 2.
+    """Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
     Receipts of the kind `accepted` are only in the list `accepted`. Earlier releases could not read them
     among the others, and ignore this field.
     """
 
-    schema: Literal[1, 2] = 1
+    schema: Literal[1, 2, 3] = 1
     receipts: list[Receipt]
     accepted: list[Receipt] = []
     subscriptions: list[SubscriptionChange] = []
+    replies: list[NewReply] = []
 
 
 class CallbackOrder(msgspec.Struct, frozen=True, kw_only=True):

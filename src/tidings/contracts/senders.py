@@ -1,5 +1,6 @@
 """Senders: the addresses that emails come from, with the name and the look of their brand."""
 
+import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Annotated, Final
@@ -46,6 +47,8 @@ SmsOrigins = Annotated[
         examples=[{"US": "+15551234567", "default": "Shop"}],
     ),
 ]
+_ORIGIN: Final = re.compile(r"[ -~]{1,11}|\+?[0-9 ().-]+|(?=.*[0-9:])[!-~]+")
+"""A name, a number, or a provider's id."""
 SenderIds = Annotated[list[Slug], Meta(min_length=1, max_length=MAX_SENDERS)]
 
 
@@ -60,11 +63,21 @@ class NewSender(Incoming, frozen=True, kw_only=True):
     sms: SmsOrigins = {}
 
     def faults(self) -> Iterator[tuple[str, str]]:
-        """Countries that do not exist: the field and a message."""
+        """Countries that do not exist, and names that phones cannot show: the field and a message."""
         from tidings.kit.phone_numbers import unknown_country  # noqa: PLC0415 - most services need no phone numbers
 
         if message := unknown_country(country for country in self.sms if country != DEFAULT_SENDER):
             yield ".sms", message
+        for country, origin in self.sms.items():
+            if message := fault_of_origin(origin):
+                yield f".sms.{country}", message
+
+
+def fault_of_origin(origin: str) -> str | None:
+    """The reason why phones cannot show this sender of text messages; None if they can."""
+    if _ORIGIN.fullmatch(origin):
+        return None
+    return "A name for text messages can have at most 11 characters, and only ASCII, so no accents"
 
 
 class Sender(Outgoing, frozen=True, kw_only=True):

@@ -98,13 +98,16 @@ class Providers(msgspec.Struct, frozen=True):
 
 def stand_ins(providers: Providers) -> dict[str, str]:
     """Concerns about providers that are simulators: an API without https, or the port of a mail catcher."""
-    places = {
-        name: (str(getattr(config, "url", None)), getattr(config, "port", None))
-        for name, config in providers.configs.items()
-    }
-    found = [name for name, (url, port) in places.items() if url.startswith("http:") or port == CATCHER_PORT]
+    found = [name for name, config in providers.configs.items() if _is_stand_in(config)]
     message = f"{', '.join(found)} is a simulator, which delivers nothing. Set up a real provider instead"
     return {"simulator": message} if found else {}
+
+
+def _is_stand_in(config: ProviderConfig) -> bool:
+    url = str(getattr(config, "url", None))
+    if path := getattr(config, "simulator_path", None):  # the real one may run in your own network
+        return url.startswith("http:") and url.endswith(path)
+    return url.startswith("http:") or getattr(config, "port", None) == CATCHER_PORT
 
 
 def in_order(configs: Mapping[str, ProviderConfig]) -> Providers:

@@ -1,7 +1,9 @@
 """Phone numbers: validation, the form in which they are stored (E.164), and their countries."""
 
 import re
+import unicodedata
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import Final
 
 import phonenumbers
@@ -12,7 +14,8 @@ LONGEST: Final = 50
 SANDBOX_PREFIX: Final = "+1500555000"
 """Numbers of simulated recipients. No phone can have them, and Twilio uses the same ones for tests."""
 
-_DOUBLE_ZERO: Final = re.compile(r"^\s*00(?=[1-9])")
+_DOUBLE_ZERO: Final = re.compile(r"^(\(?)00(?=[1-9])")
+_INTERNATIONAL: Final = re.compile(r"\(?(\+|00[1-9][\d\s()./-]{6,}$)")
 
 _SILENT: Final = {
     PhoneNumberType.FIXED_LINE: "a landline",
@@ -45,8 +48,11 @@ def normal_phone(text: str, country: str | None = None) -> str:
     Raises:
         ValueError: the number is not valid, or cannot receive text messages. The message is for the caller.
     """
+    text = _bare(text)
+    if any(map(str.isalpha, text)) and any(map(str.isdigit, text)):  # the library reads letters as keys
+        raise ValueError("A phone number cannot contain letters or an extension. An example is +447900900123")
     if country is None:
-        text = _DOUBLE_ZERO.sub("+", text)
+        text = _DOUBLE_ZERO.sub(r"\1+", text)
     try:
         number = phonenumbers.parse(text[:LONGEST], country)
     except NumberParseException as error:
@@ -59,6 +65,32 @@ def normal_phone(text: str, country: str | None = None) -> str:
     if kind := _SILENT.get(phonenumbers.number_type(number)):
         raise ValueError(f"This is {kind}, which cannot receive text messages")
     return phonenumbers.format_number(number, PhoneNumberFormat.E164)
+
+
+def readings_of(text: str, countries: Iterable[str]) -> list[str]:
+    """The mobile numbers that a network may mean, which can leave out the plus sign or the country's code.
+
+    `countries` are those in which the number is expected.
+    """
+    text, expected = _bare(text), list(countries)
+    abroad = _readings(f"+{re.sub('^(00|011)', '', text).lstrip('+')}", [None])
+    if text.startswith("+") or any(country_of(one) in expected for one in abroad):
+        return abroad
+    return list(dict.fromkeys(abroad + _readings(text, expected)))
+
+
+def _readings(text: str, countries: Iterable[str | None]) -> list[str]:
+    found = []
+    for country in countries:
+        with suppress(ValueError):
+            found.append(normal_phone(text, country))
+    return found
+
+
+def _bare(text: str) -> str:
+    """The text without `tel:`, and without the invisible marks of a copied contact."""
+    visible = "".join(one for one in text if unicodedata.category(one) != "Cf")
+    return re.sub(r"(?i)^tel[:.]\s*", "", visible.replace("\uff0b", "+").strip())
 
 
 def _respelt(number: PhoneNumber) -> PhoneNumber:
@@ -83,8 +115,8 @@ def country_of(phone: str) -> str | None:
 
 
 def is_phone(text: str) -> bool:
-    """Whether a text is meant as a phone number: a plus sign and digits, with the usual separators."""
-    return text.lstrip().startswith("+") and "@" not in text
+    """Whether a text is meant as a phone number: a plus sign or `00`, and digits with separators."""
+    return _INTERNATIONAL.match(_bare(text)) is not None and "@" not in text
 
 
 def unknown_country(codes: Iterable[str]) -> str | None:

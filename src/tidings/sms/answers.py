@@ -1,56 +1,144 @@
-"""Replies to text messages: STOP and START, and their translations.
+"""The meaning of replies to text messages: an opt-out, an opt-in, or a text for a person to read."""
 
-HELP and all other replies are left to the provider.
-"""
-
+import re
 import unicodedata
-from collections.abc import Collection
-from datetime import datetime
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
 from typing import Final
 
 from tidings.contracts.messages import SubscriptionChange
+from tidings.contracts.replies import NUMBER_CHARACTERS, REPLY_CHARACTERS, NewReply
+from tidings.kit.ids import now
+from tidings.kit.phone_numbers import country_of, readings_of
 
-_LONGEST: Final = 30
-"""More characters than any keyword, with spaces and punctuation."""
+
+def _words(text: str) -> list[str]:
+    """The words of a text, without accents and apostrophes, so that "Arrêt!" is the same as "ARRET"."""
+    plain = unicodedata.normalize("NFKD", text.strip()[:REPLY_CHARACTERS].casefold())
+    kept = "".join(one for one in plain if not unicodedata.combining(one) and one not in "'\u2019\0")
+    return re.findall(r"[^\W_]+", kept)
 
 
 def keyword_of(answer: str) -> str:
-    """The letters and digits of a short text, without accents, so that "Arrêt!" is the same as "ARRET"."""
-    text = answer.casefold() if len(answer) <= _LONGEST else ""
-    return "".join(filter(str.isalnum, unicodedata.normalize("NFKD", text)))
+    """The letters and digits of a text."""
+    return "".join(_words(answer))
 
 
 # These include the words that providers recognise themselves:
 # https://docs.aws.amazon.com/sms-voice/latest/userguide/opt-out-list-keywords.html
 # https://developers.telnyx.com/docs/messaging/messages/advanced-opt-in-out/index
 _STOP: Final = {
-    "stop stopall unsubscribe cancel end quit optout revoke remove": (
+    "stop stopall unsubscribe cancel end quit optout revoke remove td": (
         "You have stopped our text messages. Reply START to get them again."
     ),
-    "arret désabonner": "Vous ne recevrez plus nos SMS. Répondez START pour les recevoir à nouveau.",
+    "arret arrêter arrêtez désabonner": (
+        "Vous ne recevrez plus nos SMS. Répondez START pour les recevoir à nouveau."
+    ),
     "stopp abmelden": "Sie haben unsere SMS abbestellt. Mit START erhalten Sie sie wieder.",
     "alto baja cancelar": "Hemos cancelado nuestros SMS. Responde START para volver a recibirlos.",
     "parar sair": "Cancelamos os nossos SMS. Responda START para voltar a receber.",
+    "стоп отписаться": "Вы отписались от наших SMS. Чтобы получать их снова, отправьте START.",
     "إيقاف توقف إلغاء": "تم إيقاف رسائلنا. أرسل START لاستلامها مجددا.",
 }
-CONFIRMATIONS: Final = {keyword_of(word): text for words, text in _STOP.items() for word in words.split()}
+_CONFIRMATIONS: Final = {keyword_of(word): text for words, text in _STOP.items() for word in words.split()}
 """The keywords for an opt-out, each with a reply in its language that says how to undo it."""
 _START: Final = frozenset({"start", "unstop"})
-
-
-def subscription_change(
-    answer: str, *, event_id: str, at: datetime, provider: str, phone: str, scope: str = ""
-) -> SubscriptionChange | None:
-    """The opt-out or opt-in in a reply from `phone`; None if the reply is something else.
-
-    The keyword must be the whole text: "please stop by tomorrow" is not an opt-out.
-    """
-    word = keyword_of(answer)
-    if word not in CONFIRMATIONS and word not in _START:
-        return None
-    return SubscriptionChange(
-        event_id=event_id, at=at, provider=provider, address=phone, scope=scope, wanted=word in _START
+_POLITE: Final = frozenset(
+    _words(
+        "please pls plz thanks thank you thx now just ok bitte danke sofort svp stp merci s'il vous plaît "
+        "por favor gracias ya obrigado obrigada пожалуйста спасибо"
     )
+)
+_OUR_TEXTS: Final = "texts?|texting|txts?|messages?|messaging|msgs?|sms"
+_FILLER: Final = re.compile(rf"{_OUR_TEXTS}|me|all|these|the|your|this|it|sending|i|want|to")
+_ABOUT_ORDERS: Final = frozenset({"cancel", "cancelar", "end", "remove", "revoke", "quit", "alto", "td"})
+"""Keywords that can mean something else in a sentence, as in "I want to cancel"."""
+_REQUEST: Final = re.compile(
+    r"(?<!dont )(?<!not )(?<!never )(?<!didnt )(?<!cant )(?<!wont )(?<!did you )"
+    r"(?<!dont want to )(?<!not want to )\b("
+    rf"(stop|quit) (texting|messaging|contacting|spamming)|unsubscribe me|opt me out"
+    rf"|(stop|no more) (sending )?(me )?(all )?(these |the |your )?({_OUR_TEXTS})"
+    r"|(dont|do not|never) (text|message|contact) (me|this number) (again|anymore|any more)"
+    r"|^(dont|do not) (text|message|contact) (me|this number)$"
+    r"|(remove|take) (me|my number) (from|off) (of )?(your|this|the) ((mailing|sms|text) )?list"
+    r")\b"
+)
+"""A request to stop that stays one, whatever else the text says."""
+
+
+def confirmation_of(text: str) -> str | None:
+    """The confirmation for a text that plainly asks to stop, in its language; None for other texts."""
+    return _CONFIRMATIONS.get(_stop_word(text) or "") or (_CONFIRMATIONS["stop"] if _asks(text) else None)
+
+
+def _stop_word(text: str) -> str | None:
+    """The keyword of a text that says nothing else. "Please stop by tomorrow" has none."""
+    words = [word for word in _words(text) if word not in _POLITE]
+    if (joined := "".join(words)) in _CONFIRMATIONS:
+        return joined
+    others = [word for word in words if word not in _CONFIRMATIONS]
+    is_clear = not others or any(re.fullmatch(f"me|{_OUR_TEXTS}", word) for word in others)
+    keywords = [word for word in words if word in _CONFIRMATIONS and (is_clear or word not in _ABOUT_ORDERS)]
+    return keywords[0] if keywords and all(map(_FILLER.fullmatch, others)) else None
+
+
+def _asks(text: str) -> bool:
+    """Whether a longer text contains a request to stop, or has STOP as its first sentence."""
+    first = re.split(r"[.!\n]", text.strip()[:REPLY_CHARACTERS], maxsplit=1)[0]
+    sentence = " ".join(word for word in _words(text) if word not in _POLITE)
+    return _stop_word(first) not in {None, *_ABOUT_ORDERS} or _REQUEST.search(sentence) is not None
+
+
+@dataclass(frozen=True, slots=True)
+class ReplyReader:
+    """Reads the replies that one provider receives. Numbers without a country's code are from `countries`."""
+
+    provider: str
+    advertising_from: Collection[str] = ()
+    countries: Collection[str] = ()
+
+    def events(
+        self, text: str, *, event_id: str, phone: str, to: str | None = None, service: str | None = None
+    ) -> Sequence[SubscriptionChange | NewReply]:
+        """The opt-out or opt-in in a reply. Unless that is all, also the reply, for a person to read.
+
+        `to` is our number, and `service` the provider's name for its pool. If `phone` has several readings,
+        the change applies to each, because the sender's must be among them.
+        """
+        numbers = self.numbers(phone, to)
+        wanted = "".join(word for word in _words(text) if word not in _POLITE) in _START
+        is_keyword = wanted or _stop_word(text) is not None
+        scope = scope_of(self.advertising_from, to, service)
+        changes = [
+            SubscriptionChange(
+                event_id=event_id, at=now(), provider=self.provider, address=one, scope=scope, wanted=wanted
+            )
+            for one in numbers or [phone]  # the user service may know the country
+            if is_keyword or _asks(text)
+        ]
+        if (is_keyword and len(numbers) == 1) or not text.strip():
+            return changes
+        return [*changes, self.kept(text, event_id=event_id, phone=phone, to=to)]
+
+    def kept(self, text: str, *, event_id: str, phone: str, to: str | None) -> NewReply:
+        """The reply in a form that can be stored."""
+        return NewReply(
+            event_id=event_id,
+            at=now(),
+            provider=self.provider,
+            phone=_storable(next(iter(self.numbers(phone, to)), phone), NUMBER_CHARACTERS),
+            to=to and _storable(to, NUMBER_CHARACTERS),
+            text=_storable(text, REPLY_CHARACTERS),
+        )
+
+    def numbers(self, phone: str, to: str | None = None) -> list[str]:
+        """The numbers that `phone` can mean. The country of our own number comes before the others."""
+        ours = [country for one in readings_of(to or "", ()) if (country := country_of(one))]
+        return (ours and readings_of(phone, ours)) or readings_of(phone, self.countries)
+
+
+def _storable(text: str, most: int) -> str:
+    return text.replace("\0", "").strip()[:most]
 
 
 def scope_of(advertising_from: Collection[str], *ours: str | None) -> str:

@@ -40,7 +40,7 @@ async def run(settings: SmsSettings) -> None:
         def make_channel(given: Collaborators) -> SmsChannel:
             return SmsChannel(
                 renderer,
-                make_providers(providers, SmsResources(given.session, settings.public_url, outbound)),
+                make_providers(providers, _resources(settings, given, outbound)),
                 SmsSandboxProvider(receipts_publisher(given.broker, Channel.SMS)),
                 given.users,
                 SmsGuard(given.redis, settings.limits, countries.turned_away),
@@ -55,6 +55,10 @@ async def run(settings: SmsSettings) -> None:
             beside=[partial(_applying_receipts, settings)],
             looks=lambda runtime: [*_looks(settings, providers, runtime), countries.check, rejected.check],
         )
+
+
+def _resources(settings: SmsSettings, given: Collaborators, outbound: Outbound) -> SmsResources:
+    return SmsResources(given.session, settings.public_url, outbound, settings.countries, given.redis)
 
 
 def _looks(settings: SmsSettings, providers: Providers, runtime: ChannelRuntime) -> Sequence[DiagnosticCheck]:
@@ -86,7 +90,7 @@ def _webhooks(
 ) -> Router:
     def webhooks(runtime: NamedDependency[ChannelRuntime]) -> ProviderWebhooks:
         given = runtime.collaborators
-        resources = SmsResources(given.session, settings.public_url, outbound, settings.countries)
+        resources = _resources(settings, given, outbound)
         by_name = open_webhooks(providers.configs, resources)
         return ProviderWebhooks(by_name, receipts_publisher(given.broker, Channel.SMS), rejected)
 

@@ -7,11 +7,12 @@ from typing import Final
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.codes import Priority
-from tidings.contracts.senders import MAX_SENDERS, Senders
+from tidings.contracts.senders import MAX_SENDERS, Senders, fault_of_origin
 from tidings.delivery.providers_file import Providers
 from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.diagnosis.incidents import ENDS, MANY, Incidents
+from tidings.sms.providers.aws.provider import AwsSmsConfig
 from tidings.sms.providers.config import DEFAULT, SmsProviderFields
 
 # https://docs.aws.amazon.com/sms-voice/latest/userguide/sender-id.html
@@ -55,16 +56,26 @@ class UnlistedCountries:
 
 
 def look_at_origins(providers: Providers, countries: Collection[str]) -> Sequence[DiagnosticCheck]:
-    """A check for each provider that sends to such a country."""
+    """A check for each provider that sends to such a country, or whose name cannot be used."""
 
     async def examine(subject: Subject, config: SmsProviderFields) -> Iterable[Finding]:
-        return _names_in(config.origins, countries, subject, "`from` in the providers file")
+        place = "`from` in the providers file"
+        faults = [subject.warning(fault, f"Change {place}") for fault in _faults_in(config)]
+        return faults or _names_in(config.origins, countries, subject, place)
 
     return [
         DiagnosticCheck(subject := Subject(Area.PROVIDERS, name), partial(examine, subject, config))
         for name, config in providers.configs.items()
-        if _without_names(countries) and isinstance(config, SmsProviderFields)
+        if isinstance(config, SmsProviderFields) and (_without_names(countries) or _faults_in(config))
     ]
+
+
+def _faults_in(config: SmsProviderFields) -> list[str]:
+    origins = config.origins.values()
+    faults = [f"`{one}`: {fault}" for one in origins if (fault := fault_of_origin(one))]
+    if isinstance(config, AwsSmsConfig):
+        faults += [f"`{one}`: AWS allows no spaces in a sender" for one in origins if " " in one]
+    return faults
 
 
 def look_at_senders(users: ServiceHttp, countries: Collection[str]) -> Sequence[DiagnosticCheck]:

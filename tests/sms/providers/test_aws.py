@@ -161,7 +161,8 @@ async def test_replies_from_phones():
     }
     async with topic() as (webhook, sign):
         [change] = await webhook.read(sign(answer))
-        assert await webhook.read(sign({**answer, "messageBody": "EXAMPLE"})) == [None]
+        [kept] = await webhook.read(sign({**answer, "messageBody": "EXAMPLE"}))
+    assert kept.text == "EXAMPLE"
     assert (change.address, change.wanted) == (PHONE, False)
 
 

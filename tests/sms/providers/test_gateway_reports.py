@@ -59,6 +59,7 @@ def query_for(notification_id):
         # with the states in jasmin/managers/content.py
         ("jasmin", "DELIVRD", ReceiptKind.DELIVERED),
         ("jasmin", "UNDELIV", ReceiptKind.SOFT_BOUNCE),
+        ("jasmin", "ESME_RINVDSTADR", ReceiptKind.SOFT_BOUNCE),
         ("jasmin", "ESME_ROK", ReceiptKind.ACCEPTED),
     ],
 )
@@ -161,7 +162,7 @@ async def test_replies_become_opt_outs(text, wanted):
     fields = {"msisdn": PHONE.removeprefix("+"), "to": "447700900000", "text": text, "type": "text"}
     [event] = await read(webhook_of("vonage"), f"token={SECRET}", urlencode(fields).encode())
     if wanted is None:
-        assert event is None
+        assert (event.phone, event.text) == (PHONE, text)
         return
     assert isinstance(event, SubscriptionChange)
     assert (event.address, event.wanted) == (PHONE, wanted)

@@ -45,7 +45,7 @@ async def test_kannel_request():
         "username": "tidings",
         "password": SECRET,
         "to": PHONE,
-        "from": "Example",
+        "from": "+447700900000",
         "text": "Καλημέρα & more",
         "charset": "UTF-8",
         "coding": "2",

@@ -39,7 +39,9 @@ async def test_request():
         "To": PHONE,
         "From": "+15005550006",
         "Body": "Ваш код & 417",
-        "StatusCallback": f"{PUBLIC_URL}/webhooks/sms/main?notification={one.message.notification_id}",
+        "StatusCallback": (
+            f"{PUBLIC_URL}/webhooks/sms/main?notification={one.message.notification_id}#rc=5&rp=all"
+        ),
     }
 
 
@@ -166,9 +168,21 @@ async def test_blocked_by_messaging_service():
     ids=str,
 )
 async def test_replies_from_phones(fields, wanted):
-    """STOP and START change the opt-out of the phone; HELP is left to Twilio."""
+    """STOP and START change the opt-out of the phone; other replies are kept."""
     [event] = await read({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", **fields})
-    assert (event and (event.address, event.wanted)) == (None if wanted is None else (PHONE, wanted))
+    if wanted is None:
+        assert (event.text if event else "") == fields["Body"]
+    else:
+        assert (event.address, event.wanted) == (PHONE, wanted)
+
+
+async def test_reply_with_get():
+    """If Twilio calls with GET, the reply is in the signed query."""
+    query = urlencode({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", "Body": "STOP please"})
+    headers = {"x-twilio-signature": signature(SECRET.encode(), f"{URL}?{query}", []).decode()}
+    webhook = open_webhooks({"twilio": TWILIO}, resources())["twilio"]
+    [change] = await webhook.read(WebhookRequest(headers, b"", query))
+    assert (change.address, change.wanted) == (PHONE, False)
 
 
 @pytest.mark.parametrize(

@@ -29,7 +29,7 @@ ENGAGEMENT_LIFETIME = timedelta(days=30)
 _USER, _CATEGORY, _SENDER, _ADDRESS = "u", "c", "s", "a"
 _NOTIFICATION, _DEVICE, _EXPIRES = "n", "d", "x"
 
-_IN_TEXT = re.compile(rf"((?:{UNSUBSCRIBE}|{PREFERENCES})(?:/|%2[Ff]))([A-Za-z0-9_-]{{40,}})")
+_IN_TEXT = re.compile(rf"((?:{UNSUBSCRIBE}|{PREFERENCES})(?:/|%2[Ff]))((?:[A-Za-z0-9_-]|%5[Ff]){{40,}})")
 _BLANK = re.compile("x{40,}")
 
 Shown = TypeVar("Shown")
@@ -124,7 +124,7 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
     """
     if _BLANK.fullmatch(token):
         raise LinkOfTest("The token is from a copy of a message")
-    encoded, secret = read_bytes(secrets, purpose, token)
+    encoded, secret = read_bytes(secrets, purpose, _unescaped(token))
     content = _decoded(encoded)
     if content.user == TEST_USER.bytes:
         raise LinkOfTest("The token is from a test notification, or from a copy of a message")
@@ -183,7 +183,12 @@ def _path(secret: str, purpose: str, link: RecipientLink) -> str:
     else:
         content = _Content(link.user_id.bytes, link.channel, link.category, sealed, link.sender)
         token = sign_bytes(secret, purpose, msgspec.msgpack.encode(content))
-    return f"/{purpose}/{token}"
+    # Some networks change underscores in text messages.
+    return f"/{purpose}/{token.replace('_', '%5F') if _is_by_phone(link.channel) else token}"
+
+
+def _unescaped(token: str) -> str:
+    return re.sub("%5[Ff]", "_", token)
 
 
 def _sealed(secret: str, link: RecipientLink, address: str) -> bytes:
@@ -214,7 +219,7 @@ def _decoded(encoded: bytes) -> _Content:
 
 def _blanked(found: re.Match[str]) -> str:
     try:
-        _decoded(parts_of(found[2])[1])
+        _decoded(parts_of(_unescaped(found[2]))[1])
     except InvalidLink:  # a link of the application's own
         return found[0]
     return found[1] + "x" * len(found[2])

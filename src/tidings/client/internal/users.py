@@ -12,6 +12,7 @@ from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.client.internal.replies import KeptReplies
 from tidings.contracts.audiences import (
     AddressKeysQuery,
     AudienceReach,
@@ -73,6 +74,7 @@ class UsersClient:
 
     def __init__(self, http: ServiceHttp, redis: Redis | None = None) -> None:
         self._http = http
+        self.replies = KeptReplies(http)
         self._redis = redis
         self._redis_breaker = CallBreaker(failures=1, seconds=REDIS_REST_SECONDS)
         self._shared_until = 0.0

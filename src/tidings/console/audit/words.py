@@ -73,6 +73,7 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "suppressions.imported": Phrase("imported addresses to the suppression list"),
     "suppression.extended": Phrase("extended the suppression of an address or device"),
     "suppression.removed": Phrase("removed an address or device from the suppression list"),
+    "reply.deleted": Phrase("deleted a reply to a text message"),
     "template.created": Phrase("created the template", "template"),
     "template.draft_saved": Phrase("saved a draft of", "template"),
     "template.draft_discarded": Phrase("discarded the draft of", "template"),

@@ -58,6 +58,7 @@ GROUPS: Final = (
             ("/people", "People", "users:read"),
             ("/audiences", "Audiences", "users:read"),
             ("/suppressions", "Suppression list", "users:read"),
+            ("/replies", "Replies", "users:read"),
         ),
     ),
     (

@@ -7,6 +7,7 @@ from uuid import UUID
 from msgspec import UNSET, Meta, UnsetType
 
 from tidings.contracts.base import Incoming, Locale, Outgoing
+from tidings.contracts.replies import Reply
 from tidings.contracts.users.devices import PushToken
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
 from tidings.contracts.users.preferences import OptOut, Preferences
@@ -102,6 +103,7 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
     user: User
     removed_tokens: list[dict[str, Any]] = []
     suppressions: list[Suppression] = []
+    replies: list[Reply] = []
     audiences: list[str] = []
     exported_at: datetime
     notifications: list[dict[str, Any]] | UnsetType = UNSET

@@ -11,6 +11,7 @@ from litestar.types import ControllerRouterHandler
 from prometheus_client import Counter
 
 from tidings.contracts.messages import SubscriptionChange
+from tidings.contracts.replies import NewReply
 from tidings.delivery.receipts.publisher import PublishEvents
 from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.delivery.receipts.webhook import (
@@ -85,6 +86,8 @@ class ProviderWebhooks:
 def _kind(event: WebhookEvent | None) -> str:
     if isinstance(event, SubscriptionChange):
         return "subscribed" if event.wanted else "unsubscribed"
+    if isinstance(event, NewReply):
+        return "reply"
     return "ignored" if event is None else event.kind
 
 

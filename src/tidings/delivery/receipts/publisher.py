@@ -8,6 +8,8 @@ import msgspec
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import Receipt, ReceiptKind, ReceiptReport, SubscriptionChange
 from tidings.contracts.queues import RECEIPTS_QUEUES
+from tidings.contracts.replies import NewReply
+from tidings.delivery.receipts.webhook import WebhookEvent
 from tidings.kit.broker.port import Broker, Message
 from tidings.kit.ids import new_id
 from tidings.kit.telemetry import trace_headers
@@ -16,7 +18,7 @@ EVENTS_PER_REPORT = 200
 
 T = TypeVar("T")
 PublishReceipts = Callable[[Sequence[Receipt]], Awaitable[None]]
-PublishEvents = Callable[[Sequence[Receipt | SubscriptionChange]], Awaitable[None]]
+PublishEvents = Callable[[Sequence[WebhookEvent]], Awaitable[None]]
 
 
 def receipts_publisher(broker: Broker, channel: Channel) -> PublishEvents:
@@ -25,7 +27,7 @@ def receipts_publisher(broker: Broker, channel: Channel) -> PublishEvents:
     If they are not, it raises `BrokerUnavailable`, and the sender must send them again.
     """
 
-    async def publish(events: Sequence[Receipt | SubscriptionChange]) -> None:
+    async def publish(events: Sequence[WebhookEvent]) -> None:
         headers = trace_headers()
         receipts = [event for event in events if isinstance(event, Receipt)]
         accepted = [receipt for receipt in receipts if receipt.kind is ReceiptKind.ACCEPTED]
@@ -33,9 +35,11 @@ def receipts_publisher(broker: Broker, channel: Channel) -> PublishEvents:
         changes = [event for event in events if isinstance(event, SubscriptionChange)]
         reports = [ReceiptReport(receipts=chunk) for chunk in _chunks(others)]
         reports += [ReceiptReport(receipts=[], accepted=chunk) for chunk in _chunks(accepted)]
-        # Processes of an earlier release would ignore the field. With this schema, they dead-letter the
+        # Processes of an earlier release would ignore these fields. With these schemas, they dead-letter the
         # message.
         reports += [ReceiptReport(schema=2, receipts=[], subscriptions=chunk) for chunk in _chunks(changes)]
+        replies = [event for event in events if isinstance(event, NewReply)]
+        reports += [ReceiptReport(schema=3, receipts=[], replies=chunk) for chunk in _chunks(replies)]
         if reports:
             messages = [Message(str(new_id()), msgspec.json.encode(report), headers) for report in reports]
             await broker.publish(RECEIPTS_QUEUES[channel], messages)

@@ -8,6 +8,7 @@ from typing import Any, Protocol, TypeVar, runtime_checkable
 import msgspec
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
+from tidings.contracts.replies import NewReply
 from tidings.kit.errors import Malformed
 from tidings.kit.ids import now
 
@@ -17,7 +18,7 @@ OLDEST = timedelta(days=3)
 rejected, because the consumer would not recognise them as repeated."""
 EARLIEST_CLOCK = timedelta(minutes=5)
 
-WebhookEvent = Receipt | SubscriptionChange
+WebhookEvent = Receipt | SubscriptionChange | NewReply
 
 T = TypeVar("T")
 

@@ -93,6 +93,7 @@ class ReceiptsConsumer:
         self._rules = rules
         self._memory = memory
         self._addresses = AddressNotes(users, memory, rules.suppressions)
+        self._replies = users.replies
         self._ledger = ledger
         self._reporter = reporter
         self._quotes = quotes
@@ -106,6 +107,8 @@ class ReceiptsConsumer:
             await self._apply([*report.receipts, *report.accepted])
             for change in sorted(report.subscriptions, key=attrgetter("at")):
                 await self._addresses.note_subscription(change)
+            for reply in report.replies:
+                await self._replies.add(reply)
         except (RemoteUnavailable, BrokerUnavailable) as error:
             log.warning("receipts_wait", error=str(error))
             return Delay(NEIGHBOUR_DOWN_SECONDS, counted=False)

@@ -31,8 +31,10 @@ from tidings.contracts.callbacks import (
     PutCallbackEndpoint,
     Recovered,
     Recovery,
+    ReplyCallback,
 )
 from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.replies import Reply
 from tidings.gateway.callbacks import signing
 from tidings.kit.http.webhooks import DescribedWebhook
 
@@ -145,6 +147,23 @@ WEBHOOKS = {
         ),
         events=tuple(event for event in EventType if event.startswith("broadcast.")),
         types=(BroadcastNews,),
+        taken=_TAKEN,
+    ),
+    "replyEvent": DescribedWebhook(
+        summary="A phone sent a reply that a person should read",
+        example=ReplyCallback(
+            type=EventType.REPLY_RECEIVED,
+            timestamp=AT,
+            data=Reply(
+                id=UUID("01990c3e-7c55-7d02-8b1f-5a0c9e2d4f62"),
+                phone="+447900900123",
+                text="Cancel my order",
+                provider="twilio",
+                received_at=AT,
+            ),
+        ),
+        events=(EventType.REPLY_RECEIVED,),
+        types=(Reply,),
         taken=_TAKEN,
     ),
     "callbackEndpointEvent": DescribedWebhook(

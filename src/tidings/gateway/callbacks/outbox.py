@@ -18,9 +18,12 @@ from tidings.contracts.callbacks import (
     EventType,
     NotificationCallback,
     NotificationNews,
+    ReplyCallback,
 )
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import RecordedRecipient, StatusEvent
+from tidings.contracts.replies import Reply
+from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.outbox.id_spans import span_of
 from tidings.gateway.outbox.recipients import RECIPIENT
@@ -28,6 +31,7 @@ from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
 
 _STATES: Final = {status: EventType(f"notification.{status}") for status in Status if status.settled}
+_BY_PHONE: Final = [channel for channel, fields in ADDRESS_FIELDS.items() if fields.address == "phone"]
 _REMARKS: Final = {
     Reason.DEFERRED: EventType.DEFERRED,
     Reason.COMPLAINED: EventType.COMPLAINED,
@@ -97,6 +101,17 @@ class CallbackOutbox:
         # Such events are rare, so this also finds endpoints that were just added through another gateway.
         rows = await connection.fetch(_OF_BROADCASTS, owner, [EventType.EVERY, event], news.channel)
         await _add(connection, [Posting(new_id(), row["id"], event_id, event, None, body) for row in rows])
+
+    async def record_replies(self, connection: Connection, replies: Sequence[Reply]) -> None:
+        """Store replies from phones. They belong to no API key, so all keys that can read them get them."""
+        event = EventType.REPLY_RECEIVED
+        endpoints = await connection.fetch(_OF_READERS, [EventType.EVERY, event], _BY_PHONE, now())
+        for reply in replies:
+            body = msgspec.json.encode(ReplyCallback(type=event, timestamp=reply.received_at, data=reply))
+            await _add(
+                connection, [Posting(new_id(), row["id"], reply.id, event, None, body) for row in endpoints]
+            )
+            self._written = True
 
     def announce(self) -> None:
         """Wake the dispatcher after the transaction that recorded events was committed."""
@@ -234,6 +249,12 @@ where owner = $1 and id <> $2 and status = 'active' and events && $3::text[]
 _OF_BROADCASTS = """
 select id from callback_endpoints
 where owner = $1 and events && $2::text[] and (channels = '{}' or $3 = any(channels))
+"""
+_OF_READERS = """
+select e.id from callback_endpoints e join api_keys k on k.id::text = e.owner
+where e.events && $1::text[] and (e.channels = '{}' or e.channels && $2::text[])
+    and k.scopes && array['*', 'users:read'] and not k.sandbox
+    and k.revoked_at is null and (k.expires_at is null or k.expires_at > $3)
 """
 _DROP = """
 delete from callback_deliveries where id = any(array(

@@ -49,3 +49,4 @@ create index broadcast_recipients_cancelled on broadcast_recipients (cancelled_b
 -- Users who are skipped because another recipient holds their address.
 create index broadcast_recipients_sharing on broadcast_recipients (broadcast_id, shared_address)
     where shared_address is not null;
+create index callback_deliveries_of_replies on callback_deliveries (event_id) where type = 'reply.received';

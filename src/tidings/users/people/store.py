@@ -22,6 +22,7 @@ from tidings.users.people.erasures import add_erasure
 from tidings.users.people.filters import remove_from_filters
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.rules import merged
+from tidings.users.replies.store import replies_of
 from tidings.users.validation import normal_token
 
 USER = Resource("user", code="unknown_user")
@@ -257,10 +258,12 @@ class UserStore:
             digests = [sha256(normal_token(token).encode()).digest() for token in tokens]
             suppressions = await connection.fetch(SELECT_SUPPRESSIONS, user.email, digests, user.phone)
             lists = await connection.fetch(SELECT_LISTS, user_id)
+            replies = await replies_of(connection, user_id, user.phone)
         found = {
             "user": user,
             "removed_tokens": removed,
             "suppressions": [dict(row) for row in suppressions],
+            "replies": replies,
             "audiences": [row["id"] for row in lists],
             "exported_at": now(),
         }

@@ -169,7 +169,7 @@ def _events(message: TwilioMessage, callback: str, *, is_blocked: bool) -> Itera
             target: EventTarget | None, status: str = status, error: tuple[int, str] | None = error
         ) -> tuple[str, EventPosting] | None:
             message.status, message.error = status, error
-            url = callback or (target.url if target and message.service_sid else "")
+            url = callback.partition("#")[0] or (target.url if target and message.service_sid else "")
             return (url, signed(url, status_fields(message))) if url else None
 
         yield SmsEvent(

@@ -4,17 +4,16 @@ Sources: https://docs.aws.amazon.com/sms-voice/latest/userguide/configuration-se
 https://docs.aws.amazon.com/sms-voice/latest/userguide/two-way-sms-payload.html
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Final
 from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
+from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.receipts.sns import SnsMessage, SnsVerifier
 from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, moment, words
-from tidings.kit.ids import now
-from tidings.sms.answers import scope_of, subscription_change
+from tidings.sms.answers import ReplyReader
 from tidings.sms.providers.aws.provider import NOTIFICATION, AwsSmsConfig
 from tidings.sms.providers.resources import SmsResources
 
@@ -56,10 +55,10 @@ class _Event(msgspec.Struct, frozen=True, rename="camel"):
 class AwsSmsWebhook:
     """Reads the topic's messages, and confirms the subscription when Amazon asks for it."""
 
-    def __init__(self, name: str, verifier: SnsVerifier, advertising_from: Collection[str]) -> None:
+    def __init__(self, name: str, verifier: SnsVerifier, replies: ReplyReader) -> None:
         self._name = name
         self._verifier = verifier
-        self._advertising_from = advertising_from
+        self._replies = replies
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
         """Verify the SNS message, then read its event."""
@@ -70,7 +69,14 @@ class AwsSmsWebhook:
         if message.type != "Notification":
             return [None]
         event = decoded(message.message, _Event)
-        return [self._answer(event) if event.origination_number else self._receipt(event)]
+        if not event.origination_number:
+            return [self._receipt(event)]
+        return self._replies.events(
+            event.message_body,
+            event_id=event.inbound_message_id or message.message_id,
+            phone=event.origination_number,
+            to=event.destination_number,
+        )
 
     def _receipt(self, event: _Event) -> Receipt | None:
         kind, notification_id = _kind(event), _uuid(event.context.get(NOTIFICATION, ""))
@@ -88,16 +94,6 @@ class AwsSmsWebhook:
             detail=words(event.event_type, event.message_status_description, paid),
         )
 
-    def _answer(self, event: _Event) -> SubscriptionChange | None:
-        return subscription_change(
-            event.message_body,
-            event_id=event.inbound_message_id,
-            at=now(),
-            provider=self._name,
-            phone=event.origination_number or "",
-            scope=scope_of(self._advertising_from, event.destination_number),
-        )
-
 
 _ABOUT_THE_NUMBER: Final = frozenset({ReceiptKind.DELIVERED, ReceiptKind.HARD_BOUNCE})
 
@@ -107,7 +103,7 @@ def open_webhook(name: str, config: AwsSmsConfig, resources: SmsResources) -> Aw
     if config.topic_arn is None:
         return None
     verifier = SnsVerifier(config.topic_arn, resources.outbound, config.certificate_url_prefix)
-    return AwsSmsWebhook(name, verifier, config.advertising_from)
+    return AwsSmsWebhook(name, verifier, ReplyReader(name, config.advertising_from, resources.countries))
 
 
 def _kind(event: _Event) -> ReceiptKind | None:

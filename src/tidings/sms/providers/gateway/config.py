@@ -1,7 +1,7 @@
 """The settings of a gateway: its request, the meaning of its responses, and its delivery reports."""
 
 from collections.abc import Iterator
-from typing import Annotated, Any, Final, Literal
+from typing import Annotated, Any, ClassVar, Final, Literal
 
 import msgspec
 from msgspec import Meta
@@ -42,15 +42,27 @@ class Rejections(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_field
     unclear: Conditions = []
 
 
+class FieldIs(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A field of a webhook, and its value or a list of allowed values."""
+
+    field: Path
+    is_: Value | list[Value] = msgspec.field(name="is")
+
+
 class Replies(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """The fields of a text message from a phone to your number, so that STOP becomes an opt-out.
 
-    `to` contains your number, which `advertising_from` needs.
+    `to` contains your number, which `advertising_from` needs. `from` can list several fields, of which the
+    first with a value counts. `when` tells replies from other requests. If `utf16` applies, the text is in
+    the field `hex`.
     """
 
-    from_: Path = msgspec.field(name="from")
+    from_: Path | list[Path] = msgspec.field(name="from")
     text: Path
     to: Path | None = None
+    when: FieldIs | None = None
+    utf16: FieldIs | None = None
+    hex: Path | None = None
 
 
 class Reports(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -58,7 +70,8 @@ class Reports(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
     The URL for each text message, `{{report_url}}`, contains a token that is made from `secret`. If the
     gateway has one URL for all reports, that URL ends in `?token=` and the secret, and `id` is the field with
-    `{{id}}`. With `signature_header`, this header contains the HMAC-SHA256 of the body instead.
+    `{{id}}`. With `signature_header`, this header contains the HMAC-SHA256 of `signed` instead.
+    `message_id` is the field with the gateway's own id, if reports contain nothing else.
 
     A `wrong_number` is only suppressed if `to` names the field that contains it. `response` is the body that
     the gateway expects from us.
@@ -70,10 +83,13 @@ class Reports(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     failed: Value | list[Value] = []
     wrong_number: Value | list[Value] = []
     delayed: Value | list[Value] = []
+    sent: Value | list[Value] = []
     details: list[Path] = []
     id: Path | None = None
+    message_id: Path | None = None
     to: Path | None = None
     signature_header: str | None = None
+    signed: Annotated[str, Meta(pattern=r"\{\{body\}\}")] = "{{body}}"
     response: str = ""
     replies: Replies | None = None
 
@@ -84,6 +100,8 @@ class GatewayConfig(SmsProviderFields, frozen=True, kw_only=True, tag="http"):
     Only a response that meets `accepted` counts as a success, because many gateways respond with 200
     although they sent nothing. `check_url` sends nothing, and responds with 2xx if the credentials are valid.
     """
+
+    simulator_path: ClassVar[str] = "/sms/gateway"
 
     url: Url
     method: Literal["GET", "POST", "PUT"] | None = None
@@ -121,6 +139,8 @@ class GatewayConfig(SmsProviderFields, frozen=True, kw_only=True, tag="http"):
             yield '`{{coding}}` needs the field `coding`, such as `{gsm = "0", unicode = "2"}`'
         if "report_url" in used and self.reports is None:
             yield "`{{report_url}}` needs the table `reports`"
+        if self.reports and self.reports.message_id and self.message_id is None:
+            yield "`message_id` in `reports` needs the field `message_id`, which finds the id in the response"
         if self.form is not None and self.json is not None:
             yield "a request has either `form` or `json`"
         if any(placeholders([self.headers, self.url.split("/")[2]])):

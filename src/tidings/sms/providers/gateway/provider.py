@@ -13,7 +13,7 @@ import msgspec
 from yarl import URL
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import Proven
+from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.http_provider import (
     JSON,
     AcceptedMessage,
@@ -21,7 +21,7 @@ from tidings.delivery.http_provider import (
     ApiRequest,
     RejectedMessage,
 )
-from tidings.delivery.outcome import Refused
+from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.kit.gsm import encoded, length_of
 from tidings.kit.ids import now
 from tidings.kit.outbound import exact_url
@@ -29,6 +29,7 @@ from tidings.sms.composed_sms import OutboundSms
 from tidings.sms.providers.config import origin_of
 from tidings.sms.providers.gateway.conditions import ResponseBody, as_text, is_success, listed
 from tidings.sms.providers.gateway.config import Conditions, GatewayConfig
+from tidings.sms.providers.gateway.references import References
 from tidings.sms.providers.gateway.reports import report_url
 from tidings.sms.providers.gateway.templates import filled, filled_url, placeholders
 from tidings.sms.providers.http import HttpSmsProvider, accepted, seconds_left
@@ -36,6 +37,9 @@ from tidings.sms.providers.resources import SmsResources
 
 LONGEST_SECONDS: Final = 72 * 3600
 """How long networks usually try to deliver a text message."""
+
+SHORTEST_TTL: Final = 20
+"""Vonage rejects fewer seconds."""
 
 _FORM: Final = {"Content-Type": "application/x-www-form-urlencoded"}
 _OWNERS: Final = {
@@ -48,6 +52,7 @@ _OWNERS: Final = {
     "unavailable": ErrorOwner.OUTAGE,
     "unclear": ErrorOwner.AMBIGUOUS,
 }
+_WITH_CURRENCY: Final = re.compile(r"[A-Z]{3} [0-9.]{1,12}")
 _SECRET: Final = re.compile(r"pass|pwd|secret|token|key|auth|sign", re.IGNORECASE)
 
 
@@ -67,6 +72,15 @@ class GatewayProvider(HttpSmsProvider):
         )
         self._config = config
         self._webhook_url = resources.webhook_url(name)
+        by_reference = config.reports and config.reports.message_id
+        self._references = References(resources.redis, name) if by_reference and resources.redis else None
+
+    async def send(self, outbound: OutboundSms, before_body: BeforeBody) -> Answer:
+        """Send the text message, and remember the gateway's id if its reports need it."""
+        answer = await super().send(outbound, before_body)
+        if self._references and isinstance(answer, ProviderAccepted) and answer.provider_ref:
+            await self._references.note(answer.provider_ref, outbound.message.notification_id)
+        return answer
 
     def _request(self, outbound: OutboundSms) -> ApiRequest:
         config, values = self._config, self._values(outbound)
@@ -126,6 +140,7 @@ class GatewayProvider(HttpSmsProvider):
             "hex": encoded(text).hex(),
             "id": str(notification_id),
             "seconds": str(seconds),
+            "milliseconds": str(max(seconds, SHORTEST_TTL) * 1000),
             "minutes": str(ceil(seconds / 60)),
         }
         if config.coding is not None:
@@ -136,7 +151,10 @@ class GatewayProvider(HttpSmsProvider):
 
     def _secrets_in(self, config: GatewayConfig) -> Iterator[str]:
         """Values that must not appear in errors, although gateways may repeat them."""
-        yield from self._headers.values()
+        for header in self._headers.values():
+            yield header
+            if " " in header and ";" not in header:  # the key in `Bearer KEY`
+                yield header.split(maxsplit=1)[-1]
         for table in (config.query, config.form or {}, config.json or {}):
             for name, value in table.items():
                 if _SECRET.search(name) and isinstance(value, str) and not any(placeholders(value)):
@@ -150,7 +168,7 @@ def _total(prices: Sequence[str]) -> str | None:
     try:
         return f"{sum(map(Decimal, prices)):f}" if prices else None
     except ArithmeticError:
-        return None
+        return prices[0] if len(prices) == 1 and _WITH_CURRENCY.fullmatch(prices[0]) else None
 
 
 def _applies(conditions: Conditions, response: ResponseBody) -> bool:

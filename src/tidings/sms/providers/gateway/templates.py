@@ -9,8 +9,22 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final
 from urllib.parse import quote
 
-PLACEHOLDERS: Final = frozenset(
-    {"to", "digits", "from", "text", "hex", "coding", "id", "minutes", "seconds", "report_url"}
+NUMBERS: Final = frozenset({"minutes:number", "seconds:number"})
+"""Placeholders that become a JSON number if they are the whole value."""
+PLACEHOLDERS: Final = NUMBERS.union(
+    (
+        "to",
+        "digits",
+        "from",
+        "text",
+        "hex",
+        "coding",
+        "id",
+        "minutes",
+        "seconds",
+        "milliseconds",
+        "report_url",
+    )
 )
 
 _PLACEHOLDER: Final = re.compile(r"\{\{([^{}]*)\}\}")
@@ -19,7 +33,8 @@ _PLACEHOLDER: Final = re.compile(r"\{\{([^{}]*)\}\}")
 def filled(value: Any, values: Mapping[str, str]) -> Any:  # noqa: ANN401 - whatever JSON can hold
     """The same value with its placeholders replaced, also in lists and objects."""
     if isinstance(value, str):
-        return _replaced(value, values, str)
+        whole, text = _PLACEHOLDER.fullmatch(value), _replaced(value, values, str)
+        return int(text) if whole and whole[1].strip() in NUMBERS else text
     if isinstance(value, Mapping):
         return {name: filled(part, values) for name, part in value.items()}
     return [filled(part, values) for part in value] if isinstance(value, list) else value
@@ -40,4 +55,4 @@ def placeholders(value: Any) -> Iterator[str]:  # noqa: ANN401 - as above
 
 
 def _replaced(template: str, values: Mapping[str, str], encode: Callable[[str], str]) -> str:
-    return _PLACEHOLDER.sub(lambda found: encode(values[found[1].strip()]), template)
+    return _PLACEHOLDER.sub(lambda found: encode(values[found[1].strip().removesuffix(":number")]), template)

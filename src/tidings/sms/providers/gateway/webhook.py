@@ -3,14 +3,15 @@
 import hmac
 import re
 from base64 import b64encode
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 from urllib.parse import parse_qsl
 from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
+from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.receipts.webhook import (
     Forged,
     WebhookEvent,
@@ -20,15 +21,16 @@ from tidings.delivery.receipts.webhook import (
 )
 from tidings.kit.errors import Malformed
 from tidings.kit.ids import now
-from tidings.kit.phone_numbers import normal_phone
-from tidings.sms.answers import scope_of, subscription_change
+from tidings.sms.answers import ReplyReader
 from tidings.sms.providers.gateway.conditions import as_text, listed, texts_at
-from tidings.sms.providers.gateway.config import GatewayConfig, Replies, Reports
+from tidings.sms.providers.gateway.config import FieldIs, GatewayConfig, Replies, Reports
+from tidings.sms.providers.gateway.references import References
 from tidings.sms.providers.gateway.reports import NOTIFICATION, TOKEN, token_for
 from tidings.sms.providers.resources import SmsResources
 
 Report = Mapping[str, Any]
 
+_SIGNED_PART = re.compile(rb"\{\{([^{}]+)\}\}")
 _SMPP_TEXT = re.compile(r"\btext:.*", re.IGNORECASE | re.DOTALL)
 """An SMPP receipt ends with the first 20 characters of the message, which may cut a secret anywhere."""
 
@@ -36,10 +38,14 @@ _SMPP_TEXT = re.compile(r"\btext:.*", re.IGNORECASE | re.DOTALL)
 class GatewayWebhook:
     """Reads reports from the query, a form or JSON. Gateways send them as GET or POST."""
 
-    def __init__(self, name: str, reports: Reports, advertising_from: Collection[str]) -> None:
+    def __init__(self, name: str, config: GatewayConfig, reports: Reports, resources: SmsResources) -> None:
         self._name = name
         self._reports = reports
-        self._advertising_from = advertising_from
+        self._reader = ReplyReader(name, config.advertising_from, resources.countries)
+        self._own = {one.removeprefix("+") for one in config.origins.values()}
+        self._references = References(resources.redis, name) if resources.redis else None
+        senders = listed(reports.replies.from_) if reports.replies else []
+        self._batch_paths = [reports.status, *senders]
 
     def response_to(self, _request: WebhookRequest) -> WebhookResponse:
         """The body that the gateway expects."""
@@ -49,7 +55,16 @@ class GatewayWebhook:
         """Verify the token or signature, then read each report."""
         query = dict(parse_qsl(request.query))
         certain = self._verified(request, query)
-        return [self._event({**query, **report}, certain) for report in _reports_in(request.body)]
+        reports = [{**query, **one} for body in _reports_in(request.body) for one in self._each_of(body)]
+        with_state = [one for one in reports if _first(one, self._reports.status)]
+        references = [_first(one, self._reports.message_id) for one in with_state]
+        known = await self._references.find(list(filter(None, references))) if self._references else {}
+        return [event for one in reports for event in self._events(one, certain, known) or (None,)]
+
+    def _each_of(self, body: Report) -> Sequence[Report]:
+        """The reports of a batch, each in a body of its own."""
+        batches = (_split(body, path.split(".")) for path in self._batch_paths)
+        return max(batches, key=len)
 
     def _verified(self, request: WebhookRequest, query: Mapping[str, str]) -> UUID | None:
         """The only notification that the request may be about; None if it may be about any.
@@ -60,7 +75,9 @@ class GatewayWebhook:
         secret = self._reports.secret
         if self._reports.signature_header is not None:
             shown = request.headers.get(self._reports.signature_header.lower(), "")
-            if not _is_signature(shown, hmac.digest(secret.encode(), request.body, "sha256")):
+            if not _is_signature(
+                shown, hmac.digest(secret.encode(), _signed(self._reports.signed, request), "sha256")
+            ):
                 raise Forged("The signature does not match the body. Compare the `secret` with the gateway's")
             return None
         token, notification_id = query.get(TOKEN, "").encode(), _uuid(query.get(NOTIFICATION))
@@ -70,14 +87,24 @@ class GatewayWebhook:
             return None
         raise Forged("The URL has no valid token: it must end in `?token=` and the `secret` of `reports`")
 
-    def _event(self, report: Report, certain: UUID | None) -> WebhookEvent | None:
+    def _events(
+        self, report: Report, certain: UUID | None, known: Mapping[str, UUID]
+    ) -> Sequence[WebhookEvent]:
+        """A receipt if the request has a state and names a notification. Otherwise it may be a reply."""
         reports, replies = self._reports, self._reports.replies
         status = _first(report, reports.status)
-        if replies is not None and status is None:
-            return self._answer(report, replies)
-        notification_id = certain or _uuid(_first(report, reports.id))
-        if notification_id is None or status is None:
-            return None
+        about = (
+            certain
+            or _uuid(_first(report, reports.id))
+            or known.get(_first(report, reports.message_id) or "")
+        )
+        receipts = [self._receipt(report, about, status)] if about and status is not None else []
+        if replies is None or not (_fits(report, replies.when) if replies.when else not receipts):
+            return receipts
+        return self._reply(report, replies, trusted=certain is None)
+
+    def _receipt(self, report: Report, notification_id: UUID, status: str) -> Receipt:
+        reports = self._reports
         details = [_first(report, path) for path in (reports.status, *reports.details)]
         return Receipt(
             event_id=f"{notification_id}:{status}",
@@ -85,31 +112,71 @@ class GatewayWebhook:
             notification_id=notification_id,
             at=now(),
             provider=self._name,
-            address=_phone(_first(report, reports.to)),
+            address=next(iter(self._reader.numbers(_first(report, reports.to) or "")), None),
             detail=words(*(_without_text(one) for one in details if one)),
         )
 
-    def _answer(self, report: Report, replies: Replies) -> SubscriptionChange | None:
-        number, text, at = _phone(_first(report, replies.from_)), _first(report, replies.text) or "", now()
-        if number is None:
-            return None
-        event_id = f"{number}:{text}:{at:%Y%m%dT%H%M}"  # a gateway that gets no response repeats the request
-        scope = scope_of(self._advertising_from, _first(report, replies.to))
-        return subscription_change(
-            text, event_id=event_id, at=at, provider=self._name, phone=number, scope=scope
+    def _reply(self, report: Report, replies: Replies, *, trusted: bool) -> Sequence[WebhookEvent]:
+        """The events of a reply. The token of one text message is not `trusted` with opt-outs."""
+        phone = next(filter(None, (_first(report, path) for path in listed(replies.from_))), "").strip()
+        text, to = _text_of(report, replies), _first(report, replies.to)
+        # Some reports repeat our sender and our text, which may contain a secret.
+        if not text or phone.removeprefix("+") in self._own:
+            return []
+        event_id = (
+            f"{phone}:{text}:{now():%Y%m%dT%H%M}"  # a gateway that gets no response repeats the request
         )
+        if trusted:
+            return self._reader.events(text, event_id=event_id, phone=phone, to=to)
+        return [self._reader.kept(text, event_id=event_id, phone=phone, to=to)]
 
     def _kind(self, status: str) -> ReceiptKind:
         """The kind of a report. Any other state still shows that the gateway has the text message."""
         reports = self._reports
         kinds = (
+            (reports.sent, ReceiptKind.ACCEPTED),
             (reports.delivered, ReceiptKind.DELIVERED),
             (reports.wrong_number, ReceiptKind.HARD_BOUNCE),
             (reports.failed, ReceiptKind.SOFT_BOUNCE),
             (reports.delayed, ReceiptKind.DEFERRED),
         )
-        known = (kind for values, kind in kinds if status in map(as_text, listed(values)))
+        known = (kind for values, kind in kinds if any(_is_state(status, one) for one in listed(values)))
         return next(known, ReceiptKind.ACCEPTED)
+
+
+def _is_state(status: str, value: object) -> bool:
+    text = as_text(value) or ""
+    return status.startswith(text[:-1]) if text.endswith("*") else status == text
+
+
+def _split(value: Any, path: Sequence[str]) -> list[Any]:  # noqa: ANN401 - any JSON
+    """One copy of the value for each element of the first list on the path, with only that element."""
+    if isinstance(value, list):
+        return [[one] for one in value] if path and path[0] in {"*", "0"} and value else [value]
+    if isinstance(value, dict) and path and path[0] in value:
+        return [{**value, path[0]: one} for one in _split(value[path[0]], path[1:])]
+    return [value]
+
+
+def _fits(report: Report, condition: FieldIs) -> bool:
+    return _first(report, condition.field) in map(as_text, listed(condition.is_))
+
+
+def _text_of(report: Report, replies: Replies) -> str | None:
+    if replies.utf16 and _fits(report, replies.utf16) and (encoded := _first(report, replies.hex)):
+        with suppress(ValueError):
+            return bytes.fromhex(encoded).decode("utf-16-be", errors="replace")
+    return _first(report, replies.text)
+
+
+def _signed(template: str, request: WebhookRequest) -> bytes:
+    """The bytes that the gateway signs. Each placeholder is `body` or the name of a header."""
+
+    def part(found: re.Match[bytes]) -> bytes:
+        name = found[1].decode().strip().lower()
+        return request.body if name == "body" else request.headers.get(name, "").encode()
+
+    return _SIGNED_PART.sub(part, template.encode())
 
 
 def _reports_in(body: bytes) -> Iterator[Report]:
@@ -143,14 +210,6 @@ def _first(report: Report, path: str | None) -> str | None:
     return next(iter(texts_at(report, path)), None) if path else None
 
 
-def _phone(text: str | None) -> str | None:
-    """The number in our form. Many gateways leave out the plus sign."""
-    try:
-        return normal_phone(f"+{text.strip().lstrip('+')}") if text else None
-    except ValueError:
-        return None
-
-
 def _uuid(text: str | None) -> UUID | None:
     try:
         return UUID(text) if text else None
@@ -158,9 +217,9 @@ def _uuid(text: str | None) -> UUID | None:
         return None
 
 
-def open_webhook(name: str, config: GatewayConfig, _resources: SmsResources) -> GatewayWebhook | None:
+def open_webhook(name: str, config: GatewayConfig, resources: SmsResources) -> GatewayWebhook | None:
     """The webhook, if the gateway sends reports."""
-    return GatewayWebhook(name, config.reports, config.advertising_from) if config.reports else None
+    return GatewayWebhook(name, config, config.reports, resources) if config.reports else None
 
 
 def _without_text(detail: str) -> str:

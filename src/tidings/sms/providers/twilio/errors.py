@@ -13,10 +13,10 @@ OPTED_OUT: Final = 21610
 WRONG_NUMBERS: Final = frozenset({21211, 21217, 21614, 21635})
 """The number is not valid, or belongs to a landline."""
 
-_OUT_OF_REACH: Final = frozenset({21408, 21606, 21608, 21612, 21659, 21703})
+_OUT_OF_REACH: Final = frozenset({21408, 21608, 21612, 21659, 21703})
 """The account or the sender cannot reach this number or its country. Other numbers are not affected."""
 _REJECTED_SENDERS: Final = frozenset(
-    {21212, 21601, 21603, 21607, 21616, 21657, 21660, 21701, 21702, 21704, 21705, 21709, 21711}
+    {21212, 21601, 21603, 21606, 21607, 21616, 21657, 21660, 21701, 21702, 21704, 21705, 21709, 21711}
 )
 _SPENT: Final = frozenset({30454, 63038})
 """The account has reached its limit of text messages, for example those of a trial within 24 hours."""

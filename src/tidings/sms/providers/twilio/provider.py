@@ -29,6 +29,8 @@ from tidings.sms.providers.twilio.errors import rejection
 
 NOTIFICATION: Final = "notification"
 """The parameter with our id in the address for status callbacks."""
+RETRIES: Final = "#rc=5&rp=all"
+"""Without this, Twilio does not repeat a callback that gets an error, for example during a restart."""
 LONGEST_SECONDS: Final = 36_000
 """The longest and default time in Twilio's queue: https://www.twilio.com/docs/api/errors/90007"""
 
@@ -108,4 +110,4 @@ class TwilioProvider(HttpSmsProvider):
         """Our address for reports. Twilio would reject the request because of an address on this machine."""
         if self._url.scheme == "https" and fault_of_link(self._webhook_url):
             return None
-        return f"{self._webhook_url}?{NOTIFICATION}={outbound.message.notification_id}"
+        return f"{self._webhook_url}?{NOTIFICATION}={outbound.message.notification_id}{RETRIES}"

@@ -11,7 +11,7 @@ from typing import Final
 from urllib.parse import parse_qs, parse_qsl, urlsplit
 from uuid import UUID
 
-from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
+from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.receipts.webhook import (
     Forged,
     WebhookEvent,
@@ -21,7 +21,7 @@ from tidings.delivery.receipts.webhook import (
 )
 from tidings.kit.ids import now
 from tidings.kit.phone_numbers import country_of, normal_phone
-from tidings.sms.answers import CONFIRMATIONS, keyword_of, scope_of, subscription_change
+from tidings.sms.answers import ReplyReader, confirmation_of, keyword_of
 from tidings.sms.providers.resources import SmsResources
 from tidings.sms.providers.twilio.errors import OPTED_OUT, WRONG_NUMBERS, explained
 from tidings.sms.providers.twilio.provider import NOTIFICATION, TwilioConfig
@@ -48,7 +48,7 @@ class TwilioWebhook:
     def __init__(self, name: str, config: TwilioConfig, resources: SmsResources) -> None:
         self._name = name
         self._token = config.auth_token.encode()
-        self._advertising_from = config.advertising_from
+        self._replies = ReplyReader(name, config.advertising_from, resources.countries)
         self._countries = resources.countries
         self._url = resources.webhook_url(name)
 
@@ -56,9 +56,9 @@ class TwilioWebhook:
         """Verify the signature, then read the status or the reply from a phone."""
         form = parse_qsl(request.body.decode(errors="replace"), keep_blank_values=True)
         self._verify(request, form)
-        fields = dict(form)
+        fields = _fields(request)
         if "Body" in fields or "MessageStatus" not in fields:
-            return [self._answer(fields)]
+            return self._answer(fields) or [None]
         notification_id = _uuid(parse_qs(request.query).get(NOTIFICATION, [""])[0])
         return list(self._status(fields, notification_id)) or [None] if notification_id else [None]
 
@@ -67,11 +67,11 @@ class TwilioWebhook:
 
         The reply is paid for, and no limit counts it, so only the listed countries get one.
         """
-        fields = dict(parse_qsl(request.body.decode(errors="replace")))
-        word = keyword_of(fields.get("Body", ""))
-        is_ours = word in CONFIRMATIONS and word not in _CONFIRMED and "OptOutType" not in fields
+        fields = _fields(request)
+        confirmation = confirmation_of(text := fields.get("Body", ""))
+        is_ours = confirmation and keyword_of(text) not in _CONFIRMED and "OptOutType" not in fields
         confirms = is_ours and _country(fields.get("From", "")) in self._countries
-        message = f"<Message>{CONFIRMATIONS[word]}</Message>" if confirms else ""
+        message = f"<Message>{confirmation}</Message>" if confirms else ""
         return WebhookResponse(f"<Response>{message}</Response>", "text/xml")
 
     def _verify(self, request: WebhookRequest, fields: Sequence[tuple[str, str]]) -> None:
@@ -83,7 +83,8 @@ class TwilioWebhook:
         if not any(hmac.compare_digest(shown, one) for one in expected):
             raise Forged(
                 "The signature is not Twilio's for this request. Compare the `auth_token`, and "
-                f"TIDINGS_PUBLIC_URL with the address that Twilio calls: it must begin with {self._url}"
+                f"TIDINGS_PUBLIC_URL with the address that Twilio calls: it must begin with {self._url}. "
+                "Signatures with a shared key are not supported"
             )
 
     def _status(self, fields: Mapping[str, str], notification_id: UUID) -> Iterator[WebhookEvent]:
@@ -104,26 +105,30 @@ class TwilioWebhook:
         )
         if code == OPTED_OUT and phone:
             # A messaging service accepts a text message before it looks at its opt-outs.
-            change = self._change("STOP", f"{sid}:{code}", fields, theirs="To", ours="From")
-            if change is not None:
-                yield change
+            yield from self._events("STOP", f"{sid}:{code}", fields, theirs="To", ours="From")
 
-    def _answer(self, fields: Mapping[str, str]) -> SubscriptionChange | None:
-        """The opt-out in an answer. A messaging service names its type, even for your own keywords."""
-        text = fields.get("OptOutType") or fields.get("Body", "")
+    def _answer(self, fields: Mapping[str, str]) -> Sequence[WebhookEvent]:
+        """The events of a reply. A messaging service names its type, even for your own keywords."""
+        text = kind if (kind := fields.get("OptOutType")) in {"STOP", "START"} else fields.get("Body", "")
         if keyword_of(text) == "yes":  # Twilio ends its own block after this word, too.
             text = "START"
-        return self._change(text, fields.get("MessageSid", ""), fields, theirs="From", ours="To")
+        return self._events(text, fields.get("MessageSid", ""), fields, theirs="From", ours="To")
 
-    def _change(
+    def _events(
         self, text: str, event_id: str, fields: Mapping[str, str], *, theirs: str, ours: str
-    ) -> SubscriptionChange | None:
-        """The change for the phone in the field `theirs`. The field `ours` contains our number."""
-        scope = scope_of(self._advertising_from, fields.get(ours), fields.get("MessagingServiceSid"))
-        phone = fields.get(theirs, "")
-        return subscription_change(
-            text, event_id=event_id, at=now(), provider=self._name, phone=phone, scope=scope
+    ) -> Sequence[WebhookEvent]:
+        """The events for the phone in the field `theirs`. The field `ours` contains our number."""
+        phone, service = fields.get(theirs, ""), fields.get("MessagingServiceSid")
+        return self._replies.events(
+            text, event_id=event_id, phone=phone, to=fields.get(ours), service=service
         )
+
+
+def _fields(request: WebhookRequest) -> dict[str, str]:
+    """The fields of a POST or a GET. The signature covers both."""
+    return dict(
+        parse_qsl(request.query) + parse_qsl(request.body.decode(errors="replace"), keep_blank_values=True)
+    )
 
 
 def signature(token: bytes, url: str, fields: Sequence[tuple[str, str]]) -> bytes:

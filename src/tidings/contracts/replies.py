@@ -1,0 +1,62 @@
+"""Replies to text messages that are kept for a person to read."""
+
+from datetime import datetime
+from typing import Annotated, Final
+from uuid import UUID
+
+from msgspec import Meta
+
+from tidings.contracts.base import Incoming, Outgoing
+
+REPLY_CHARACTERS: Final = 2_000
+NUMBER_CHARACTERS: Final = 100
+
+Number = Annotated[str, Meta(max_length=NUMBER_CHARACTERS)]
+
+
+class NewReply(Incoming, frozen=True, kw_only=True):
+    """A text message from a phone. `event_id` is unique at its provider, so a repetition is dropped."""
+
+    event_id: str
+    at: datetime
+    provider: str
+    phone: Number
+    to: Number | None = None
+    text: Annotated[str, Meta(max_length=REPLY_CHARACTERS)]
+
+
+class Reply(Outgoing, frozen=True, kw_only=True):
+    """A text message from a phone that says more than STOP or START, or whose number is not valid.
+
+    `phone` is the sender, as the provider wrote it if it is not a valid number. `to` is your number, if the
+    provider names it. `user_id` is the user who had the phone at that time.
+    """
+
+    id: UUID
+    phone: str
+    to: str | None = None
+    text: str
+    provider: str
+    user_id: UUID | None = None
+    received_at: datetime
+
+
+class Replies(Outgoing, frozen=True, kw_only=True):
+    """A page of replies, newest first. `next_cursor` leads to the next page, if there is one."""
+
+    replies: list[Reply]
+    next_cursor: str | None = None
+
+
+class ReplyChanges(Outgoing, frozen=True, kw_only=True):
+    """Replies that callbacks must still announce, and the ids of those that they must forget."""
+
+    received: list[Reply] = []
+    deleted: list[UUID] = []
+
+
+class AppliedReplyChanges(Incoming, frozen=True, kw_only=True):
+    """The ids of the `ReplyChanges` that a gateway has committed."""
+
+    received: list[UUID] = []
+    deleted: list[UUID] = []

@@ -1,0 +1,58 @@
+"""Finds the notification for a gateway's own id, if its reports contain nothing else."""
+
+import asyncio
+from typing import Final, cast
+from uuid import UUID
+
+import structlog
+from redis.asyncio import Redis
+from redis.exceptions import RedisError
+
+from tidings.kit.errors import Unavailable
+from tidings.kit.redis_servers import redis_reason
+
+KEPT_SECONDS: Final = 4 * 24 * 3600
+"""Longer than networks try to deliver a text message."""
+PAUSES: Final = (0.1, 0.4, 1.5)
+"""A report can overtake the response to our request."""
+_UNREACHABLE: Final = (RedisError, OSError, TimeoutError)
+
+log = structlog.get_logger(__name__)
+
+
+class References:
+    """The ids of one gateway, in Redis."""
+
+    def __init__(self, redis: Redis, provider: str) -> None:
+        self._redis = redis
+        self._prefix = f"sms-reference:{provider}:"
+
+    async def note(self, reference: str, notification_id: UUID) -> None:
+        """Remember an id. Without Redis, the text message stays `sent`."""
+        try:
+            await self._redis.set(self._prefix + reference, str(notification_id), ex=KEPT_SECONDS)
+        except _UNREACHABLE as error:
+            log.warning("sms_reference_not_kept", error=redis_reason(error))
+
+    async def find(self, references: list[str]) -> dict[str, UUID]:
+        """The notifications of those ids that are ours.
+
+        Raises:
+            Unavailable: Redis is not responding.
+        """
+        found = await self._read(references) if references else {}
+        for pause in PAUSES:
+            if found.keys() >= set(references):
+                break
+            await asyncio.sleep(pause)
+            found = await self._read(references)
+        return found
+
+    async def _read(self, references: list[str]) -> dict[str, UUID]:
+        try:
+            values = await self._redis.mget([self._prefix + one for one in references])
+        except _UNREACHABLE as error:
+            message = "Redis is not responding. Send the webhook again"
+            raise Unavailable(message, code="sms_unavailable", retry_after=5) from error
+        pairs = zip(references, values, strict=True)
+        return {one: UUID(cast("bytes", value).decode()) for one, value in pairs if value}

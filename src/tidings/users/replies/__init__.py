@@ -1,0 +1,1 @@
+"""Replies to text messages that are kept for a person to read."""

@@ -1,0 +1,114 @@
+"""The HTTP side of replies."""
+
+from contextlib import suppress
+from datetime import UTC, datetime
+from typing import Annotated
+from uuid import UUID
+
+from litestar import delete, get, post
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.types import ControllerRouterHandler, Guard
+from msgspec import structs
+
+from tidings.contracts.replies import AppliedReplyChanges, NewReply, Replies, Reply, ReplyChanges
+from tidings.kit.auth import AuthenticatedRequest, only_services, requires
+from tidings.kit.errors import invalid_field
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.problems import refusals
+from tidings.kit.http.resources import Resource
+from tidings.users.phone_numbers import PhoneNumbers, escaped
+from tidings.users.replies.store import ReplyStore
+
+TAGS = ["replies"]
+REPLY = Resource("reply", code="unknown_reply")
+EXAMPLE = Reply(
+    id=UUID("01990c3e-7c55-7d02-8b1f-5a0c9e2d4f62"),
+    phone="+447900900123",
+    text="Cancel my order",
+    provider="twilio",
+    received_at=datetime(2026, 11, 20, 9, 30, tzinfo=UTC),
+)
+
+Store = NamedDependency[ReplyStore]
+Phones = NamedDependency[PhoneNumbers]
+Phone = Annotated[
+    str | None, QueryParameter(max_length=50, description="Only replies from this phone number")
+]
+
+
+@get(
+    "/replies",
+    guards=[requires("users:read")],
+    tags=TAGS,
+    summary="List replies to text messages",
+    operation_class=example_of(answer=Replies(replies=[EXAMPLE])),
+    responses=refusals(
+        {400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`: `phone` is not a valid number"}
+    ),
+)
+async def list_replies(
+    *,
+    reply_store: Store,
+    phone_numbers: Phones,
+    request: AuthenticatedRequest,
+    phone: Phone = None,
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> Replies:
+    """Lists the replies that a person should read, newest first. Test keys see none."""
+    try:
+        wanted = phone_numbers.normal(escaped(phone)) if phone else None
+    except ValueError as error:
+        raise invalid_field("$.phone", str(error)) from error
+    found = await reply_store.page(wanted, before=position_of(cursor), limit=limit + 1)
+    page, next_cursor = page_of([] if request.user.sandbox else found, limit)
+    return Replies(replies=page, next_cursor=next_cursor)
+
+
+@delete(
+    "/replies/{reply_id:str}",
+    guards=[requires("users:write")],
+    tags=TAGS,
+    summary="Delete a reply",
+    responses=refusals({404: "`unknown_reply`: This is not a valid id"}),
+)
+async def delete_reply(reply_id: FromPath[str], reply_store: Store, request: AuthenticatedRequest) -> None:
+    """Deletes a reply, also from stored callbacks. Deleting it twice is not an error."""
+    wanted = REPLY.id_of(reply_id)
+    if not request.user.sandbox:
+        await reply_store.delete(wanted, actor=request.user.owner)
+
+
+# The gateway does not forward these paths.
+_INTERNAL: list[Guard] = [requires("users:write"), only_services]
+
+
+@post("/reply-changes/received", status_code=204, guards=_INTERNAL, include_in_schema=False)
+async def add_reply(data: JSONBody[NewReply], reply_store: Store, phone_numbers: Phones) -> None:
+    """For the SMS service: stores a reply, even if its number is not valid."""
+    with suppress(ValueError):
+        data = structs.replace(data, phone=phone_numbers.normal(data.phone))
+    await reply_store.add(data)
+
+
+@get("/reply-changes", guards=_INTERNAL, include_in_schema=False)
+async def list_reply_changes(reply_store: Store) -> ReplyChanges:
+    """For gateways: the changes that callbacks do not have yet."""
+    return await reply_store.changes()
+
+
+@post("/reply-changes/applied", status_code=204, guards=_INTERNAL, include_in_schema=False)
+async def note_applied(data: JSONBody[AppliedReplyChanges], reply_store: Store) -> None:
+    """For gateways: these changes are not listed again."""
+    await reply_store.note_applied(data)
+
+
+ROUTES: list[ControllerRouterHandler] = [
+    list_replies,
+    delete_reply,
+    add_reply,
+    list_reply_changes,
+    note_applied,
+]

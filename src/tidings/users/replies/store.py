@@ -1,0 +1,110 @@
+"""SQL for replies. Triggers empty a deleted reply, and delete the replies of erased users."""
+
+from collections.abc import Sequence
+from datetime import timedelta
+from hashlib import sha256
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.replies import AppliedReplyChanges, NewReply, Reply, ReplyChanges
+from tidings.kit.audit.store import record
+from tidings.kit.database import Connection, Database
+from tidings.kit.ids import new_id
+
+CLEANING_SECONDS: Final = 3600.0
+CHANGES: Final = 200
+BATCH: Final = 2_000
+
+# The lock makes an erasure wait, so that it finds the reply.
+_ADD = """
+    insert into replies (id, digest, phone, "to", text, provider, received_at, user_id)
+    values ($1, $2, $3, $4, $5, $6, $7, (
+        select id from users where phone = $3 and erased_at is null order by id limit 1 for share
+    ))
+    on conflict (digest) do nothing
+"""
+_PAGE = """
+    select * from replies
+    where deleted_at is null and ($1::text is null or phone = $1) and ($2::uuid is null or id < $2)
+    order by id desc limit $3
+"""
+_OF_USER = "select * from replies where user_id = $1 or phone = $2 order by id"
+_DELETE = "update replies set deleted_at = now() where id = $1 and deleted_at is null returning id"
+_PENDING = "select * from replies where pending order by id limit $1"
+# If a slow gateway announces a reply after its deletion, the deletion becomes pending again.
+_APPLIED = """
+    update replies set pending = deleted_at is not null and id = any($1::uuid[])
+    where id = any(array(select id from replies where id = any($1 || $2::uuid[]) order by id for update))
+"""
+_EXPIRE = """
+    update replies set deleted_at = now() where id = any(array(
+        select id from replies where deleted_at is null and received_at < now() - $1::interval
+        limit $2 for update skip locked
+    )) returning id
+"""
+_DROP = """
+    delete from replies where id = any(array(
+        select id from replies where deleted_at < now() - $1::interval and not pending
+        limit $2 for update skip locked
+    )) returning id
+"""
+
+
+class ReplyStore:
+    """The replies of the last `days`; 0 keeps all."""
+
+    def __init__(self, database: Database, days: int) -> None:
+        self._database = database
+        self._days = days
+
+    async def add(self, new: NewReply) -> None:
+        """Store a reply. Storing it twice changes nothing."""
+        digest = sha256(f"{new.provider}:{new.event_id}".encode()).digest()
+        async with self._database.transaction() as connection:
+            await connection.execute(
+                _ADD, new_id(), digest, new.phone, new.to, new.text, new.provider, new.at
+            )
+
+    async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
+        """Replies, newest first, from the one that follows `before`."""
+        async with self._database.connection() as connection:
+            return _replies(await connection.fetch(_PAGE, phone, before, limit))
+
+    async def delete(self, reply_id: UUID, *, actor: str) -> None:
+        """Delete a reply. Deleting it twice is not an error."""
+        async with self._database.transaction() as connection:
+            if await connection.fetchval(_DELETE, reply_id):
+                await record(connection, actor, "reply.deleted", str(reply_id))
+
+    async def changes(self) -> ReplyChanges:
+        """The oldest changes that no gateway has applied yet."""
+        async with self._database.connection() as connection:
+            rows = await connection.fetch(_PENDING, CHANGES)
+        return ReplyChanges(
+            received=_replies([row for row in rows if not row["deleted_at"]]),
+            deleted=[row["id"] for row in rows if row["deleted_at"]],
+        )
+
+    async def note_applied(self, applied: AppliedReplyChanges) -> None:
+        async with self._database.transaction() as connection:
+            await connection.execute(_APPLIED, applied.received, applied.deleted)
+
+    async def delete_old(self) -> None:
+        """Delete replies after their time, and the empty rows of deleted ones after a day."""
+        for statement, days in ((_EXPIRE, self._days), (_DROP, 1)):
+            while days:
+                async with self._database.transaction() as connection:
+                    if len(await connection.fetch(statement, timedelta(days=days), BATCH)) < BATCH:
+                        break
+
+
+async def replies_of(connection: Connection, user_id: UUID, phone: str | None) -> list[Reply]:
+    """All replies that an erasure of this user would delete."""
+    return _replies(await connection.fetch(_OF_USER, user_id, phone))
+
+
+def _replies(rows: Sequence[asyncpg.Record]) -> list[Reply]:
+    return [msgspec.convert(dict(row), Reply) for row in rows]

@@ -1,0 +1,54 @@
+"""A doubtful reply, from the gateway's webhook to the console and to callbacks."""
+
+from playwright.async_api import expect
+
+from support.polling import eventually
+from tidings.client.sdk import Tidings
+from tidings.contracts.callbacks import EventType, NewCallbackEndpoint
+from tidings.contracts.keys import NewApiKey
+from tidings.contracts.scopes import Scope
+from tidings.contracts.users import NewUser
+
+PHONE, TEXT = "+447400123499", "Cancel <b>my order</b>"
+
+
+async def test_doubtful_reply_is_read_and_erased(stack, page, check, receiver):
+    """People and endpoints that can read users get the reply, and an erasure removes it everywhere."""
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        user = await tidings.users.add(NewUser(phone=PHONE))
+        other = await tidings.api_keys.create(NewApiKey(name="orders", scopes=[Scope.NOTIFICATIONS_WRITE]))
+        reader, blind = [
+            await tidings.callbacks.create(
+                NewCallbackEndpoint(url=receiver.url, events=[EventType.REPLY_RECEIVED], owner=owner)
+            )
+            for owner in (None, other.id)
+        ]
+        webhook = f"{stack.gateway}/webhooks/sms/simulator?token=reports-of-the-simulator"
+        (await stack.http.post(webhook, json={"from": PHONE[1:], "text": TEXT})).raise_for_status()
+        await eventually(lambda: bool(receiver.got))
+
+        async def texts_for(endpoint):
+            found = [one async for one in tidings.callbacks.deliveries(endpoint.id)]
+            return [
+                (await tidings.callbacks.delivery(endpoint.id, one.id)).body["data"]["text"] for one in found
+            ]
+
+        assert (await texts_for(reader), await texts_for(blind)) == ([TEXT], [])
+        await page.goto("/replies")
+        await expect(page.get_by_text(TEXT)).to_be_visible()
+        await check()
+        await page.get_by_role("button", name="Treat as STOP").click()
+        await expect(page.get_by_role("button", name="Remove from the list")).to_be_visible()
+        entry = await anext(tidings.suppressions.find(phone=PHONE))
+        assert entry.reason == "stopped"
+
+        async def is_redacted():
+            return await texts_for(reader) == [""]
+
+        (await stack.http.delete(f"{stack.gateway}/v1/users/{user.id}")).raise_for_status()
+        await eventually(is_redacted)
+        await page.goto("/replies")
+        await expect(page.get_by_text("No replies to read")).to_be_visible()
+        await tidings.suppressions.remove(entry.id)
+        for endpoint in (reader, blind):
+            await tidings.callbacks.delete(endpoint.id)

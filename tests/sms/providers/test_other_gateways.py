@@ -1,0 +1,112 @@
+"""Batches, replies with a state, and reports without our id, with the settings of docs/sms-gateways.md."""
+
+import hmac
+import json
+from dataclasses import replace
+from urllib.parse import urlencode, urlsplit
+from uuid import uuid4
+
+import aiohttp
+import pytest
+
+from support.answering import answering, http
+from support.sms_providers import GATEWAYS, PHONE, SECRET, SmsSending, config_of, outbound, resources, sending
+from tidings.contracts.messages import ReceiptKind
+from tidings.contracts.replies import NewReply
+from tidings.delivery.providers_file import in_order
+from tidings.delivery.receipts.webhook import Forged, WebhookRequest
+from tidings.kit.cache import open_redis
+from tidings.sms.providers.gateway.reports import report_url
+from tidings.sms.providers.registry import make_providers, open_webhooks
+
+OTHER = "+447400123456"
+
+
+async def read(kind, body, query=f"token={SECRET}", **headers):
+    body = body if isinstance(body, bytes) else json.dumps(body).encode()
+    return await open_webhooks(GATEWAYS, resources())[kind].read(WebhookRequest(headers, body, query))
+
+
+async def from_android(event, **payload):
+    body = json.dumps({"event": event, "payload": payload}).encode()
+    signature = hmac.digest(SECRET.encode(), body + b"1700000000", "sha256").hex()
+    with pytest.raises(Forged):
+        await read("android", body, "", **{"x-signature": signature, "x-timestamp": "1700000001"})
+    return await read("android", body, "", **{"x-signature": signature, "x-timestamp": "1700000000"})
+
+
+async def test_every_element_of_a_batch_counts():
+    """Each reply and each report in Infobip's `results` is read, even if a reply names a notification."""
+    ids = [uuid4(), uuid4()]
+    replies = [{"from": one[1:], "text": "STOP", "callbackData": str(ids[0])} for one in (PHONE, OTHER)]
+    reports = [
+        {"callbackData": str(one), "status": {"groupName": state}}
+        for one, state in zip(ids, ("DELIVERED", "EXPIRED"), strict=True)
+    ]
+    first, second, *receipts = await read("infobip", {"results": [*replies, *reports]})
+    assert (first.address, second.address) == (PHONE, OTHER)
+    assert [(one.notification_id, one.kind) for one in receipts] == [
+        (ids[0], ReceiptKind.DELIVERED),
+        (ids[1], ReceiptKind.SOFT_BOUNCE),
+    ]
+
+
+async def test_telnyx_reply_has_a_state():
+    """A reply counts although it has a state. A report is never a reply, although it has a text."""
+    to = [{"phone_number": "+15551234567", "status": "webhook_delivered"}]
+    payload = {"from": {"phone_number": PHONE}, "to": to, "text": "STOP"}
+    [change] = await read("telnyx", {"data": {"event_type": "message.received", "payload": payload}})
+    assert (change.address, change.wanted) == (PHONE, False)
+    assert await read("telnyx", {"data": {"event_type": "message.sent", "payload": payload}}) == [None]
+
+
+async def test_android_signs_replies_and_reports():
+    """The signature covers the body and the time, and the event tells replies from reports."""
+    for field in ("sender", "phoneNumber"):
+        [change] = await from_android("sms:received", messageId="abc", message="Stop", **{field: PHONE})
+        assert change.address == PHONE
+    notification_id = uuid4()
+    [receipt] = await from_android("sms:failed", messageId=str(notification_id), phoneNumber=PHONE)
+    assert (receipt.notification_id, receipt.kind) == (notification_id, ReceiptKind.SOFT_BOUNCE)
+
+
+async def test_time_is_sent_as_a_number():
+    """`{{seconds:number}}` becomes a number in JSON."""
+    async with answering(http(500)) as server, sending(config_of("android", url=server.url)) as desk:
+        await desk.refused()
+        assert json.loads(server.requests[0].partition(b"\r\n\r\n")[2])["ttl"] == 72 * 3600
+
+
+async def test_report_with_only_the_gateways_id(valkey_url):
+    """A report of Africa's Talking finds its notification by the id in the response."""
+    reference, one = f"ATXid_{uuid4().hex}", outbound()
+    response = {"SMSMessageData": {"Recipients": [{"statusCode": 101, "messageId": reference}]}}
+    async with (
+        answering(http(201, json.dumps(response))) as server,
+        aiohttp.ClientSession() as session,
+        open_redis(valkey_url) as redis,
+    ):
+        configs = {"main": config_of("africastalking", url=server.url)}
+        given = replace(resources(session), redis=redis)
+        [provider] = make_providers(in_order(configs), given)
+        await SmsSending(provider).send(one)
+        body = urlencode({"id": reference, "status": "Failed", "failureReason": "DeliveryFailure"}).encode()
+        [receipt] = await open_webhooks(configs, given)["main"].read(
+            WebhookRequest({}, body, f"token={SECRET}")
+        )
+    assert (receipt.notification_id, receipt.kind) == (one.message.notification_id, ReceiptKind.SOFT_BOUNCE)
+
+
+async def test_jasmin_reply_in_utf16():
+    """A reply in another alphabet is read from its hexadecimal form."""
+    text = "Стоп".encode("utf-16-be")
+    body = urlencode({"from": PHONE[1:], "content": text, "binary": text.hex(), "coding": b"\x08"}).encode()
+    [change] = await read("jasmin", body)
+    assert (change.address, change.wanted) == (PHONE, False)
+
+
+async def test_address_of_one_text_changes_no_opt_out():
+    """A reply to the report address of one text message is only kept."""
+    query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4())).query
+    [event] = await read("kannel", {"from": OTHER, "text": "START"}, query)
+    assert isinstance(event, NewReply)

@@ -1,0 +1,60 @@
+"""Replies to text messages: storage, export, erasure and retention."""
+
+from datetime import timedelta
+from uuid import uuid4
+
+import msgspec
+
+from support.polling import eventually
+from tidings.kit.ids import now
+from tidings.users.app import open_app
+from users.conftest import fresh_phone
+
+
+async def receive(users, phone, text, *, days_ago=0, event_id=None):
+    at = (now() - timedelta(days=days_ago)).isoformat()
+    reply = {"event_id": event_id or uuid4().hex, "at": at, "provider": "main", "phone": phone, "text": text}
+    (await users.post("/reply-changes/received", json=reply)).raise_for_status()
+
+
+async def texts_from(users, phone):
+    found = (await users.get("/replies", params={"phone": phone})).raise_for_status().json()
+    return [one["text"] for one in found["replies"]]
+
+
+async def test_replies_are_exported_and_erased_with_their_user(users, add_user):
+    """Replies from before the user was stored and from an earlier phone are included, each once."""
+    first, second = fresh_phone(), fresh_phone()
+    await receive(users, second, "Who is this?")
+    user_id = await add_user(phone=first)
+    for _ in range(2):
+        await receive(users, first, "Cancel my order", event_id=first)
+    (await users.patch(f"/users/{user_id}", json={"phone": second})).raise_for_status()
+    export = (await users.get(f"/users/{user_id}/export")).json()
+    assert [one["text"] for one in export["replies"]] == ["Who is this?", "Cancel my order"]
+    (await users.delete(f"/users/{user_id}")).raise_for_status()
+    assert [await texts_from(users, one) for one in (first, second)] == [[], []]
+
+
+async def test_old_replies_are_deleted(users, users_settings):
+    """With a retention of 30 days, earlier replies are deleted."""
+    phone = fresh_phone()
+    await receive(users, phone, "older", days_ago=31)
+    await receive(users, phone, "newer", days_ago=29)
+
+    async def is_deleted():
+        return await texts_from(users, phone) == ["newer"]
+
+    async with open_app(msgspec.structs.replace(users_settings, retention_days=30)):
+        await eventually(is_deleted)
+
+
+async def test_late_announcement_does_not_hide_a_deletion(users):
+    """If a slow gateway announces a reply after its deletion, gateways are told of the deletion again."""
+    phone = fresh_phone()
+    await receive(users, phone, "Hello")
+    [reply] = (await users.get("/replies", params={"phone": phone})).json()["replies"]
+    (await users.delete(f"/replies/{reply['id']}")).raise_for_status()
+    for applied, pending in (("deleted", False), ("received", True)):
+        (await users.post("/reply-changes/applied", json={applied: [reply["id"]]})).raise_for_status()
+        assert (reply["id"] in (await users.get("/reply-changes")).json()["deleted"]) is pending
