@@ -43,4 +43,8 @@ async def test_managing_audiences(stack: Stack, tmp_path: Path) -> None:
     code, shown = await ask("put", name, "--name", "X", "--filter", "{field: locale}")
     assert (code, "not a JSON object" in shown) == (1, True)
     assert said.replace(" ", "") in (await ask("list"))[1].replace(" ", "")
+    typo = '{"field": "attributes.no_such_thing", "is": 1}'
+    assert "(unknown_attribute)" in (await ask("put", f"{name}-x", "--name", "X", "--filter", typo))[1]
+    assert "(unknown_attribute)" in (await ask("show", f"{name}-x"))[1]
+    await ask("delete", f"{name}-x")
     assert [(await ask("delete", one))[0] for one in (name, f"{name}-de", name)] == [1, 0, 0]

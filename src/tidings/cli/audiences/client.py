@@ -1,6 +1,7 @@
 """The requests of `tidings audiences` to the gateway."""
 
 from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from itertools import islice
 from typing import IO, Any
 
@@ -9,8 +10,10 @@ import msgspec
 
 from tidings.cli.audiences.tables import show_audience, show_list, show_membership
 from tidings.cli.errors import CannotContinue
+from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.output import answer, counted, out
 from tidings.cli.target import Target
+from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.contracts.audiences import MAX_CHANGES, NewAudience
 from tidings.kit.text_files import decode_text
 
@@ -35,6 +38,10 @@ async def put(target: Target, audience_id: str, name: str, said: str | None) -> 
     new = NewAudience(name=name, filter=None if said is None else _filter(said))
     async with target.open() as tidings:
         show_list([await tidings.audiences.put(audience_id, new)])
+        if new.filter is not None:
+            # The audience is stored, even if the API key cannot read users.
+            with suppress(RemoteProblem, RemoteUnavailable):
+                show_warnings((await tidings.audiences.preview(new.filter)).warnings)
 
 
 async def change(

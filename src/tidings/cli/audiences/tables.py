@@ -4,6 +4,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.output import counted, out, table
 from tidings.contracts.audiences import Audience, FilterPreview, Membership
 
@@ -17,6 +18,7 @@ def show_audience(preview: FilterPreview) -> None:
     rows = [(str(one.id), one.external_id or "-", one.name or one.email or "-") for one in preview.sample]
     if rows:
         table([("NEWEST", "EXTERNAL ID", "NAME"), *rows])
+    show_warnings(preview.warnings)
 
 
 def show_membership(membership: Membership) -> None:
