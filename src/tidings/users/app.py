@@ -50,6 +50,8 @@ from tidings.users.preferences import api as preferences
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients import api as recipients
 from tidings.users.recipients.store import RecipientStore
+from tidings.users.replies import api as replies
+from tidings.users.replies.store import CLEANING_SECONDS, ReplyStore
 from tidings.users.senders import api as senders
 from tidings.users.senders.store import SenderStore
 from tidings.users.settings import UsersSettings
@@ -76,6 +78,7 @@ ROUTES = [
     *audiences.ROUTES,
     *slices.ROUTES,
     *suppressions.ROUTES,
+    *replies.ROUTES,
     *audit.ROUTES,
     diagnose,
     *unsubscribe.ROUTES,
@@ -97,6 +100,7 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
         spreading = repeat(
             partial(opt_outs.spread_some, database), seconds=SPREAD_SECONDS, failed="opt_outs_not_spread"
         )
+        reply_store = ReplyStore(database, settings.retention_days)
         concerns = production_checks(settings)
         examination = Examination(
             "users",
@@ -111,7 +115,10 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
             ],
         )
         async with background(
-            delete_old_removals(database, settings.retention_days), empty_deleted_lists(database), spreading
+            delete_old_removals(database, settings.retention_days),
+            empty_deleted_lists(database),
+            spreading,
+            repeat(reply_store.delete_old, seconds=CLEANING_SECONDS, failed="old_replies_wait"),
         ):
             yield build_app(
                 name="users",
@@ -123,6 +130,7 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
                 provides=[
                     *_collaborators(settings, database, contact_cache, opt_outs),
                     workbooks,
+                    reply_store,
                     examination,
                 ],
             )

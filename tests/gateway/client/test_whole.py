@@ -170,6 +170,8 @@ CALLS: dict[str, Call] = {
     "POST /v1/suppressions/import": lambda t: t.suppressions.import_many([BOUNCED]),
     "GET /v1/suppressions/{}": lambda t: t.suppressions.read(ID),
     "DELETE /v1/suppressions/{}": lambda t: t.suppressions.remove(ID),
+    "GET /v1/replies": lambda t: anext(t.replies.find()),
+    "DELETE /v1/replies/{}": lambda t: t.replies.delete(ID),
     "GET /v1/templates": lambda t: t.authoring.templates(),
     "POST /v1/templates": lambda t: t.authoring.create(NewTemplate(id="welcome", content={})),
     "GET /v1/templates/{}": lambda t: t.authoring.template("welcome"),
