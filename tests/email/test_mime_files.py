@@ -139,3 +139,20 @@ def test_boundary_in_text_is_harmless() -> None:
         "multipart/alternative",
         "application/pdf",
     ]
+
+
+@pytest.mark.parametrize(
+    ("content", "is_kept"),
+    [
+        (b"a" * 998, True),
+        (b"a\r\n" + b"a" * 999, False),
+        (b"a\nb", False),
+        (b"a\rb", False),
+        (b"\xe4", False),
+    ],
+)
+def test_forwarded_email_keeps_its_type_only_without_encoding(content: bytes, *, is_kept: bool) -> None:
+    """An email that SMTP would damage is attached as unknown data."""
+    raw = written(letter_parcel(SHOWING, files=(AttachedFile("a.eml", "message/rfc822", content),)))
+    *_, part = parsed(raw).iter_parts()
+    assert (part.get_content_type() == "message/rfc822") == is_kept

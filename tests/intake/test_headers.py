@@ -62,13 +62,14 @@ def test_long_headers():
         ("Warning: disk full\n\nMonitoring", "Warning: disk full\n\nMonitoring"),
         ("From now on\n  it works", "From now on\n  it works"),
         ("From root Fri Dec 25 10:00:00 2026\nSubject : RAID\nUnknown: header\n\nHi", "Hi"),
+        ("Subject: Folded\n twice\n\nX-Ray: done\n\nBye", "X-Ray: done\n\nBye"),
         ("Subject: Backup done\n\n", "\n"),
         ("Content-Type: text/html\n\n", "\n"),
     ],
 )
 def test_text_without_an_empty_line_before_it(email, text):
     """The text begins where the headers end, and may be empty."""
-    assert read(email).content.email.text == text
+    assert read(email).content.email.text == read_email(email.encode()).defaults.content.email.text == text
 
 
 @pytest.mark.parametrize(

@@ -210,6 +210,7 @@ def test_deep_and_damaged_emails() -> None:
     damaged = part("application/pdf", "A", "Content-Transfer-Encoding: base64")
     followed = part("application/pdf", "QQ==\r\n-- \r\nA footer", "Content-Transfer-Encoding: base64")
     elsewhere = part(f"message/external-body; url={'a' * 300}", "")
-    for email in (deep, multipart("mixed", *[PLAIN] * 201), damaged, followed, elsewhere):
+    named_twice = part("image/png; name*=a; name*0=b", "PNG")
+    for email in (deep, multipart("mixed", *[PLAIN] * 201), damaged, followed, elsewhere, named_twice):
         with pytest.raises(UnreadableEmail):
             read(email)

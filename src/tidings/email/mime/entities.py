@@ -17,8 +17,9 @@ Headers = list[tuple[str, str]]
 _SHORT_CHARS = 100_000
 _LINE_BYTES = 998
 _BASE64_CHARS = 76
-_LINE = rb"[^\0\r\n\x80-\xff]{0,%d}+" % _LINE_BYTES
-_SEVEN_BIT = re.compile(rb"(?:%s\r\n)*+%s" % (_LINE, _LINE))
+_NOT_SEVEN_BIT = re.compile(
+    rb"[\0\x80-\xff]|\r(?!\n)|(?<!\r)\n|^[^\r\n]{%d}" % (_LINE_BYTES + 1), re.MULTILINE
+)
 _READABLE = bytes([9, 10, 13, *range(32, 127)]).replace(b"=", b"")
 
 
@@ -117,7 +118,7 @@ def _file_entity(file: AttachedFile, disposition: str, boundary: str) -> Entity:
 
 
 def _needs_no_encoding(message: bytes, boundary: str) -> bool:
-    return _SEVEN_BIT.fullmatch(message) is not None and boundary.encode() not in message
+    return not _NOT_SEVEN_BIT.search(message) and boundary.encode() not in message
 
 
 def _content_type(content_type: str) -> str:

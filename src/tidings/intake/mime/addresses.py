@@ -13,11 +13,11 @@ from tidings.kit.mail.addresses import check_address, normal_email
 from tidings.kit.mail.headers import on_one_line
 
 _MAX_CHARS = 500
-_QUOTED = r'"(?:[^"\\]|\\.){0,998}+"'
-_COMMENT = r"\((?:[^()\\]|\\.|\([^()]{0,200}+\)){0,200}+\)"
+_QUOTED = r'(?<!\\)"(?:[^"\\]|\\.){0,998}"'
+_COMMENT = r"\((?:[^()\\]|\\.|\([^()]{0,200}+\)){0,200}\)"
 _TOKEN = re.compile(
     rf"<[^<>]*+>|{_COMMENT}|[,;:]|\s+"
-    rf"|(?:=\?[^?\s]++\?[bBqQ]\?[^?]{{0,998}}+\?=|{_QUOTED}|@\[[\w.:]++\]|[^\s,;:<>(])++|\("
+    rf"|(?:=\?[^?\s]++\?[bBqQ]\?[^?]{{0,998}}+\?=|{_QUOTED}|@\[[\w.:]++\]|[^\s,;:<>(])+|\("
 )
 _QUOTES = re.compile(_QUOTED)
 _NOT_ADDRESS = re.compile(rf"({_QUOTED})|{_COMMENT}|\s+|^@[^:]*:")

@@ -8,8 +8,8 @@ from tidings.kit.mail.headers import allowed_header
 
 MAX_HEAD_BYTES = 256 * 1024
 _LONGEST_PARAMETERS = 8_000
-_FIELD = re.compile(rb"([!-9;-~]++)[ \t]*+:(?!//)([^\n]*+(?:\n[ \t][^\n]*+)*+)\n?")
-_MAILBOX_LINE = re.compile(rb"(?:\xef\xbb\xbf)?(?:>?From \S+ +\w{3},? [^\n]*\d\d:\d\d[^\n]*\n)?")
+_FIELD = re.compile(rb"([!-9;-~]++)[ \t]*+:(?!//)([^\n]*+(?:\n[ \t][^\n]*+)*)\n?")
+_MAILBOX_LINE = re.compile(rb"(?:\xef\xbb\xbf)?(?:>?From \S+ +\w{3},? [^\n]{0,20}\d\d:\d\d[^\n]{0,80}\n)?")
 _LINE_END = re.compile(rb"\r?\n")
 _CHARSET = re.compile(rb"charset\s{0,9}=\s{0,9}[\"']?([A-Za-z0-9_.:-]{1,40})", re.IGNORECASE)
 _USUAL = re.compile(

@@ -93,12 +93,19 @@ def read_part(raw: bytes, charset: str | None = None) -> Part:
     """A part, or a whole email.
 
     Raises:
-        EmailTooLarge: the headers are too long.
+        UnreadableEmail: the headers are too long, or their parameters are damaged.
     """
     try:
-        return Part(*split_head(raw, charset))
+        part = Part(*split_head(raw, charset))
     except ValueError as error:
         raise EmailTooLarge(f"The headers of an email can have up to {MAX_HEAD_BYTES // 1024} KiB") from error
+    try:
+        # The library raises for some parameters in the form of RFC 2231.
+        part.headers.get_filename()
+        part.headers.get_boundary()
+    except (TypeError, ValueError) as error:
+        raise UnreadableEmail("A parameter of Content-Type or Content-Disposition is damaged") from error
+    return part
 
 
 def _pieces(body: bytes, boundary: bytes) -> Iterator[bytes]:
