@@ -176,9 +176,11 @@ class Installation:
 async def gateway_settings(world, postgres_admin_url):
     """The settings of a gateway, whose broker no other test uses."""
     database = await create_migrated_database(postgres_admin_url)
+    port = free_port()
     return GatewaySettings(
         environment="development",
-        port=free_port(),
+        port=port,
+        callback_hosts=(f"127.0.0.1:{port}",),
         service_secret=SERVICE_SECRET,
         database_url=await provision(database, "gateway"),
         broker_url=await provision(database, "broker"),

@@ -46,6 +46,24 @@ async def test_every_button_is_recorded(installation, invitation):
     assert [one["pressed"] for one in item["actions"]] == [True, True, False]
 
 
+async def test_every_button_has_its_own_callback(installation, invitation):
+    """The link and two buttons are three callbacks, and a repeated press adds none."""
+    sent, browser = invitation
+    wanted = {"url": f"{installation.url}/no-receiver", "events": ["notification.clicked"]}
+    created = (await installation.api.post("/v1/callback-endpoints", json=wanted)).raise_for_status()
+    endpoint = f"/v1/callback-endpoints/{created.json()['id']}"
+    for action in (None, "refuse", "refuse", "agree"):
+        await browser.post(f"/v1/inbox/{sent}/click", json={"action": action})
+
+    async def has_last():
+        return "button:agree" in (await installation.api.get(f"/v1/notifications/{sent}")).text
+
+    await eventually(has_last)
+    deliveries = (await installation.api.get(f"{endpoint}/deliveries")).json()["deliveries"]
+    await installation.api.delete(endpoint)
+    assert [one["notification_id"] for one in deliveries].count(sent) == 3
+
+
 async def test_unknown_button_is_rejected(invitation):
     """A button that the message does not have changes nothing, and the error lists the real ones."""
     sent, browser = invitation
