@@ -21,6 +21,7 @@ def reader_of(name, cells, **options):
         ("paying", "boolean", {"t": True, "f": False}),
         ("paying", "boolean", {"1": True, "0": False}),
         ("has_name", "boolean", {"N": False}),
+        ("verified_phone", "boolean", {"FALSE": False}),
         ("total", "number", {"14.30": 14.3, "1.25E+03": 1250, "1,250": 1250, "-$5": -5, "nan": None}),
         ("total", "number", {"1250,50": 1250.5, "1.250": 1250, "1 000,5 €": 1000.5, "-": None}),
         ("total", "number", {"12,34,567.5": 1234567.5}),

@@ -21,7 +21,7 @@ _NAME_OR_ID = re.compile(
     r"version|(?:account|customer|order|invoice|member|phone|house|serial|card|tracking)_(?:number|no|nr)|"
     r"\w*nummer|phone|fax)(?:_?\d+)?$"
 )
-_ASKS = re.compile(r"(?:is|has|was|can|wants|accepts|show|use)_")
+_ASKS = re.compile(r"(?:is|has|was|can|wants|accepts|show|hide|use|verified|valid|confirmed)_")
 _ABBREVIATED = re.compile(r"(?:^|_)(?:country|land|pays|language|lang|locale|region|state)$")
 _TAGS = re.compile(
     r"(?:^|_)(?:tags?|labels|groups|lists|segments|interests|topics|categories|roles|keywords|"
