@@ -8,7 +8,7 @@ from functools import lru_cache, partial
 import msgspec
 from babel import Locale
 
-from tidings.contracts.readings import FIRST_NAME, LAST_NAME, DateOrder, DecimalMark, Reading
+from tidings.contracts.readings import DateOrder, DecimalMark, Reading
 from tidings.contracts.users import NewUser
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.spellings import respelled

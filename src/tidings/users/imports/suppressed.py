@@ -27,7 +27,6 @@ from tidings.users.imports.names import FIELDS, PHONE_NAMES, plain
 from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.surveys import Table
 from tidings.users.imports.uploads import read_objects, read_table
-from tidings.users.readings.words import is_surely_nothing
 from tidings.users.suppressions.rules import checked_suppression
 
 _VAGUE = ("recipient", "address")
