@@ -23,6 +23,7 @@ from tidings.inbox.app import open_inbox
 from tidings.inbox.settings import InboxSettings
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.service import build_app
+from tidings.kit.ids import now
 
 API_KEY = "tdg_live_" + "k" * 32
 DESCRIPTION = "/schema/openapi.json"
@@ -180,6 +181,7 @@ async def apis(world, gateway_url, framework_url, places, stock):
                 await stock.fill(apis[name])
         stock.ids["job_id"] = await let_some_die(gateway_url, world, stock.ids["user_id"])
         stock.ids["item_id"] = await let_some_arrive(gateway_url, stock.ids["user_id"])
+        await let_some_reply(world)
         yield apis
 
 
@@ -248,6 +250,16 @@ async def let_some_arrive(gateway_url, user_id):
             if number < TIMES:
                 (await http.delete(f"{inbox}/{item_id}")).raise_for_status()
     return item_id
+
+
+async def let_some_reply(world):
+    """Store replies from a phone, as the SMS service does."""
+    headers = {"Authorization": f"Bearer {ServiceTokens('sms', SERVICE_SECRET).sign('users')}"}
+    known = {"at": now().isoformat(), "provider": "main", "phone": "+447400123456", "text": "Hello"}
+    async with httpx.AsyncClient(base_url=world.users.url, headers=headers, timeout=PATIENCE) as http:
+        for number in range(TIMES):
+            reply = {"event_id": str(number), **known}
+            (await http.post("/reply-changes/received", json=reply)).raise_for_status()
 
 
 def client_of(gateway_url):

@@ -11,6 +11,7 @@ from support.audit import Write, entries, write_operations
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import unsubscribe_path
 from tidings.kit.auth import ServiceTokens
+from tidings.kit.ids import now
 from users.conftest import MAX_DEVICES, AddUser
 
 CHANGE_NOTHING = {
@@ -59,6 +60,12 @@ async def a_list(client: httpx.AsyncClient) -> dict[str, str]:
 
 async def a_suppression(client: httpx.AsyncClient) -> dict[str, str]:
     return {"suppression_id": await made(client, "/suppressions", bounced(f"{uuid4()}@example.com"))}
+
+
+async def a_reply(client: httpx.AsyncClient) -> dict[str, str]:
+    reply = {"event_id": "1", "at": now().isoformat(), "provider": "main", "phone": "12345", "text": ADDRESS}
+    await client.post("/reply-changes/received", json=reply)
+    return {"reply_id": (await client.get("/replies")).json()["replies"][0]["id"]}
 
 
 async def a_dead_address(client: httpx.AsyncClient) -> dict[str, str]:
@@ -151,6 +158,7 @@ WRITES = [
         body={"email": ADDRESS},
         prepare=a_dead_address,
     ),
+    Write(method="delete", route="/replies/{reply_id}", action="reply.deleted", prepare=a_reply),
 ]
 
 
