@@ -784,6 +784,7 @@ components:
             provider: sendgrid
           accepted: []
           subscriptions: []
+          replies: []
     TicketReport:
       name: TicketReport
       summary: Push notifications whose receipts have to be requested
@@ -1000,6 +1001,21 @@ components:
           items:
             type: string
           default: []
+        from_name:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
+        from_name_for:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
+        unsubscribe_headers:
+          type: object
+          additionalProperties:
+            type: string
+          default: {}
       required: []
     Attachment:
       title: Attachment
@@ -1473,7 +1489,7 @@ components:
     ReceiptReport:
       title: ReceiptReport
       description: |-
-        Several receipts in one broker message; with `subscriptions` its schema is 2.
+        Several receipts in one broker message; with `subscriptions` its schema is 2, with `replies` 3.
 
         Receipts of the kind `accepted` are only in the list `accepted`. Earlier releases could not read them
         among the others, and ignore this field.
@@ -1483,6 +1499,7 @@ components:
           enum:
           - 1
           - 2
+          - 3
           default: 1
         receipts:
           type: array
@@ -1497,6 +1514,11 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/SubscriptionChange'
+          default: []
+        replies:
+          type: array
+          items:
+            $ref: '#/components/schemas/NewReply'
           default: []
       required:
       - receipts
@@ -1588,6 +1610,37 @@ components:
       - address
       - scope
       - wanted
+    NewReply:
+      title: NewReply
+      description: A text message from a phone. `event_id` is unique at its provider, so a repetition
+        is dropped.
+      type: object
+      properties:
+        event_id:
+          type: string
+        at:
+          type: string
+        provider:
+          type: string
+        phone:
+          type: string
+          maxLength: 100
+        to:
+          anyOf:
+          - type: string
+            maxLength: 100
+          - type: 'null'
+          default: null
+        text:
+          type: string
+          maxLength: 2000
+      required:
+      - event_id
+      - at
+      - provider
+      - phone
+      - text
+      additionalProperties: false
     TicketReport:
       title: TicketReport
       description: Tickets in one broker message. Their receipts are requested at `ask_at` or later.
