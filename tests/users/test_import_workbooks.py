@@ -11,6 +11,7 @@ import pytest
 from xlsxwriter import Workbook
 
 from tidings.users.imports.lines import XLSX
+from users.conftest import fresh_phone
 from users.test_import_consent import fresh_address, imported, stored
 
 PEOPLE = [
@@ -211,6 +212,20 @@ async def test_dry_run(users: httpx.AsyncClient) -> None:
         "date_order=" in (await imported(users, content, dry_run=True, other_columns="ignore"))["warnings"][0]
     )
     assert await imported(users, content, **query) == plan | {"columns": None}
+
+
+@pytest.mark.parametrize("between", [0, 500])
+async def test_dry_run_recognises_users_of_earlier_lines(users: httpx.AsyncClient, between: int) -> None:
+    """Its numbers are those of the import, whether such lines are in one batch or in two."""
+    known, ada, bea, cem = (fresh_address() for _ in range(4))
+    name, phone = uuid4().hex, fresh_phone()
+    await users.post("/users", json={"email": known})
+    first = [f"{name}-1,{known},", f",{ada},", f"{name}-2,{bea},", f",,{phone}"]
+    later = [f"{name}-3,{known},", f"{name}-4,{ada},", f",{bea.upper()},", f",{cem},{phone}", f"{name}-2,,"]
+    content = "\n".join(["external_id,email,phone", *first, *[",nobody,"] * between, *later])
+    plan = await imported(users, content, dry_run=True)
+    assert await imported(users, content) == plan | {"columns": None}
+    assert plan["created"] == 4
 
 
 async def test_response_begins_while_columns_are_surveyed(users: httpx.AsyncClient) -> None:

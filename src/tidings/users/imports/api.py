@@ -23,6 +23,7 @@ from tidings.users.imports.columns import OtherColumns
 from tidings.users.imports.formats import Options, read_csv, read_ndjson
 from tidings.users.imports.lines import XLSX, Chunks, Line, read_lines
 from tidings.users.imports.phones import ImportedPhones
+from tidings.users.imports.rehearsals import Rehearsal
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.suppressed import SuppressionRow
 from tidings.users.imports.uploads import csv_lines
@@ -108,7 +109,7 @@ async def import_users(
         read_ndjson(lines, options) if request.content_type[0] == NDJSON else read_csv(lines, options, report)
     )
     store = (
-        partial(import_store.rehearse, seen=set())
+        partial(import_store.rehearse, rehearsal=Rehearsal())
         if dry_run
         else partial(import_store.store, actor=request.user.owner, audience=audience)
     )

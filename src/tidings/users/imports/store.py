@@ -21,6 +21,7 @@ from tidings.users.audiences.walk import BY_KEY
 from tidings.users.imports.batches import Stored
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.formats import Row
+from tidings.users.imports.rehearsals import Rehearsal
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import FIELD_COLUMNS, Forget, columns_of
 from tidings.users.recipients.store import (
@@ -141,12 +142,13 @@ class ImportStore:
         # If a user is in the batch twice, the second line counts as an update.
         return Stored(created=created, updated=len(rows) - created)
 
-    async def rehearse(self, rows: Sequence[Row], import_id: UUID, *, seen: set[str]) -> Stored:
-        """The result that `store` would have. `seen` collects the users of earlier batches."""
-        by_key = {key: one for key, one in _one_each(rows).items() if key not in seen}
-        seen.update(by_key)
-        async with self._transaction(undone=True) as connection:
-            created = await self._store(connection, by_key, import_id, actor="dry run", audience=None)
+    async def rehearse(self, rows: Sequence[Row], _import_id: UUID, *, rehearsal: Rehearsal) -> Stored:
+        """The result that `store` would have."""
+        people = [one.person for one in _one_each(rows).values()]
+        people.sort(key=lambda one: (one.external_id is None, one.email is None))  # as they are stored
+        async with self._transaction() as connection:
+            found = await find_ids(connection, people)
+        created = sum(rehearsal.creates(one, found.get(place)) for place, one in enumerate(people))
         return Stored(created=created, updated=len(rows) - created)
 
     async def rehearse_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
