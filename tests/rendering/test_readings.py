@@ -63,10 +63,12 @@ def text_of(template, person=PERSON):
     ],
 )
 def test_imported_cells_in_templates(make_email, source, shown):
+    """A cell prints as it was imported, and conditions use its meaning."""
     assert text_of(make_email(text=source)) == shown
 
 
 def test_missing_detail_is_named_as_the_template_names_it(make_email):
+    """The error for a missing detail contains the name in the template."""
     with pytest.raises(RenderError) as raised:
         text_of(make_email(text="{{ person.plan * 2 }}{% if person.plan %}a{% endif %}"))
     assert "person__" not in str(raised.value.faults)
@@ -76,9 +78,11 @@ def test_missing_detail_is_named_as_the_template_names_it(make_email):
 
 
 def test_invalid_readings_are_ignored(make_email):
+    """A reading that cannot be used leaves its cell as text."""
     assert text_of(make_email(text="{{ 'a' if person.vip }}"), {"vip": "no", READINGS: [1]}) == "a"
 
 
 def test_schema_does_not_see_readings():
+    """A template's schema checks the cells, not their readings."""
     schema = {"properties": {"person": {"additionalProperties": {"type": ["string", "null"]}}}}
     assert check_variables(schema, {"person": PERSON}) == []

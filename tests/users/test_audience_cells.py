@@ -67,10 +67,12 @@ async def other_process(module_database: str) -> AsyncIterator[asyncpg.Connectio
     ids=str,
 )
 async def test_filters_use_the_meaning_of_cells(users, name, comparison, expected):
+    """Imported booleans, numbers, dates and tags match by their meaning."""
     assert await matching(users, name, **comparison) == expected
 
 
 async def test_cells_read_back_unchanged_and_templates_get_their_meaning(users):
+    """The API returns the imported text, and templates also get its reading."""
     details = await person(users, "ann")
     (user,) = (await users.get("/users", params={"external_id": "ann"})).json()["users"]
     assert user["attributes"].items() <= details.items()
@@ -86,6 +88,7 @@ async def test_cells_read_back_unchanged_and_templates_get_their_meaning(users):
 
 
 async def test_later_import_replaces_the_meaning_of_the_same_cell(users):
+    """The newest import decides what a cell means."""
     await upload(users, "external_id,Last Order\nann,11/5/2026\nbob,24/3/2026\n")
     assert await matching(users, "last_order", less="2026-06-01") == "ann bob"
     await upload(users, "external_id,Last Order\nann,11/5/2026\n")
@@ -93,6 +96,7 @@ async def test_later_import_replaces_the_meaning_of_the_same_cell(users):
 
 
 async def test_readings_end_when_another_process_changes_the_attribute(users, other_process):
+    """A reading never outlives its cell, whichever process changes the attribute."""
     change = (
         """update users.users set attributes = attributes || '{"total": "5"}' where external_id = 'bob'"""
     )
@@ -106,6 +110,7 @@ async def test_readings_end_when_another_process_changes_the_attribute(users, ot
 
 
 async def test_first_and_last_names_follow_the_name(users, other_process):
+    """Imported parts of a name stay only while they fit the user's name."""
     await upload(users, "external_id,First Name\neve,Eva\n")
     assert (await person(users, "eve"))["name"] == "Eva Lee"
     await other_process.execute("update users.users set name = 'Eva Smith' where external_id = 'eve'")

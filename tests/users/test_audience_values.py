@@ -65,6 +65,7 @@ async def preview(users, condition):
     ids=lambda value: str(value)[:70],
 )
 async def test_filters_compare_meanings(users, condition, matching, unreadable):
+    """Different spellings of one value match the same filter."""
     found = await preview(users, condition)
     assert sorted(user["external_id"] for user in found["sample"]) == matching.split()
     assert [one["code"] for one in found["warnings"]] == ["unreadable_values"] * bool(unreadable)
@@ -74,6 +75,7 @@ async def test_filters_compare_meanings(users, condition, matching, unreadable):
 
 
 async def test_preview_warns_about_unknown_attribute_in_named_audience(users):
+    """The warnings of a preview also cover the audiences that its filter names."""
     typo = {"not": {"field": "attributes.Paid", "is": True}}
     await users.put("/audiences/unpaid", json={"name": "Unpaid", "filter": typo})
     (warning,) = (await preview(users, {"all": [{"field": "audience", "is": "unpaid"}]}))["warnings"]

@@ -36,6 +36,7 @@ def reader_of(name, cells, **options):
     ],
 )
 def test_cells_are_read_as_the_kind_of_their_column(name, key, meanings):
+    """All cells of a column decide its kind together."""
     reader = reader_of(name, meanings)
     assert reader.problem is None
     assert {cell: reader.read(cell).get(key) for cell in meanings} == meanings
@@ -58,6 +59,7 @@ def test_cells_are_read_as_the_kind_of_their_column(name, key, meanings):
     ],
 )
 def test_names_ids_and_codes_stay_text(name, cells):
+    """Columns of names, ids and codes are never read as another kind."""
     reader = reader_of(name, cells)
     assert (reader.kind, reader.problem) == (ColumnKind.TEXT, None)
     assert all(set(reader.read(cell) or ()) <= {"cell", "name"} for cell in cells)
@@ -75,12 +77,14 @@ def test_names_ids_and_codes_stay_text(name, cells):
     ],
 )
 def test_undecidable_column_is_text_and_says_why(cells, words):
+    """If a column has several readings, it stays text, with the reason."""
     reader = reader_of("value", cells)
     assert reader.kind is ColumnKind.TEXT
     assert words in reader.problem
 
 
 def test_options_decide_ambiguous_columns():
+    """The order of dates and the decimal mark can be given."""
     dates = reader_of("paid", ["11/5/2026"], date_order=DateOrder.MONTH_FIRST)
     numbers = reader_of("total", ["1.250"], decimal_mark=DecimalMark.COMMA)
     assert (dates.read("11/5/2026")["date"], dates.problem) == ("2026-11-05", None)

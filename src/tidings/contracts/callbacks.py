@@ -259,7 +259,7 @@ class NotificationNews(Outgoing, frozen=True, kw_only=True):
     """The `data` of a callback about a notification.
 
     `sequence` grows with each event of a notification, so the highest is the newest. `attempt` is 0 for later
-    reports from a provider. `target` is the device, if the event is about only one. `recipient` contains the
+    reports from a provider. `target` is the device, copy or button, if there is one. `recipient` contains the
     address that was used; it is null if none is recorded.
     """
 

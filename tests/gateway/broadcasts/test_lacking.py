@@ -5,6 +5,7 @@ from support.world import World
 
 
 async def test_dry_run_counts_recipients_without_a_value(caster: Caster, audience: Audience, world: World):
+    """The dry run says how many recipients lack a detail that the template prints."""
     text = (
         "{{ person.first_name }} {{ person.name or 'there' }} {{ person.email }} "
         "{{ person.plan | default('free') }} {{ person.Plan | default('free') }}"

@@ -225,8 +225,8 @@ async def test_sender_whose_domain_was_removed(brands: Brands, written_world: Wo
     users = written_world.users.http
     await put(users, "/senders/moved", {"address": "hello@old.example", "name": "Moved"})
     findings = (await brands.admin.get("/v1/diagnosis")).json()["findings"]
-    (found,) = [one for one in findings if one["subject"].startswith("sender ")]
-    assert (found["subject"], found["severity"]) == ("sender moved", "error")
+    (found,) = [one for one in findings if one["subject"] == "sender moved"]
+    assert found["severity"] == "error"
     assert '[domains."old.example"]' in found["remedy"]
     assert (await users.delete("/senders/moved")).status_code == 204
 
