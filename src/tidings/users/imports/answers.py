@@ -8,7 +8,7 @@ import structlog
 from litestar.exceptions import HTTPException
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example, OpenAPIMediaType, Operation, RequestBody, Schema
-from litestar.openapi.spec.enums import OpenAPIFormat, OpenAPIType
+from litestar.openapi.spec.enums import OpenAPIType
 
 from tidings.contracts.users import ImportEvent
 from tidings.kit.errors import ContentTooLarge, FieldFault, Unprocessable, UnsupportedMediaType
@@ -53,10 +53,8 @@ def upload_of(shown: Mapping[str, str]) -> type[Operation]:
                 media_type: OpenAPIMediaType(schema=text, examples={"example": Example(value=value)})
                 for media_type, value in shown.items()
             }
-            content[XLSX] = OpenAPIMediaType(
-                schema=Schema(type=OpenAPIType.STRING, format=OpenAPIFormat.BINARY)
-            )
-            self.request_body = RequestBody(content=content, required=True)
+            description = f"You can also send an .xlsx file, as `{XLSX}`."
+            self.request_body = RequestBody(content=content, description=description, required=True)
 
     return Described
 
