@@ -95,12 +95,19 @@ _LIFT_CHOICE = """
     )
 """
 
+# The order of the indexes makes PostgreSQL use them, even while its statistics say that the table is empty.
 _SAME_ADDRESS = """
-    select twin.id, true as by_email from users join users twin on lower(twin.email) = lower(users.email)
-    where users.id = any($1) and twin.erased_at is null
+    select twin.id, true as by_email from users, lateral (
+        select id from users other where lower(other.email) = lower(users.email) and erased_at is null
+        order by created_at desc, id desc
+    ) as twin
+    where users.id = any($1)
     union all
-    select twin.id, false from users join users twin on twin.phone = users.phone
-    where users.id = any($1) and twin.erased_at is null
+    select twin.id, false from users, lateral (
+        select id from users other where other.phone = users.phone and erased_at is null
+        order by created_at desc, id desc
+    ) as twin
+    where users.id = any($1) and users.phone is not null
 """
 
 _WITH_ADDRESS = """
