@@ -59,7 +59,7 @@ def assert_refused(api, operation, answer, status, code, *fields):
 
 
 async def test_operations_and_bodies_are_documented(api, subtests):
-    """Each operation has a summary, and each body an example that matches its schema."""
+    """Each operation has a summary, and each body that is text has an example that matches its schema."""
     for operation in api.operations:
         with subtests.test(str(operation)):
             assert operation.told["summary"]
@@ -68,7 +68,7 @@ async def test_operations_and_bodies_are_documented(api, subtests):
                 assert status < "400" or answer["content"].keys() == {"application/problem+json"}
             for body in (operation.told.get("requestBody", {}), *answers.values()):
                 for content in body.get("content", {}).values():
-                    assert examples_of(content)
+                    assert examples_of(content) or content["schema"].get("format") == "binary"
                     for example in examples_of(content):
                         api.validate(content["schema"], example)
 
