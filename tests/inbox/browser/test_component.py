@@ -125,6 +125,17 @@ async def test_link_marks_as_read(site: Site) -> None:
     await expect(bell_of(page)).to_have_accessible_name("Notifications")
 
 
+async def test_button_without_link_opens_link_of_message(site: Site) -> None:
+    """A button leads to its own link, and otherwise to that of the message."""
+    actions = [{"id": "yes", "title": "Accept", "link": "/accept"}, {"id": "no", "title": "Decline"}]
+    await site.ring(link="/orders/7", actions=actions)
+    page = await site.open()
+    await opened(page)
+    await expect(page.get_by_role("link", name="Accept")).to_have_attribute("href", f"{SITE}/accept")
+    await page.get_by_role("link", name="Decline").click()
+    await page.wait_for_url(f"{SITE}/orders/7")
+
+
 async def test_languages(site: Site) -> None:
     """The texts are in six languages, for any region of them. All others get English."""
     page = await site.open()

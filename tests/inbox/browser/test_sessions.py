@@ -76,13 +76,43 @@ async def test_reset_drops_late_responses(site: Site) -> None:
     await expect(page.get_by_text("For Ada")).to_have_count(0)
 
 
-async def test_opening_the_list_checks_the_person(site: Site) -> None:
-    """An element that stays in the page notices another person, even if the application does not tell it."""
+async def test_reset_reaches_other_tabs(site: Site) -> None:
+    """After `reset` in one tab, an open list in another tab has nothing of the previous person."""
+    other = await with_open_list(site)
+    page = await site.open()
+    await expect(bell_of(page)).to_have_text("1")
+    await bob_signs_in(site)
+    await page.evaluate(f"{ELEMENT}.reset()")
+    await expect(other.get_by_role("listitem")).to_contain_text("For Bob")
+    await expect(other.get_by_text("For Ada")).to_have_count(0)
+
+
+@pytest.mark.parametrize("title", ["For Ada", "For Bob"])
+async def test_opening_the_list_checks_the_person(site: Site, title: str) -> None:
+    """A list that opens shows no messages until a new token says who is signed in."""
     page = await with_open_list(site)
     await page.keyboard.press("Escape")
-    await bob_signs_in(site)
+    if title == "For Bob":
+        await bob_signs_in(site)
+    held: list[Route] = []
+    await site.context.route(f"{SITE}/inbox-token", held.append, times=1)
     await bell_of(page).click()
-    await expect(page.get_by_role("listitem")).to_contain_text("For Bob")
+    await eventually(lambda: len(held) == 1)
+    assert await page.get_by_role("listitem").count() == 0
+    await site.answer(held[0])
+    await expect(page.get_by_role("listitem")).to_contain_text(title)
+
+
+async def test_opening_an_own_list_checks_the_person(site: Site) -> None:
+    """`Inbox.open` notices another person, also without `close`, and shows nothing of the previous one."""
+    await site.ring("For Ada")
+    page = await site.open()
+    await page.evaluate(OWN_LIST)
+    await eventually(lambda: page.evaluate("shown.includes('For Ada')"))
+    await bob_signs_in(site)
+    assert await page.evaluate("shown = [], inbox.open(), inbox.getState().items") is None
+    await eventually(lambda: page.evaluate("shown.length > 0"))
+    assert set(await page.evaluate("shown")) == {"For Bob"}
 
 
 @pytest.mark.parametrize("response", [{"status": 401}, {"content_type": "text/html", "body": "Sign in"}])

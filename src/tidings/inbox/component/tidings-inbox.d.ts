@@ -75,10 +75,11 @@ export class Inbox {
   getServerState: () => State;
   /** Calls `listener` now and after each change. Returns a function that ends the subscription. */
   subscribe: (listener: (state: State) => void) => () => void;
-  /** Forget the person and their token immediately, after a sign-out or a sign-in. */
+  /** Forget the person and their token in all tabs, after a sign-out or a sign-in. */
   reset(): void;
   /** Check with a new token who is signed in. The state stays if the person is the same. */
   refresh(): void;
+  /** Load the list, and keep it up to date. `items` is null until a new token confirms who is signed in. */
   open(filter?: { status?: Status; category?: string | null }): Promise<void>;
   /** Load as many items again as the list contains. */
   loadMore(): Promise<void>;
@@ -111,7 +112,7 @@ export class TidingsInbox extends HTMLElement {
   readonly inbox: Inbox | null;
   /** Replaces the attribute `texts`. */
   texts: Texts | null;
-  /** Forget the person immediately, and request a new token. Call it after a sign-out or a sign-in. */
+  /** Forget the person in all tabs, and request a new token. Call it after a sign-out or a sign-in. */
   reset(): void;
 }
 

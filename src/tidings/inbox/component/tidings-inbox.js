@@ -58,6 +58,12 @@ class Connection {
     this.#identity = null;
   }
 
+  /** Request a new token now. Resolves when it is known who is signed in, which may be nobody. */
+  async check() {
+    this.renew();
+    await this.#identify().catch(() => {}); // the request that needs the token reports the error
+  }
+
   async send(path, { method = "GET", body, headers = {}, signal = AbortSignal.timeout(REQUEST_MS) } = {}) {
     for (let isRepeated = false; ; isRepeated = true) {
       const pending = this.#identify();
@@ -149,8 +155,10 @@ class Feed {
   #connection;
   #onCounts;
   #onError;
+  #onReset;
   #name = null;
   #channel = null;
+  #resets = null;
   #ended = new AbortController();
   #turn = null;
   #attempt = null;
@@ -160,10 +168,11 @@ class Feed {
   #etag = null;
   #hiddenAt = isHidden() ? Date.now() : null;
 
-  constructor(connection, onCounts, onError) {
+  constructor(connection, { onCounts, onError, onReset }) {
     this.#connection = connection;
     this.#onCounts = onCounts;
     this.#onError = onError;
+    this.#onReset = onReset;
     const { signal } = this.#ended;
     const timer = setInterval(() => this.#tick(), TICK_MS);
     signal.addEventListener("abort", () => clearInterval(timer));
@@ -186,13 +195,22 @@ class Feed {
     this.#name = name;
     this.#channel = new BroadcastChannel(name);
     this.#channel.onmessage = ({ data }) => this.#hear(data);
+    // Resets have their own channel, because tabs with an older module take every message for counts.
+    this.#resets = new BroadcastChannel(`reset ${name}`);
+    this.#resets.onmessage = () => this.#onReset();
     this.#queueUp();
   }
 
   leave() {
     this.#letGo();
     this.#channel?.close();
-    this.#name = this.#channel = this.#etag = null;
+    this.#resets?.close();
+    this.#name = this.#channel = this.#resets = this.#etag = null;
+  }
+
+  /** Tell the other tabs of the person to forget them. */
+  shareReset() {
+    this.#resets?.postMessage(null);
   }
 
   /** Pass on counts that this tab got from the server. `null` only means that the server is responding. */
@@ -338,6 +356,8 @@ export class Inbox {
   #feed = null;
   #listeners = new Set();
   #state = EMPTY;
+  #shown = EMPTY; // the state for subscribers, which has no items during a check
+  #checking = null;
   #view = null;
   #listed = -1; // the revision of the list that is shown
   #loading = null; // the connection over which the list is being loaded
@@ -357,7 +377,7 @@ export class Inbox {
   }
 
   /** The current state. It is the same object until something changes. */
-  getState = () => this.#state;
+  getState = () => this.#shown;
 
   /** The state for rendering on a server, which is always empty. */
   getServerState = () => EMPTY;
@@ -369,22 +389,20 @@ export class Inbox {
       this.#connection.renew();
       this.#startFeed();
     }
-    listener(this.#state);
+    listener(this.#shown);
     return () => {
       if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return;
       this.#feed.end();
       this.#feed = null;
       // React may subscribe again with each render. An empty state in between would make it render without end.
-      queueMicrotask(() => this.#feed || this.reset());
+      queueMicrotask(() => this.#feed || this.#forget());
     };
   };
 
-  /** Forget the person and their token immediately, after a sign-out or a sign-in. Subscribers stay connected. */
+  /** Forget the person and their token in all tabs, after a sign-out or a sign-in. Subscribers stay connected. */
   reset() {
-    this.#feed?.end();
-    this.#connect();
-    this.#meet(null);
-    if (this.#feed) this.#startFeed();
+    this.#feed?.shareReset();
+    this.#forget();
   }
 
   /** Check with a new token who is signed in. The state stays if the person is the same. */
@@ -401,12 +419,14 @@ export class Inbox {
     });
   }
 
-  /** Load the list, and keep it up to date. `status` is `all`, `unread`, `read` or `archived`. */
+  /** Check who is signed in, load their list, and keep it up to date. `status` is `all`, `unread`, `read` or `archived`. */
   open({ status = "all", category = null } = {}) {
     const isSame = status === this.#state.status && category === this.#state.category;
     this.#view = { status, category, wanted: PAGE };
     this.#listed = -1;
+    this.#check();
     if (!isSame) this.#set({ status, category, items: null, hasMore: false });
+    else if (this.#shown.items) this.#set({});
     return this.#load();
   }
 
@@ -444,7 +464,7 @@ export class Inbox {
 
   /** Mark the whole list as read, except items that have arrived since it was loaded. */
   markAllRead() {
-    const newest = this.#state.items?.[0];
+    const newest = this.#shown.items?.[0];
     if (!newest) return Promise.resolve();
     const { category } = this.#state;
     const body = { read: true, up_to: newest.id, ...(category && { category }) };
@@ -467,8 +487,28 @@ export class Inbox {
     this.#connection = connection;
   }
 
+  #forget() {
+    this.#feed?.end();
+    this.#connect();
+    this.#meet(null);
+    if (this.#feed) this.#startFeed();
+  }
+
+  /** Hold the items back until a new token confirms the person, because someone else may have signed in. */
+  async #check() {
+    const checking = (this.#checking = this.#connection.check());
+    await checking;
+    if (this.#checking !== checking) return;
+    this.#checking = null;
+    if (this.#state.items) this.#set({});
+  }
+
   #startFeed() {
-    this.#feed = new Feed(this.#connection, (counts) => this.#count(counts), (error) => this.#set({ error }));
+    this.#feed = new Feed(this.#connection, {
+      onCounts: (counts) => this.#count(counts),
+      onError: (error) => this.#set({ error }),
+      onReset: () => this.#forget(),
+    });
     if (this.#channel) this.#feed.join(this.#channel);
   }
 
@@ -478,6 +518,7 @@ export class Inbox {
       this.#visit += 1;
       this.#writing = Promise.resolve();
     }
+    this.#checking = null;
     this.#listed = -1;
     if (this.#view) this.#view.wanted = PAGE;
     this.#channel = person && `tidings-inbox ${this.#url} ${person}`;
@@ -564,7 +605,8 @@ export class Inbox {
 
   #set(changes) {
     this.#state = Object.freeze({ ...this.#state, ...changes });
-    for (const listener of this.#listeners) listener(this.#state);
+    this.#shown = this.#checking ? Object.freeze({ ...this.#state, items: null, hasMore: false }) : this.#state;
+    for (const listener of this.#listeners) listener(this.#shown);
   }
 }
 
@@ -841,7 +883,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.#translate();
   }
 
-  /** Forget the person immediately, and request a new token. Call it after a sign-out or a sign-in. */
+  /** Forget the person in all tabs, and request a new token. Call it after a sign-out or a sign-in. */
   reset() {
     this.#close();
     this.#inbox?.reset();
@@ -987,8 +1029,6 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     }
     globalThis.addEventListener("popstate", () => this.#close(), { signal });
     this.#place();
-    // Another person may have signed in, for example in another tab.
-    this.#inbox.refresh();
     this.#open(this.#inbox.getState().status);
   }
 
