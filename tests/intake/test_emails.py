@@ -37,7 +37,11 @@ async def test_email_becomes_a_batch(intake: Intake) -> None:
             "from_name_for": "hello@shop.example.com",
             "shown_to": [{"address": "ada@example.com", "name": "Ada"}],
             "shown_cc": [{"address": "taro@example.com", "name": "山田 太郎"}],
-            "headers": {"References": "<16@shop.example.com> <17@shop.example.com>", "X-Order": "17"},
+            "headers": {
+                "References": "<16@shop.example.com> <17@shop.example.com>",
+                "X-Order": "17",
+                "X-Submitted-From": "Shop <hello@shop.example.com>",
+            },
         },
     }
     assert {one.headers["authorization"] for one in intake.remote.asked} == {f"Bearer {KEY}"}
@@ -121,7 +125,7 @@ async def test_repeated_email_after_a_change_of_senders(intake: Intake) -> None:
         [one["to"] for one in asked.body["notifications"]] for asked in intake.remote.asked if asked.body
     ]
     ada, grace = '"Ada" <ada@example.com>', "grace@example.com"
-    assert recipients == [[ada, grace], [grace], [ada], [ada]]
+    assert recipients == [[ada, grace], [grace], [ada], [ada], [ada]]  # the last in the earlier form
 
 
 async def test_repeated_email_has_the_same_key(intake: Intake) -> None:

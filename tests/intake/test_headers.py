@@ -44,6 +44,31 @@ def test_repeated_headers_and_private_addresses():
     assert email.headers == {"X-Unusable-Addresses": "To: root, Reply-To: root@db1", "X-Tag": "a, b"}
 
 
+@pytest.mark.parametrize(
+    ("written", "sender", "is_kept"),
+    [
+        (f"Ann Author <{A}>", None, True),
+        (f"Ann <{A}>, Bob <{B}>", "ann", True),
+        (f"Ann <{A}>, root", "ann", True),
+        ("root (Cron Daemon)", None, True),
+        (f"Ann Author <{A}>", "ann", False),
+    ],
+)
+def test_replaced_from_is_kept(written, sender, is_kept):
+    """From gets a header of its own, unless the sender has its only address."""
+    email = read_email(f"From: {written}\r\nReply-To: {B}\r\n\r\nHi".encode())
+    options = email.batch([B], sender).defaults.email
+    assert (options.headers, options.reply_to) == ({"X-Submitted-From": written} if is_kept else {}, [B])
+
+
+def test_several_subjects():
+    """The first is the subject. Others are kept in a header, or the email is rejected."""
+    sent = read("Subject: One\nSubject: One\nSubject: =?utf-8?q?Zw=C3=B6lf?=\n\nHi")
+    assert (sent.content.email.subject, sent.email.headers) == ("One", {"X-Other-Subjects": "Zwölf"})
+    with pytest.raises(UnreadableEmail, match="Write only one"):
+        read(f"Subject: One\nSubject: {'s' * 2001}\n\nHi")
+
+
 def test_long_headers():
     """Long lists and subjects are kept, or the email is rejected."""
     many = ", ".join(f"a{number}@example.com" for number in range(150))

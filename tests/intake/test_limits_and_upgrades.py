@@ -4,7 +4,7 @@ import smtplib
 
 import pytest
 
-from client.remote import Reply
+from client.remote import Reply, problem
 from intake.conftest import NO_SENDERS, Intake, accepted, new_email
 
 
@@ -38,3 +38,16 @@ async def test_options_that_the_previous_release_lacks(intake: Intake, code: str
     lacking = first["defaults"]["email"].keys() - second["defaults"]["email"].keys()
     assert lacking == {"from_name", "from_name_for", "headers"}
     assert first["notifications"] == second["notifications"]
+
+
+async def test_repeated_email_with_a_text_file_from_the_previous_release(intake: Intake) -> None:
+    """The previous release kept SMTP's line ends. Its emails are recognised with and without a key."""
+    head = b"From: a@example.com\r\nMessage-ID: <1@example.com>\r\nContent-Type: text/plain; name=a\r\n"
+    as_lines = await intake.send(head + b"\r\na\r\n")
+    with_crlf = await intake.send(head + b"Content-Transfer-Encoding: base64\r\n\r\nYQ0K\r\n")
+    assert as_lines["notifications"] == with_crlf["notifications"]
+    keyed = head + b"Idempotency-Key: 17\r\n\r\na\r\n"
+    replies = NO_SENDERS, problem(422, "idempotency_key_reused"), accepted()
+    await intake.talk(lambda smtp: smtp.sendmail("a@example.com", "ada@example.com", keyed), *replies)
+    files = [one.body["defaults"]["email"]["attachments"] for one in intake.remote.asked[-2:]]
+    assert [file["content"] for (file,) in files] == ["YQo=", "YQ0K"]

@@ -114,6 +114,11 @@ def test_nested_parts(email: str, text: str | None, html: str | None, files: lis
     ("headers", "body", "text"),
     [
         ("text/plain; charset=iso-2022-jp", "山田太郎".encode("iso-2022-jp"), "山田太郎"),
+        ("text/plain; charset=iso-2022-jp", b"\x1b$B-!-j|b\x1b(I1\x1b(B.", "①㈱髙ｱ."),
+        ("text/plain; charset=csISO2022JP", b"\x1b$B)!;3;\x1b(Ba", "\ufffd山\ufffda"),
+        ("text/plain; charset=iso-2022-jp", "山田".encode(), "山田"),
+        ("text/plain; charset=euc-jp", b"\xad\xa1\xad\xea\xfc\xe2\x8e\xb1\x8f\xb0\xa1.", "①㈱髙ｱ丂."),
+        ("text/plain; charset=x-euc-jp", b"\xa9\xa1\xbb\xb3\xbba", "\ufffd山\ufffda"),
         ("text/plain; charset=shift_jis", "①髙橋".encode("cp932"), "①髙橋"),
         ("text/plain; charset=gb2312", "朱镕基".encode("gbk"), "朱镕基"),
         ("text/plain; charset=iso-8859-1", b"\x93caf\xe9\x94", "\u201ccaf\u00e9\u201d"),
@@ -136,6 +141,7 @@ def test_charsets(headers: str, body: bytes, text: str) -> None:
         ("=?utf-8?B?5bGx55Sw?= =?utf-8?Q?_=E5=A4=AA?=", "山田 太"),
         ("=?utf-8?B?5bGx5w==?= =?UTF-8?B?lLA=?= & Co", "山田 & Co"),
         ("=?iso-8859-1*de?Q?Gr=FC=DFe?=,\r\n =?utf-8?Q?Ada?=", "Grüße, Ada"),
+        ("=?iso-2022-jp?B?GyRCLSEbKEI=?= =?iso-2022-jp?B?GyRCLWobKEI=?=", "①㈱"),
         ("Grüße =?broken", "Grüße =?broken"),
         ("=?utf-8?B?5?=", "=?utf-8?B?5?="),
     ],
@@ -143,6 +149,64 @@ def test_charsets(headers: str, body: bytes, text: str) -> None:
 def test_encoded_words(header: str, text: str) -> None:
     """Headers are readable, even if a program splits a character between two words."""
     assert decoded(header) == text
+
+
+@pytest.mark.parametrize(
+    ("kind", "encoding", "body", "content"),
+    [
+        ("text/x-patch", "8bit", "ü\r\nb\r\n", "ü\nb\n"),
+        ("text/plain", "7bit", "a\r\r\nb\r\n", "a\r\nb\n"),
+        ("text/plain", "quoted-printable", "a=\r\nb\r\nc=0D\r\nd=0D=0A", "ab\nc\r\nd\r\n"),
+        ("application/x-sh", "7bit", "a\r\n", "a\n"),
+        ("text/plain", "base64", "YQ0K\r\n", "a\r\n"),
+        ("text/plain", "binary", "a\r\n", "a\r\n"),
+        ("image/png", "8bit", "PNG\r\n\x1a\n", "PNG\r\n\x1a\n"),
+        ("text/calendar", "7bit", "a\r\n", "a\r\n"),
+        ("message/rfc822", "7bit", "To: a\r\n", "To: a\r\n"),
+    ],
+)
+def test_line_ends_of_files(kind: str, encoding: str, body: str, content: str) -> None:
+    """A file loses the CR that SMTP has added, and keeps those that belong to it."""
+    (file,) = read(part(f"{kind}; name=a", body, f"Content-Transfer-Encoding: {encoding}")).files
+    assert file.content == content.encode()
+
+
+@pytest.mark.parametrize(
+    "end",
+    [
+        "<!-- open",
+        "<!-- a > b",
+        "<style>",
+        "<SCRIPT>'</p>'",
+        "<title>",
+        "<textarea>",
+        "<a",
+        '<a href="a>',
+        "</p",
+        "<template>",
+        "<div style='display: none'><div></div>",
+    ],
+)
+def test_texts_after_unfinished_html_become_files(end: str) -> None:
+    """A text is never added to HTML that would hide it."""
+    html = f"<p>a</p>{end}"
+    content = read(multipart("mixed", part("text/html", html), part("text/plain", "SECOND"), HTML))
+    assert (content.html, [file.content for file in content.files]) == (html, [b"SECOND", b"<b>Hi</b>"])
+
+
+def test_text_after_finished_html_stays_in_the_body() -> None:
+    """Closed comments and styles, and end tags that HTML lets you leave out, hide nothing."""
+    html = "<!doctype html><style>/*<!--*/</style><!-- <title> --><p>1 < 2<img alt='>' class=a><a id=b>c</a>"
+    content = read(multipart("mixed", part("text/html", html), part("text/plain", "SECOND")))
+    assert ("SECOND" in (content.html or ""), content.files) == (True, ())
+
+
+def test_damaged_encoding_says_what_to_do() -> None:
+    """The reason names the part and the remedy."""
+    with pytest.raises(
+        UnreadableEmail, match=r"base64 of text/plain is damaged\. Encode the whole part again"
+    ):
+        read(part("text/plain", "A", "Content-Transfer-Encoding: base64"))
 
 
 def test_file_names() -> None:

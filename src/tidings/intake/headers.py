@@ -13,6 +13,9 @@ from tidings.kit.mail.headers import MAX_HEADERS, MAX_VALUE_CHARS, check_header,
 CATEGORY_HEADER = "X-Tidings-Category"
 PRIORITY_HEADER = "X-Tidings-Priority"
 UNUSABLE_HEADER = "X-Unusable-Addresses"
+FROM_HEADER = "X-Submitted-From"
+"""`X-Original-From` belongs to mail servers, so the API rejects it."""
+SUBJECTS_HEADER = "X-Other-Subjects"
 DEFAULT_CATEGORY = "transactional"
 _OWN_HEADERS = {CATEGORY_HEADER.lower(), PRIORITY_HEADER.lower()}
 
@@ -23,10 +26,10 @@ def addresses_in(email: Part, name: str) -> list[Mailbox]:
 
 
 def options_of(email: Part) -> EmailOptions:
-    """The addresses and the other headers. Addresses that their header cannot keep get one of their own.
+    """The addresses and the other headers. Values that their header cannot keep get one of their own.
 
     Raises:
-        UnreadableEmail: there are too many addresses, or a header for Tidings is misspelt.
+        UnreadableEmail: there are too many addresses or subjects, or a header for Tidings is misspelt.
     """
     kept: dict[str, list[Mailbox]] = {}
     unusable = []
@@ -39,17 +42,34 @@ def options_of(email: Part) -> EmailOptions:
                 kept[name].append(one)
             else:
                 unusable.append(f"{name}: {one}")
+    authors = _texts_of(email, "From")
+    if not _is_accepted(FROM_HEADER, ", ".join(authors)):
+        authors = [str(one) for one in addresses_in(email, "From")]  # this shortens long names
     headers = {}
-    if unusable:
-        headers[UNUSABLE_HEADER] = on_one_line(", ".join(unusable))
-        if not _is_accepted(UNUSABLE_HEADER, headers[UNUSABLE_HEADER]):
-            raise UnreadableEmail("Too many addresses in To, Cc and Reply-To are not valid. Correct them")
+    for name, values, too_long in (
+        (UNUSABLE_HEADER, unusable, "Too many addresses in To, Cc and Reply-To are not valid. Correct them"),
+        (FROM_HEADER, authors, "From is too long. Write only one name and one address there"),
+        (
+            SUBJECTS_HEADER,
+            _texts_of(email, "Subject")[1:],
+            "There are several Subject headers. Write only one",
+        ),
+    ):
+        if value := on_one_line(", ".join(filter(None, values))):
+            if not _is_accepted(name, value):
+                raise UnreadableEmail(too_long)
+            headers[name] = value
     return EmailOptions(
         reply_to=[one.address for one in kept["Reply-To"]] or None,
         shown_to=[ShownAddress(address=one.address, name=one.name) for one in kept["To"]],
         shown_cc=[ShownAddress(address=one.address, name=one.name) for one in kept["Cc"]],
         headers=_with_others(headers, email),
     )
+
+
+def _texts_of(email: Part, name: str) -> list[str]:
+    """The different texts of all headers with this name."""
+    return list(dict.fromkeys(on_one_line(decoded(one)) for one in email.headers.get_all(name, [])))
 
 
 def priority_of(email: Part) -> Priority | None:

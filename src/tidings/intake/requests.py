@@ -23,13 +23,14 @@ from tidings.contracts.email import (
 from tidings.contracts.keys import ApiKey
 from tidings.intake.headers import (
     DEFAULT_CATEGORY,
+    FROM_HEADER,
     addresses_in,
     category_of,
     options_of,
     priority_of,
     shortened,
 )
-from tidings.intake.mime.addresses import Mailbox
+from tidings.intake.mime.addresses import Mailbox, mailboxes
 from tidings.intake.mime.charsets import decoded
 from tidings.intake.mime.content import File, content_of, text_file
 from tidings.intake.mime.parts import EmailTooLarge, Part, read_part
@@ -46,6 +47,7 @@ class ReadEmail:
     """An email, ready to be sent. `sender` is its From, and `identity` what a repetition has in common.
 
     `has_key`: the program has chosen an idempotency key. Otherwise, only the same email has this `digest`.
+    `with_crlf` is for `earlier_form`.
     """
 
     sender: Mailbox | None
@@ -53,6 +55,7 @@ class ReadEmail:
     names: Mapping[str, str]
     identity: str
     digest: bytes
+    with_crlf: Mapping[int, bytes]
     has_key: bool
 
     def batch(self, recipients: Sequence[str], sender: str | None, key: ApiKey | None = None) -> NewBatch:
@@ -67,7 +70,10 @@ class ReadEmail:
                 email, from_name=self.sender.name, from_name_for=self.sender.address
             )
         if sender is not None:
-            email = msgspec.structs.replace(email, sender=sender)
+            headers = dict(email.headers)
+            if mailboxes(headers.get(FROM_HEADER, "")) == [self.sender]:  # From itself says the same
+                del headers[FROM_HEADER]
+            email = msgspec.structs.replace(email, sender=sender, headers=headers)
         elif not email.reply_to and self.sender is not None and self.sender.public:
             email = msgspec.structs.replace(email, reply_to=self.sender.address)
         return NewBatch(
@@ -113,10 +119,13 @@ def read_email(raw: bytes) -> ReadEmail:
         email=options,
     )
     names = {one.address.casefold(): one.name for one in [*options.shown_cc, *options.shown_to]}
-    return _identified(email, defaults, names)
+    with_crlf = {number: file.with_crlf for number, file in enumerate(files) if file.with_crlf}
+    return _identified(email, defaults, names, with_crlf)
 
 
-def _identified(email: Part, defaults: BatchDefaults, names: Mapping[str, str]) -> ReadEmail:
+def _identified(
+    email: Part, defaults: BatchDefaults, names: Mapping[str, str], with_crlf: Mapping[int, bytes]
+) -> ReadEmail:
     """The email with what identifies a repetition.
 
     With an `Idempotency-Key`, that is only the key: the API compares the contents. Otherwise, it is the
@@ -134,12 +143,12 @@ def _identified(email: Part, defaults: BatchDefaults, names: Mapping[str, str]) 
         # Without an id, nothing tells a repetition from a second email that says the same.
         identity = message_id or written_id.strip("<> ") or secrets.token_hex(16)
         address = sender.address if sender and sender.public else None
-        content = msgspec.json.encode([identity, address, _with_digests(defaults)])
+        content = msgspec.json.encode([identity, address, _with_digests(defaults, with_crlf)])
         digest = sha256(content).digest()
         identity = message_id or "smtp"
         if message_id is not None:
             defaults = _referring_to(message_id, defaults)
-    return ReadEmail(sender, defaults, names, identity[:_MAX_KEY_CHARS], digest, has_key=bool(key))
+    return ReadEmail(sender, defaults, names, identity[:_MAX_KEY_CHARS], digest, with_crlf, has_key=bool(key))
 
 
 def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:
@@ -151,8 +160,8 @@ def _referring_to(message_id: str, defaults: BatchDefaults) -> BatchDefaults:
     return msgspec.structs.replace(defaults, email=msgspec.structs.replace(email, headers=headers))
 
 
-def _with_digests(defaults: BatchDefaults) -> BatchDefaults:
-    email = earlier_form(defaults.email or EmailOptions())
+def _with_digests(defaults: BatchDefaults, with_crlf: Mapping[int, bytes]) -> BatchDefaults:
+    email = earlier_form(defaults.email or EmailOptions(), with_crlf)
     files = [
         msgspec.structs.replace(file, content=sha256(file.content or b"").digest())
         for file in email.attachments

@@ -93,7 +93,9 @@ class Sending:
         while recipients:
             batch = email.batch(recipients, sender, own_key)
             try:
-                answer = await send_in_either_form(self.api(key), batch, has_key=email.has_key)
+                answer = await send_in_either_form(
+                    self.api(key), batch, email.with_crlf, has_key=email.has_key
+                )
             except RemoteProblem as error:
                 if email.has_key or error.code != REUSED or not error.errors:
                     raise

@@ -1,6 +1,7 @@
 """Requests in the form of the previous release, whose gateways run beside new ones during an upgrade."""
 
 import re
+from collections.abc import Mapping
 
 from msgspec import UNSET, structs
 
@@ -8,7 +9,7 @@ from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
 from tidings.contracts.batches import BatchAnswer, NewBatch
 from tidings.contracts.email import EmailOptions, ShownAddress
-from tidings.intake.headers import UNUSABLE_HEADER
+from tidings.intake.headers import FROM_HEADER, SUBJECTS_HEADER, UNUSABLE_HEADER
 from tidings.kit.mail.addresses import normal_email
 from tidings.kit.mail.headers import UNSUBSCRIBE_HEADERS
 
@@ -17,7 +18,9 @@ _MAX_SHOWN = 100
 _OPTION = re.compile(r"\$(?:\.defaults|\.notifications\[\d+\])?\.email\b")
 
 
-async def send_in_either_form(api: Tidings, batch: NewBatch, *, has_key: bool) -> BatchAnswer:
+async def send_in_either_form(
+    api: Tidings, batch: NewBatch, with_crlf: Mapping[int, bytes], *, has_key: bool
+) -> BatchAnswer:
     """Send a batch, and again in the earlier form if the gateway does not know its email options.
 
     If the program has chosen a key (`has_key`), an earlier intake may have sent that form with the key.
@@ -29,15 +32,18 @@ async def send_in_either_form(api: Tidings, batch: NewBatch, *, has_key: bool) -
         is_repeated = has_key and error.code == REUSED
         if not (is_unknown or is_repeated) or batch.defaults is None or batch.defaults.email is None:
             raise
-        defaults = structs.replace(batch.defaults, email=earlier_form(batch.defaults.email))
+        defaults = structs.replace(batch.defaults, email=earlier_form(batch.defaults.email, with_crlf))
         if defaults == batch.defaults:
             raise
     return await api.notifications.send_batch(structs.replace(batch, defaults=defaults))
 
 
-def earlier_form(email: EmailOptions) -> EmailOptions:
-    """The options without those that the previous release rejects, or did not send."""
-    unknown = {*UNSUBSCRIBE_HEADERS, UNUSABLE_HEADER.lower()}
+def earlier_form(email: EmailOptions, with_crlf: Mapping[int, bytes]) -> EmailOptions:
+    """The options without those that the previous release rejects, or did not send.
+
+    That release sends text files with the line ends of SMTP. `with_crlf` contains these by their position.
+    """
+    unknown = {*UNSUBSCRIBE_HEADERS, *map(str.lower, (UNUSABLE_HEADER, FROM_HEADER, SUBJECTS_HEADER))}
     return structs.replace(
         email,
         from_name=UNSET,
@@ -46,10 +52,12 @@ def earlier_form(email: EmailOptions) -> EmailOptions:
         shown_to=list(filter(_is_public, email.shown_to))[:_MAX_SHOWN],
         shown_cc=list(filter(_is_public, email.shown_cc))[:_MAX_SHOWN],
         attachments=[
-            structs.replace(file, content_type=None)
-            if (file.content_type or "").startswith("message/")
-            else file
-            for file in email.attachments
+            structs.replace(
+                file,
+                content=with_crlf.get(number, file.content),
+                content_type=None if (file.content_type or "").startswith("message/") else file.content_type,
+            )
+            for number, file in enumerate(email.attachments)
         ],
     )
 

@@ -92,7 +92,7 @@ def _without_brackets(words: list[str]) -> Iterator[tuple[str, str]]:
         addresses = [word for word in plain if _is_address(word)]
         name = "".join(word for word in plain if not _is_address(word)).strip()
         if not addresses:
-            yield "", name
+            yield " ".join(comments), name
         for address in addresses:
             yield name or " ".join(comments), address.strip("'").removesuffix(".")
 

@@ -1,7 +1,10 @@
 """Turns bytes into text, whatever charset a program names, and decodes headers."""
 
+import codecs
 import re
 from binascii import Error, a2b_base64, a2b_qp
+
+from tidings.intake.mime.japanese import from_euc_jp, from_iso_2022_jp
 
 _WIDER = {
     "iso-8859-1": "cp1252",
@@ -17,7 +20,7 @@ _WIDER = {
     "euc-kr": "cp949",
     "tis-620": "cp874",
     "iso-8859-8-i": "iso-8859-8",
-    "iso-2022-jp": "iso2022_jp_ext",
+    **dict.fromkeys(("iso-2022-jp", "csiso2022jp", "iso-2022-jp-ms", "cp50220", "cp50221"), "iso2022_jp_ext"),
     "unicode-1-1-utf-7": "utf-7",
     **dict.fromkeys(("iso8859-1", "iso88591", "iso_8859-1", "l1"), "cp1252"),
     **dict.fromkeys(("iso8859-9", "iso88599", "iso_8859-9", "latin5", "l5"), "cp1254"),
@@ -34,7 +37,7 @@ _WIDER = {
     "unicodefffe": "utf-16-be",
     "koi8-ru": "koi8-u",
     "x-mac-ukrainian": "mac-cyrillic",
-    "cseucpkdfmtjapanese": "euc-jp",
+    **dict.fromkeys(("cseucpkdfmtjapanese", "cp51932"), "euc-jp"),
     "csisolatin9": "iso-8859-15",
     "sun_eu_greek": "iso-8859-7",
 }
@@ -43,6 +46,7 @@ _UNDECLARED = frozenset(
     {"ascii", "us-ascii", "idna", "punycode", "undefined", "unicode_escape", "raw_unicode_escape"}
 )
 """ASCII is what programs name if they do not think about it. The others are charsets only for Python."""
+_JAPANESE = {"iso2022_jp": from_iso_2022_jp, "iso2022_jp_ext": from_iso_2022_jp, "euc_jp": from_euc_jp}
 _ENCODED_WORD = re.compile(r"=\?([^?*\s]+)(?:\*[^?]*)?\?([bBqQ])\?([^?]*)\?=")
 _FOLD = re.compile(r"\r?\n(?=[ \t])")
 
@@ -52,11 +56,21 @@ def text_of(data: bytes, charset: str | None) -> str:
     declared = _codec(charset)
     for codec in filter(None, [declared, "utf-8"]):
         try:
-            return data.decode(codec).removeprefix("\ufeff")
+            return _decode(data, codec, "strict")
         except UnicodeError:
             if data.isascii():  # ISO-2022 writes everything in ASCII, which is UTF-8 as well
                 break
-    return data.decode(declared or "cp1252", "replace").removeprefix("\ufeff")
+    return _decode(data, declared or "cp1252", "replace")
+
+
+def _decode(data: bytes, codec: str, errors: str) -> str:
+    japanese = _JAPANESE.get(codecs.lookup(codec).name)
+    if japanese is None:
+        return data.decode(codec, errors).removeprefix("\ufeff")
+    text = japanese(data)
+    if errors == "strict" and "\ufffd" in text:
+        raise UnicodeError(f"the text is not {codec}")
+    return text
 
 
 def header_text(data: bytes, charset: str | None) -> str:

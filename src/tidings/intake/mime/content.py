@@ -15,6 +15,7 @@ from tidings.contracts.email import MAX_TEXT_CHARS
 from tidings.intake.mime.charsets import text_of
 from tidings.intake.mime.flowed import joined_lines
 from tidings.intake.mime.images import with_own_ids
+from tidings.intake.mime.markup import hides_what_follows
 from tidings.intake.mime.parts import MAX_DEPTH, MAX_PARTS, EmailTooLarge, Part, UnreadableEmail
 from tidings.kit.mail.headers import MAX_FILENAME_CHARS, check_content_type, on_one_line
 
@@ -31,13 +32,17 @@ _LONGEST_TYPE = 500
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """An attachment, or an image in the HTML if it has a `content_id`."""
+    """An attachment, or an image in the HTML if it has a `content_id`.
+
+    `with_crlf` is the content with the line ends of SMTP, if those differ.
+    """
 
     filename: str
     content_type: str | None
     content: bytes
     content_id: str | None = None
     location: str | None = None
+    with_crlf: bytes | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -109,7 +114,9 @@ class _Collector:
         content_type = _content_type(part)
         if content_type is None and part.kind in _REFERENCES:
             raise UnreadableEmail(f"The parameters of {part.kind} cannot be kept. Attach the file itself")
-        return File(name, content_type, part.content(), part.content_id, part.location)
+        content, received = part.file_content(), part.content()
+        with_crlf = None if received == content else received
+        return File(name, content_type, content, part.content_id, part.location, with_crlf)
 
 
 def _sealed() -> UnreadableEmail:
@@ -158,7 +165,9 @@ def _other_forms(texts: Iterable[str], kind: str = "plain") -> list[File]:
 def _each_once(files: Sequence[File]) -> Iterable[File]:
     """The files without the second copy of an invitation, which some programs add for old readers."""
     invitations = {file.content for file in files if _is_invitation(file)}
-    return [file for file in files if _is_invitation(file) or file.content not in invitations]
+    return [
+        file for file in files if _is_invitation(file) or (file.with_crlf or file.content) not in invitations
+    ]
 
 
 def _is_invitation(file: File) -> bool:
@@ -166,14 +175,24 @@ def _is_invitation(file: File) -> bool:
 
 
 def _one_after_the_other(contents: Sequence[Content]) -> Content:
-    """Texts between attachments, such as the footer of a mailing list, belong to one body."""
+    """Texts between attachments, such as the footer of a mailing list, belong to one body.
+
+    Texts become files if the HTML before them would hide them.
+    """
     files = tuple(file for one in contents for file in one.files)
     bodies = [one for one in contents if one.has_body]
+    shown = next(
+        (n for n, one in enumerate(bodies[:-1], 1) if hides_what_follows(one.html or "")), len(bodies)
+    )
+    for one in bodies[shown:]:
+        files += (*_other_forms([one.text or ""]), *_other_forms([one.html or ""], "html"))
+    del bodies[shown:]
     if len(bodies) <= 1:
         return replace(bodies[0], files=files) if bodies else Content(files=files)
     pages = None
     if any(one.html is not None for one in bodies):
         pages = "\n".join(_as_html(one.text or "") if one.html is None else one.html for one in bodies)
+        _check_length(pages)
     texts = [one.text for one in bodies if one.text is not None]
     if len(texts) == len(bodies):
         return Content("\n".join(texts), pages, files)

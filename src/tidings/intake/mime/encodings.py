@@ -6,6 +6,7 @@ from io import BytesIO
 
 _NAME = re.compile(r"[a-z0-9-]+")
 _UUENCODE = frozenset({"uuencode", "x-uuencode", "uue", "x-uue"})
+_LINE_BASED = frozenset({"", "7bit", "8bit", "quoted-printable"})
 _BEGIN = re.compile(rb"^begin [0-7]+ [^\n]*\n", re.MULTILINE)
 _PIECE = re.compile(rb"[^=]+")
 _NOT_BASE64 = re.compile(rb"[^A-Za-z0-9+/=\s]")
@@ -17,12 +18,21 @@ def decoded_body(body: bytes, header: str) -> bytes:
     Raises:
         ValueError: the body is damaged.
     """
-    encoding = found[0] if (found := _NAME.search(header.lower())) else ""
+    encoding = _name(header)
     if encoding == "quoted-printable":
         return a2b_qp(body)
     if encoding == "base64":
         return _from_base64(body)
     return _from_uuencode(body) if encoding in _UUENCODE else body
+
+
+def is_line_based(header: str) -> bool:
+    """Whether SMTP has written the line ends of a body with this Content-Transfer-Encoding."""
+    return _name(header) in _LINE_BASED
+
+
+def _name(header: str) -> str:
+    return found[0] if (found := _NAME.search(header.lower())) else ""
 
 
 def _from_base64(body: bytes) -> bytes:

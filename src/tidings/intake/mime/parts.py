@@ -6,17 +6,20 @@ reads only the parameters of headers with it.
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from email.message import Message
 
 from tidings.intake.mime.charsets import decoded
-from tidings.intake.mime.encodings import decoded_body
+from tidings.intake.mime.encodings import decoded_body, is_line_based
 from tidings.intake.mime.heads import MAX_HEAD_BYTES, split_head
 
 MAX_DEPTH = 20
 MAX_PARTS = 200
 _DELIMITER_END = re.compile(rb"(--)?[ \t]*(?:\r?\n|\Z)")
 _LINE_FEED = ord("\n")
+_WITH_CRLF = ("message/", "text/calendar", "application/ics", "text/vcard", "text/x-vcard")
+"""The standards of these formats require CRLF in files too."""
+_NOT_LINES = re.compile(rb"\0|\r(?!\n)|(?<!\r)\n")
 
 
 class UnreadableEmail(ValueError):
@@ -73,7 +76,26 @@ class Part:
             return decoded_body(self.body, encoding)
         except ValueError as error:
             name = self.filename or self.kind
-            raise UnreadableEmail(f"The {encoding[:40]} of {name[:255]} is damaged") from error
+            raise UnreadableEmail(
+                f"The {encoding[:40]} of {name[:255]} is damaged. Encode the whole part again, without other "
+                "text such as a footer, or correct its Content-Transfer-Encoding"
+            ) from error
+
+    def file_content(self) -> bytes:
+        """The decoded body as a file: lines that SMTP has ended with CRLF end with LF.
+
+        Files are sent on in base64, so the recipient's program cannot convert them. An encoded CR stays.
+
+        Raises:
+            UnreadableEmail: its encoding is damaged.
+        """
+        if (
+            not is_line_based(self.headers.get("Content-Transfer-Encoding", ""))
+            or self.kind.startswith(_WITH_CRLF)
+            or (b"\0" in self.body if self.kind.startswith("text/") else _NOT_LINES.search(self.body))
+        ):
+            return self.content()
+        return replace(self, body=self.body.replace(b"\r\n", b"\n")).content()
 
     def children(self) -> Iterator["Part"]:
         """The parts of a multipart. Without its boundary, there are none."""
@@ -104,7 +126,10 @@ def read_part(raw: bytes, charset: str | None = None) -> Part:
         part.headers.get_filename()
         part.headers.get_boundary()
     except (TypeError, ValueError) as error:
-        raise UnreadableEmail("A parameter of Content-Type or Content-Disposition is damaged") from error
+        raise UnreadableEmail(
+            "A parameter of Content-Type or Content-Disposition is damaged. Write each parameter once, as in "
+            'filename="report.pdf"'
+        ) from error
     return part
 
 
