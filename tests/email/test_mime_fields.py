@@ -255,6 +255,10 @@ def test_control_characters_in_addresses_are_rejected(address: str) -> None:
         (EmailParts(from_name="Shop", key_senders=["shop"]), "Shop"),
         (EmailParts(from_name="Bo via Shop", key_senders=["shop"]), "Bo via Shop"),
         (EmailParts(from_name="Bank" + " " * 200 + ".", key_senders=["shop"]), "Bank . via Shop"),
+        (EmailParts(from_name="Bank" + "\u2800" * 90, key_senders=["shop"]), "Bank via Shop"),
+        (EmailParts(from_name="Bank" + "\u3164\u200b " * 90 + ".", key_senders=["shop"]), "Bank . via Shop"),
+        (EmailParts(from_name="_" * 90, key_senders=["shop"]), "_" * 37 + "... via Shop"),
+        (EmailParts(from_name="_" * 60), "_" * 60),
     ],
 )
 def test_name_in_from(parts: EmailParts, name: str) -> None:

@@ -9,7 +9,10 @@ from tidings.kit.mail.headers import on_one_line
 
 _NAMED = re.compile(r'(?:"((?:[^"\\]|\\.)*+)"\s*+|([^<>]*))<([^<>]+)>')
 _NEEDS_QUOTES = re.compile(r"[()<>\[\]:;@\\,.\"]")
-_DIRECTIONS = re.compile(r"[\u202a-\u202e\u2066-\u2069]")
+_INVISIBLE = re.compile(r"[\u200b\u202a-\u202e\u2060-\u206f\ufeff]")
+_BLANK = re.compile(r"[\u115f\u1160\u17b4\u17b5\u180e\u2800\u3164\uffa0\ufffc\U0001d159]")
+"""Characters that look like a space, although Unicode does not count them as one."""
+_MAX_CHARS_BEFORE_VIA = 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,13 +33,16 @@ class NamedAddress:
 
     def used_by(self, name: str, *, via: bool) -> "NamedAddress":
         """The address with another name. With `via`, its own name follows, or else its domain."""
-        # Runs of spaces, and characters that reverse the text, could hide what follows the name.
-        name = " ".join(on_one_line(_DIRECTIONS.sub("", name)).split())
+        # Blanks, characters that reverse the text, and a long name could hide what follows the name.
+        name = " ".join(on_one_line(_BLANK.sub(" ", _INVISIBLE.sub("", name))).split())
         own = self.name or self.address.rpartition("@")[2]
         if not name:
             return self
         if via and name.casefold() != own.casefold():
-            name = f"{name.removesuffix(f' via {own}')} via {own}"
+            name = name.removesuffix(f" via {own}")
+            if len(name) > _MAX_CHARS_BEFORE_VIA:
+                name = f"{name[: _MAX_CHARS_BEFORE_VIA - 3].rstrip()}..."
+            name = f"{name} via {own}"
         return NamedAddress(name, self.address)
 
 
