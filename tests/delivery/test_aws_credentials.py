@@ -198,7 +198,7 @@ async def test_errors_hide_the_token(aws):
 async def test_missing_extra(aws, monkeypatch):
     """Without botocore, the service does not start, and says what to install."""
     monkeypatch.setitem(sys.modules, "botocore", None)
-    with pytest.raises(SettingsError, match=r"tidings\[aws\]"):
+    with pytest.raises(SettingsError, match=r"\.whl\[aws\]"):
         async with sending(aws, "auto"):
             pass
 
@@ -207,10 +207,10 @@ async def test_missing_extra(aws, monkeypatch):
 @pytest.mark.parametrize(
     ("fields", "error"),
     [
-        ({}, "`access_key_id` is missing"),
+        ({}, "`access_key_id` is missing.*name its source.*web_identity"),
         ({"access_key_id": "a"}, "`secret_access_key` is missing"),
         ({"credentials": "auto", "session_token": "a"}, "not both"),
-        ({"credentials": "role"}, "credentials"),
+        ({"credentials": "role"}, "credentials.*instance_profile"),
     ],
 )
 def test_invalid_credentials_in_the_file(tmp_path, kind, config, fields, error):

@@ -65,7 +65,7 @@ def test_tracing_is_off_by_default() -> None:
     loaded, warning, goes_on = run.stdout.splitlines()
     assert (loaded, goes_on) == ("[]", "at work")
     assert json.loads(warning)["event"] == "tracing_off"
-    assert "pip install 'tidings[tracing]'" in warning
+    assert "pip install 'tidings-….whl[tracing]'" in json.loads(warning)["detail"]
 
 
 @pytest.mark.parametrize(

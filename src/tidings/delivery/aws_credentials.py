@@ -58,7 +58,8 @@ def check_credentials(config: AwsFields) -> None:
     elif not (config.access_key_id and config.secret_access_key):
         missing = "secret_access_key" if config.access_key_id else "access_key_id"
         raise ValueError(
-            f'The field `{missing}` is missing. To use a role instead, set `credentials = "auto"`'
+            f"The field `{missing}` is missing. To use a role instead, name its source in `credentials`: "
+            '"web_identity", "container" or "instance_profile"'
         )
 
 
@@ -94,7 +95,7 @@ def keys_of(name: str, config: AwsFields) -> CurrentKey:
     if find_spec("botocore") is None:
         raise SettingsError(
             f"The provider `{name}` sets `credentials`, which needs botocore. "
-            "Install it with: pip install 'tidings[aws]'"
+            "Install your wheel of Tidings with the extra `aws`: pip install 'tidings-….whl[aws]'"
         )
     return _RenewedKeys(config.credentials, config.region, config.seconds).current
 

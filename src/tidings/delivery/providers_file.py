@@ -13,6 +13,7 @@ import msgspec
 from msgspec import Meta, structs
 
 from tidings.contracts.codes import Priority
+from tidings.kit.http.choices import with_choices
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain
 from tidings.kit.settings import SettingsError
 from tidings.kit.text_files import decode_text
@@ -250,7 +251,10 @@ def _table(name: str, table: Any, kind: Any) -> Any:  # noqa: ANN401 - as above
     try:
         return msgspec.convert(table, kind, strict=False)  # numbers from variables are strings
     except msgspec.ValidationError as error:
-        raise ValueError(f"in the table `[{name}]`: {error}") from error
+        message, at, path = str(error).partition(" - at `$")
+        if at:
+            message = with_choices(message, kind, path)
+        raise ValueError(f"in the table `[{name}]`: {message}{at}{path}") from error
 
 
 def _lane(lane: str, steps: list[str], configs: Mapping[str, ProviderConfig]) -> Lane:

@@ -28,7 +28,10 @@ def open_tracing(service: str, environ: Mapping[str, str]) -> Iterator[None]:
             try:
                 from tidings.kit.tracing.recorder import open_recorder  # noqa: PLC0415 - an extra, of 20 MB
             except ImportError as error:
-                obstacle = f"{error}. Install what it takes with: pip install 'tidings[tracing]'"
+                obstacle = (
+                    f"{error}. Install your wheel of Tidings with the extra `tracing`: "
+                    "pip install 'tidings-….whl[tracing]'"
+                )
             else:
                 with open_recorder(service):
                     yield
