@@ -74,6 +74,17 @@ async def test_filters_compare_meanings(users, condition, matching, unreadable):
         assert f'such as "{unreadable}"' in warning["message"]
 
 
+@pytest.mark.parametrize(
+    ("name", "value", "advice"),
+    [("paid", "yes", "Write true"), ("seen", "20.11.2026", "year-month-day"), ("app", "no", None)],
+)
+async def test_preview_warns_about_booleans_and_dates_compared_as_text(users, name, value, advice):
+    """The warning says what to write, but only if users have values of that kind."""
+    found = await preview(users, {"field": f"attributes.{name}", "is": value})
+    warnings = [(one["code"], str(advice) in one["message"]) for one in found["warnings"]]
+    assert warnings == [("compared_as_text", True)] * bool(advice)
+
+
 async def test_preview_warns_about_unknown_attribute_in_named_audience(users):
     """The warnings of a preview also cover the audiences that its filter names."""
     typo = {"not": {"field": "attributes.Paid", "is": True}}

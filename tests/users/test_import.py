@@ -156,9 +156,10 @@ async def test_import_with_charset(users: httpx.AsyncClient) -> None:
 
 
 async def test_empty_import(users: httpx.AsyncClient) -> None:
-    """An empty upload is not an error."""
-    for media_type in (NDJSON, CSV):
-        assert (await send(users, b"", media_type))[-1]["summary"]["lines"] == 0
+    """An empty upload is not an error, but causes a warning."""
+    for content, media_type in ((b"", NDJSON), (b"", CSV), (b"email\n", CSV)):
+        first, last = await send(users, content, media_type)
+        assert ("nothing was imported" in first["warning"]["message"], last["summary"]["lines"]) == (True, 0)
 
 
 async def test_import_in_another_format(users: httpx.AsyncClient) -> None:

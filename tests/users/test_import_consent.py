@@ -1,5 +1,6 @@
 """An import guesses no consent, and reports its guesses about phone numbers."""
 
+import re
 from typing import Any
 from uuid import uuid4
 
@@ -94,6 +95,7 @@ async def test_whole_column_decides_what_a_status_is(
     [
         ("gdpr_consent,promo_opt_in,subscribed_to_digest,wants_emails,Einwilligung", 422, False),
         ("digest_unsubscribed_at,subscribed_at,mailing_list,email_ok,marketing,SMS permission", 200, True),
+        ("DNC,dnc_flag,Werbesperre,Werbewiderspruch,No Contact,Ne pas contacter", 200, True),
         ("OPTIN_IP,OPTIN_TIME,UNSUB_REASON,cookie_consent,subscription_plan,attributes.consent", 200, False),
     ],
 )
@@ -109,6 +111,54 @@ async def test_unknown_columns_that_look_like_consent(
             params={"other_columns": others},
         )
         assert (column, answer.status_code, '"warning"' in answer.text) == (column, status, warned)
+
+
+@pytest.mark.parametrize("others", ["attributes", "ignore"])
+@pytest.mark.parametrize("kind", ["text/csv", "application/x-ndjson"])
+async def test_unknown_columns_whose_cells_look_like_consent(
+    users: httpx.AsyncClient, others: str, kind: str
+) -> None:
+    """Each such column causes one warning, wherever the cell is."""
+    names = ["email", "state", "Member State", "DNC", "city"]
+    rows = [
+        [fresh_address(), "new", "", "yes", "Bonn"],
+        [fresh_address(), "unsubscribed", "Do not contact", "yes", "Cork"],
+        [fresh_address(), "subscribed", "Opted out", "", "Lyon"],
+    ]
+    table = "\n".join(map(",".join, [names, *rows]))
+    objects = msgspec.json.Encoder().encode_lines([dict(zip(names, row, strict=True)) for row in rows])
+    result = await imported(users, table if kind == "text/csv" else objects, kind=kind, other_columns=others)
+    assert [one.split("'")[1] for one in result["warnings"]] == ["DNC", "state", "Member State"]
+
+
+@pytest.mark.parametrize("column", ["No Marketing", "Keine Werbung", "do_not_contact", "No SMS"])
+async def test_advice_about_consent_names_each_meaning(users: httpx.AsyncClient, column: str) -> None:
+    """Each name that the advice offers has the effect that it describes."""
+    answer = await users.post(
+        "/users/import?other_columns=ignore",
+        content=f"email,{column}\n{fresh_address()},yes\n",
+        headers={"Content-Type": "text/csv"},
+    )
+    advice = re.search(
+        r"wants no messages, rename it to '(.+?)', or to '(.+?)' if they only refuse marketing"
+        r".+?wants messages, rename it to '(.+?)'.+?rename it to '(.+?)'",
+        answer.text,
+    )
+    effects = [("yes", ALL), ("yes", MARKETING), ("yes", []), ("unsubscribed", ALL)]
+    for name, (cell, expected) in zip(advice.groups(), effects, strict=True):
+        address = fresh_address()
+        await imported(users, f"email,{name}\n{address},{cell}\n")
+        assert await refused(users, address) == expected, name
+
+
+@pytest.mark.parametrize("cell", ["#N/A", "#REF!"])
+@pytest.mark.parametrize(("column", "field"), [("unsubscribed", "$"), ("status", "$"), ("Vorname", "$.name")])
+async def test_spreadsheet_error_is_reported_once(
+    users: httpx.AsyncClient, cell: str, column: str, field: str
+) -> None:
+    """The error names the column as the file does."""
+    (error,) = (await imported(users, f"email,{column}\n{fresh_address()},{cell}\n"))["errors"]
+    assert (error["field"], repr(column) in error["message"]) == (field, True)
 
 
 async def test_other_keys_in_ndjson(users: httpx.AsyncClient) -> None:

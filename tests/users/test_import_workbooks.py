@@ -12,7 +12,7 @@ from xlsxwriter import Workbook
 
 from tidings.users.imports.lines import XLSX
 from users.conftest import fresh_phone
-from users.test_import_consent import fresh_address, imported, stored
+from users.test_import_consent import ALL, REJECTED, fresh_address, imported, refused, stored
 
 PEOPLE = [
     ("ada", "Ada", "Lovelace", True, datetime(2025, 11, 5, 9, 30, tzinfo=UTC), 14.3, True, ["vip", "beta"]),
@@ -143,6 +143,45 @@ async def test_rows_of_a_sheet(users: httpx.AsyncClient) -> None:
     assert [one["line"] for one in result["errors"]] == [5, 6]
     user = await stored(users, address)
     assert (user["external_id"], user["attributes"]) == (str(number), {"note": 'Two\nlines, "quoted"'})
+
+
+@pytest.mark.parametrize(
+    ("cell", "expected"),
+    [
+        ('<c r="B2"><f>TRUE()</f><v></v></c>', REJECTED),
+        ('<c r="B2"><f>TRUE()</f><v /></c>', REJECTED),
+        ('<c r="B2" t="b"><f t="shared" si="0"/></c>', REJECTED),
+        ('<c r="B2"><f>TRUE()</f><v>0</v></c>', REJECTED),
+        ('<c r="B2" t="b"><f>TRUE()</f><v>1</v></c>', ALL),
+        ('<c r="B2" t="b"><f>FALSE()</f><v>0</v></c>', []),
+        ('<c r="B2" t="str"><f>""</f><v></v></c>', []),
+    ],
+)
+async def test_formulas(users: httpx.AsyncClient, cell: str, expected: list[None] | None) -> None:
+    """A formula counts by its result. Libraries write none, or zero, and that rejects the line."""
+    address, content = fresh_address(), BytesIO()
+    written = as_xlsx(People=[["email", "unsubscribed"], [address, 7]])
+    with ZipFile(BytesIO(written)) as source, ZipFile(content, "w") as archive:
+        for name in source.namelist():
+            archive.writestr(name, source.read(name).replace(b'<c r="B2"><v>7</v></c>', cell.encode()))
+    result = await imported(users, content.getvalue(), kind=XLSX)
+    assert await refused(users, address) == expected
+    assert ["has no result" in one["message"] for one in result["errors"]] == [True] * (expected is REJECTED)
+
+
+async def test_merged_cells(users: httpx.AsyncClient) -> None:
+    """A merged cell counts for every row and column that it covers. A merged title changes nothing."""
+    addresses, content = [fresh_address() for _ in range(4)], BytesIO()
+    with Workbook(content, {"in_memory": True}) as workbook:
+        sheet = workbook.add_worksheet()
+        sheet.merge_range("A1:E1", "Customers")
+        sheet.write_row("A2", ["email", "attributes.left", "unsubscribed"])
+        sheet.write_column("A3", addresses)
+        sheet.merge_range("C3:C4", "yes")
+        sheet.merge_range("B5:C5", "yes")
+    result = await imported(users, content.getvalue(), kind=XLSX)
+    assert (result["lines"], result["errors"]) == (4, [])
+    assert [await refused(users, address) for address in addresses] == [ALL, ALL, ALL, []]
 
 
 async def test_choosing_a_sheet(users: httpx.AsyncClient) -> None:

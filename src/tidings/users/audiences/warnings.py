@@ -22,7 +22,7 @@ _COUNTS = "(select json_build_array({}) from fit join users using (id))"
 _COUNT = """
     json_build_array(
         count(*) filter (where {has_value}), count(*) filter (where {unreadable}),
-        min(left({text}, 50)) filter (where {unreadable})
+        min(left({text}, 50)) filter (where {unreadable}), count(*) filter (where {missed})
     )
 """
 _NAMES = """
@@ -42,6 +42,8 @@ class _Check:
     present: int = 0
     unreadable: int = 0
     example: str | None = None
+    advice: str = ""
+    missed: int = 0
 
 
 async def warnings_about(
@@ -56,9 +58,10 @@ async def warnings_about(
     result = partial(_counts, checks)
     async for step in steps(database, Selection("true"), span, result=result, seconds=SECONDS):
         seen, is_all = seen + step.count, step.reached is None
-        for check, (present, unreadable, example) in zip(checks, step.result, strict=True):
+        for check, (present, unreadable, example, missed) in zip(checks, step.result, strict=True):
             check.present += present
             check.unreadable += unreadable
+            check.missed += missed
             check.example = check.example or example
     names: list[str] = []
     if not all(check.present for check in checks):
@@ -70,6 +73,7 @@ async def warnings_about(
         for check in checks
         if check.unreadable or not check.present
     ]
+    found += [_misspelled(check) for check in checks if check.missed]
     return list({one.message: one for one in reversed(found)}.values())[::-1]
 
 
@@ -92,8 +96,11 @@ def _counts(checks: Sequence[_Check], parameters: Parameters) -> str:
     for check in checks:
         attribute = Attribute(check.condition.attribute, parameters.add)
         check.expected, unreadable = attribute.unreadable(check.condition) or ("", "false")
+        check.advice, missed = attribute.misspelled(check.condition) or ("", "false")
         counts.append(
-            _COUNT.format(has_value=attribute.has_value, unreadable=unreadable, text=attribute.text)
+            _COUNT.format(
+                has_value=attribute.has_value, unreadable=unreadable, text=attribute.text, missed=missed
+            )
         )
     return _COUNTS.format(", ".join(counts))
 
@@ -115,6 +122,11 @@ def _unreadable(check: _Check, *, is_all: bool) -> RequestWarning:
         "includes them. Correct the values, or import them again"
     )
     return RequestWarning(code="unreadable_values", field=check.path, message=message)
+
+
+def _misspelled(check: _Check) -> RequestWarning:
+    message = f"The condition on {_named(check)} misses values in another spelling, because {check.advice}"
+    return RequestWarning(code="compared_as_text", field=check.path, message=message)
 
 
 def _named(check: _Check) -> str:

@@ -105,9 +105,7 @@ async def import_users(
     if audience is not None:
         await import_store.check_audience(audience)
     options = Options(ImportedPhones(phone_numbers.country), other_columns, date_order, decimal_mark)
-    rows = (
-        read_ndjson(lines, options) if request.content_type[0] == NDJSON else read_csv(lines, options, report)
-    )
+    rows = (read_ndjson if request.content_type[0] == NDJSON else read_csv)(lines, options, report)
     store = (
         partial(import_store.rehearse, rehearsal=Rehearsal())
         if dry_run

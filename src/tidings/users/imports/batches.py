@@ -108,6 +108,9 @@ async def import_rows(
             yield ImportEvent(progress=counts)
         if end:
             yield _ended(end.line, str(end))
+        elif not counts.lines:
+            message = "The file has no lines with data, so nothing was imported"
+            yield ImportEvent(warning=ImportFault(line=1, field="$", message=message))
     if dry_run and report.columns:
         yield ImportEvent(columns=report.columns)
     yield ImportEvent(

@@ -16,8 +16,8 @@ from tidings.users.imports.names import (
     PHONE_NAMES,
     TEXTS,
     ColumnPart,
+    about_consent,
     attribute_named,
-    consent_name,
     field_of,
     is_about_texts,
     may_be_address,
@@ -57,7 +57,8 @@ class OtherColumns(StrEnum):
 class ColumnNames:
     """The field of each column (None if it has no name), and the separator of the file.
 
-    A column can have two fields, which are separated by a line end.
+    A column can have two fields, which are separated by a line end. `unknown` lists the places of
+    unknown columns whose names do not look like consent.
     """
 
     cells: list[str]
@@ -65,6 +66,7 @@ class ColumnNames:
     separator: str
     line: int
     warnings: Sequence[str] = ()
+    unknown: Sequence[int] = ()
 
 
 Names = Callable[[str], str | None]
@@ -81,26 +83,24 @@ async def find_header(
     """
     hint = f"external_id,name,email. {_known()}"
     header = await first_header(lines, field_of, lambda line, cells: _fields(line, cells, others), hint)
-    return header and replace(header, warnings=_warnings(header.cells))
+    if header is None:
+        return None
+    has_phone = "phone" in map(field_of, header.cells)
+    warnings = {
+        place: name_warning(cell, drops_phone=has_phone and _hides_refused_texts(cell))
+        for place, cell in enumerate(header.cells)
+        if cell and field_of(cell) is None
+    }
+    unknown = [place for place, warning in warnings.items() if not warning]
+    return replace(header, warnings=list(filter(None, warnings.values())), unknown=unknown)
 
 
-def _warnings(cells: Sequence[str]) -> list[str]:
-    has_phone = "phone" in map(field_of, cells)
-    return [
-        f"The column {cell!r} is not read as consent"
-        f"{', so phone numbers are not used' if has_phone and _hides_refused_texts(cell) else ''}. "
-        f"{about_consent(cell)}"
-        for cell in cells
-        if field_of(cell) is None and (may_refuse(cell) or resembles_consent(cell))
-    ]
-
-
-def about_consent(name: str) -> str:
-    """The advice for an unknown column that looks like consent."""
-    return (
-        f"If it says who wants messages, rename it to {consent_name(name)!r}, with yes or no in its cells. "
-        f"To store its text, rename it to {attribute_named(name)}"
-    )
+def name_warning(name: str, *, drops_phone: bool = False) -> str | None:
+    """The warning for an unknown column; None if its name does not look like consent."""
+    if not may_refuse(name) and not resembles_consent(name):
+        return None
+    effect = ", so phone numbers are not used" if drops_phone else ""
+    return f"The column {name!r} is not read as consent{effect}. {about_consent(name)}"
 
 
 async def first_header(

@@ -7,12 +7,25 @@ from enum import Enum, auto
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import SuppressionReason
-from tidings.users.imports.names import EVERYTHING, MAY_REFUSE, TEXTS, ColumnPart, plain
+from tidings.users.imports.names import (
+    EVERYTHING,
+    MAY_REFUSE,
+    TEXTS,
+    ColumnPart,
+    about_consent,
+    is_about_other_things,
+    plain,
+)
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.readings.dates import is_date
 from tidings.users.readings.words import boolean_of, is_nothing
 
 _WANTED = {Channel.EMAIL: "emails", Channel.SMS: "text messages"}
+_LONGEST_CHOICE = 60
+"""A longer cell is a note, even if it mentions consent."""
+_REFUSING_CELL = re.compile(
+    r"(?:dnc|werbesperre|keinewerbung|no(?:e?mails?|marketing|contact|consent)|nepascontacter|nocontactar|optin)"
+)
 
 
 class _Said(Enum):
@@ -113,6 +126,17 @@ def may_be_refusal(cell: str) -> bool:
     return word not in _CLEAR_WORDS and _WORDS.get(word) not in {None, _Said.AGREED, _Said.YES}
 
 
+def cell_warning(column: str, cell: str) -> str | None:
+    """The warning for a cell of an unknown column; None if the cell does not look like consent."""
+    if not cell or len(cell) > _LONGEST_CHOICE or "@" in cell or "://" in cell:
+        return None
+    word = plain(cell)
+    is_choice = word in _CLEAR_WORDS or MAY_REFUSE.search(word) or _REFUSING_CELL.fullmatch(word)
+    if not is_choice or is_about_other_things(column):
+        return None
+    return f"The column {column!r} is not read as consent, but contains {cell!r}. {about_consent(column)}"
+
+
 def _said(cell: str) -> _Said | None:
     if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
         return _Said.YES if boolean else _Said.NO
@@ -136,9 +160,10 @@ def _consent(channel: Channel, part: ColumnPart, cell: str) -> Consent:
             return Consent(suppressed=SuppressionReason.HARD_BOUNCE)
         case _Said.COMPLAINED:
             return Consent(frozenset({Choice(channel=channel)}), SuppressionReason.COMPLAINT)
-    words = (
-        "subscribed or unsubscribed" if part in {ColumnPart.STATUS, ColumnPart.ANY_STATUS} else "yes or no"
-    )
+    if part in _YES_MEANS:
+        words = f"yes if {part.value!r} is true of this user, and otherwise no"
+    else:
+        words = "yes or no" if part is ColumnPart.SUBSCRIBED else "subscribed or unsubscribed"
     raise ValueError(
         f"{cell!r} in the column for {part.value!r} does not say whether this user wants "
         f"{_WANTED[channel]}. Write {words}. If the column is about something else, rename it to "

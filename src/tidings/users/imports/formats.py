@@ -9,15 +9,24 @@ import msgspec
 from babel import Locale
 
 from tidings.contracts.readings import DateOrder, DecimalMark, Reading
-from tidings.contracts.users import NewUser
+from tidings.contracts.users import ImportFault, NewUser
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.spellings import respelled
 from tidings.kit.phone_numbers import LONGEST
 from tidings.users.imports.batches import Report
-from tidings.users.imports.columns import OtherColumns, about_consent, find_header
-from tidings.users.imports.consent import Consent, consent_in
+from tidings.users.imports.columns import OtherColumns, find_header, name_warning
+from tidings.users.imports.consent import Consent, cell_warning, consent_in
 from tidings.users.imports.lines import Line
-from tidings.users.imports.names import ATTRIBUTE, CONSENT, TEXTS, ColumnPart, field_of, may_refuse, plain
+from tidings.users.imports.names import (
+    ATTRIBUTE,
+    CONSENT,
+    TEXTS,
+    ColumnPart,
+    about_consent,
+    field_of,
+    may_refuse,
+    plain,
+)
 from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.surveys import Table
 from tidings.users.imports.uploads import read_objects, read_table
@@ -38,7 +47,8 @@ _ADDRESS = re.compile(
 """An address as programs write it: as a link, with a name, or as the first in a list."""
 _IDENTIFYING = {"external_id", "email", "phone", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
 _FIELDS = {plain(name) for name in NewUser.__struct_fields__}
-_ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!)")
+_MOST_WARNED = 100
+"""The number of keys in NDJSON that get a warning."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,13 +84,14 @@ class Options:
     decimal_mark: DecimalMark | None = None
 
 
-def read_ndjson(lines: AsyncIterator[Line], options: Options) -> AsyncIterator[Row]:
+def read_ndjson(lines: AsyncIterator[Line], options: Options, report: Report) -> AsyncIterator[Row]:
     """Read a user from each line, in the format of `POST /users`.
 
     Raises:
         UnreadableImport: the file does not begin with a JSON object.
     """
-    return read_objects(lines, row_of=partial(_of_object, options=options), refuse=_at_fault)
+    row_of = partial(_of_object, options=options, report=report, warned=set())
+    return read_objects(lines, row_of=row_of, refuse=_at_fault)
 
 
 async def read_csv(lines: AsyncIterator[Line], options: Options, report: Report) -> AsyncIterator[Row | None]:
@@ -98,15 +109,6 @@ async def read_csv(lines: AsyncIterator[Line], options: Options, report: Report)
             yield row
 
 
-def cell_faults(cells: Sequence[tuple[str, str]]) -> list[FieldFault]:
-    """The errors for cells that contain a spreadsheet error, such as `#REF!`."""
-    return [
-        FieldFault(field=f"$.{name}", message=f"{cell} is a spreadsheet error. Correct or empty the cell")
-        for name, cell in cells
-        if _ERROR_VALUE.fullmatch(cell)
-    ]
-
-
 def bare_address(cell: str) -> str:
     """The address alone, without the name or link around it."""
     found = _ADDRESS.fullmatch(cell)
@@ -117,7 +119,7 @@ def _at_fault(line: int, faults: Sequence[FieldFault]) -> Row:
     return Row(line, None, faults)
 
 
-def _of_object(line: int, said: object, *, options: Options) -> Row:
+def _of_object(line: int, said: object, *, options: Options, report: Report, warned: set[str]) -> Row:
     if not isinstance(said, dict):
         return _row(line, said, phones=options.phones)
     if type(said.get("external_id")) is int:
@@ -132,6 +134,7 @@ def _of_object(line: int, said: object, *, options: Options) -> Row:
         elif name is None and may_refuse(key):
             message = f"{key!r} may contain an opt-out. {about_consent(key)}"
             return _at_fault(line, [FieldFault(field="$", message=message)])
+    _warn_about_keys(line, others, report, warned)
     try:
         consent = consent_in(choices, has_phone=bool(said.get("phone")))
     except ValueError as error:
@@ -141,10 +144,20 @@ def _of_object(line: int, said: object, *, options: Options) -> Row:
     return _row(line, said, consent, phones=options.phones)
 
 
+def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, warned: set[str]) -> None:
+    """Warn once about each unknown key whose name or value looks like consent."""
+    for key, value in others.items():
+        if key in warned or len(warned) >= _MOST_WARNED or field_of(key):
+            continue
+        if warning := name_warning(key) or cell_warning(key, value if isinstance(value, str) else ""):
+            warned.add(key)
+            report.warnings.append(ImportFault(line=line, field="$", message=warning))
+
+
 def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, table: Table) -> Row:
-    faults, keeps_others = cell_faults(cells), options.others is not OtherColumns.REFUSE
+    faults, keeps_others = list[FieldFault](), options.others is not OtherColumns.REFUSE
     said = {name: cell for name, cell in cells if name not in CONSENT}
-    if "external_id" in said and is_surely_nothing(said["external_id"]) and not faults:
+    if "external_id" in said and is_surely_nothing(said["external_id"]):
         # As an id, it would make one user of all such lines.
         message = f"{said['external_id']!r} is not an id. If this user has none, empty the cell"
         faults.append(FieldFault(field="$.external_id", message=message))

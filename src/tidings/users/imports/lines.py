@@ -14,6 +14,8 @@ MAX_BYTES = 64 * 1024 * 1024
 TOO_LONG = f"This line is longer than {MAX_LINE // 1024} KiB"
 
 XLSX = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"
+UNCALCULATED = "#UNCALCULATED!"
+"""The text of a cell whose formula has no result in the .xlsx file."""
 
 Chunks = AsyncIterator[bytes]
 

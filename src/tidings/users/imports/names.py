@@ -95,8 +95,12 @@ _ASKS_CONSENT = re.compile(
 )
 _NEAR_CONSENT = re.compile(
     r"consent|optin|optedin|subscri(?!ption(?:plan|id|tier|type))|newsletter|marketing|mailing|permission|"
-    r"gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|mail(?:s|ok|able|sallowed|senabled|disabled)$"
+    r"gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|mail(?:s|ok|able|sallowed|senabled|disabled)$|"
+    r"sperr|widerspr|werbe(?:verbot|frei|erlaub)|zustimm|einwillig|robinson|kontaktverbot|kontaktier|contactable|"
+    r"^(?:no|non|dont|never|stop|kein|keine|nepas|pasde)(?:bulk)?(?:e?mail|contact|kontakt|sms|text|promo|pub|ads$)"
 )
+_SHORT_REFUSAL = re.compile(r"(?<![a-z])(?:dnc|dnd|dne|dnm)(?![a-z])", re.IGNORECASE)
+"""Abbreviations of "do not contact", "disturb", "email" and "mail"."""
 _EMAILS = re.compile(r"mail|correo|courriel")
 _TEXTS = re.compile(r"sms|textmessag(?:es?|ing)|text(?=marketing|opt)|(?<=donot)text")
 _MAY_CONSENT = re.compile(r"consent|optin|optedin|permission|subscri|accept|marketing")
@@ -149,26 +153,37 @@ def may_refuse(header: str) -> bool:
         if MAY_REFUSE.search(letters):
             return not _DETAIL_OF_REFUSAL.search(letters)
         return bool(_MAY_CONSENT.search(letters)) and not _DETAIL_OF_CONSENT.search(letters)
-    if any(other.search(letters) for other in (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL, _TIME)):
+    if is_about_other_things(header) or _TIME.search(letters):
         return False
     return bool(MAY_REFUSE.search(letters) or _ASKS_CONSENT.search(letters)) and "doubleoptin" not in letters
+
+
+def is_about_other_things(header: str) -> bool:
+    """Whether a column is about another channel or topic, or only gives a detail of an opt-out."""
+    letters = plain(header)
+    return any(other.search(letters) for other in (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL))
 
 
 def resembles_consent(header: str) -> bool:
     """Whether an unknown column deserves a warning, although it is probably about something else."""
     letters = plain(header)
-    if any(other.search(letters) for other in (_OTHER_CHANNEL, _OTHER_TOPIC, _DETAIL_OF_REFUSAL)):
+    if is_about_other_things(header):
         return False
-    if MAY_REFUSE.search(letters):
+    if MAY_REFUSE.search(letters) or _SHORT_REFUSAL.search(header):
         return True
     is_detail = _DETAIL_OF_CONSENT.search(letters) and not letters.endswith("edat")
     return bool(_NEAR_CONSENT.search(letters)) and not is_detail
 
 
-def consent_name(header: str) -> str:
-    """The known column that an unknown one about consent probably means."""
-    name = "unsubscribed" if MAY_REFUSE.search(plain(header)) else "subscribed"
-    return f"sms {name}" if is_about_texts(header) else name
+def about_consent(header: str) -> str:
+    """The advice for an unknown column that looks like consent. Its name does not show what yes means."""
+    sms = "sms " if is_about_texts(header) else ""
+    return (
+        f"If yes in it means that the user wants no messages, rename it to '{sms}unsubscribed', or to "
+        f"'{sms}marketing opt out' if they only refuse marketing. If yes means that the user wants messages, "
+        f"rename it to '{sms}subscribed'. If its cells are words such as subscribed and unsubscribed, rename "
+        f"it to '{sms}subscription status'. To store its text, rename it to {attribute_named(header)}"
+    )
 
 
 def may_be_address(header: str) -> bool:

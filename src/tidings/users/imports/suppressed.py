@@ -21,7 +21,7 @@ from tidings.users.imports.columns import (
     refuse_twice,
     with_one_phone,
 )
-from tidings.users.imports.formats import bare_address, cell_faults
+from tidings.users.imports.formats import bare_address
 from tidings.users.imports.lines import Line
 from tidings.users.imports.names import FIELDS, PHONE_NAMES, plain
 from tidings.users.imports.phones import ImportedPhones
@@ -148,8 +148,6 @@ def _at_fault(line: int, faults: Sequence[FieldFault]) -> SuppressionRow:
 def _of_cells(
     line: int, cells: list[tuple[str, str]], *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
-    if faults := cell_faults(cells):
-        return _at_fault(line, faults)
     said = dict(cells)
     if "email" in said:
         address = bare_address(said.pop("email"))

@@ -12,7 +12,7 @@ from tidings.contracts.users import ImportColumn, ImportFault
 from tidings.users.imports.batches import BATCH_ROWS, MAX_ROWS, Report
 from tidings.users.imports.cells import Cells
 from tidings.users.imports.columns import ColumnNames
-from tidings.users.imports.consent import may_be_refusal, part_of, says_subscribed
+from tidings.users.imports.consent import cell_warning, may_be_refusal, part_of, says_subscribed
 from tidings.users.imports.lines import Unreadable
 from tidings.users.imports.names import ATTRIBUTE, CONSENT, EVERYTHING, TEXTS, ColumnPart, plain
 from tidings.users.readings.columns import ColumnReader, ColumnSurvey
@@ -47,8 +47,11 @@ class Table:
         for message in self.header.warnings:
             self.warn(message)
         examples: list[dict[str, None]] = [{} for _ in self.header.cells]
+        unknown = set(self.header.unknown)
         try:
             async for row in self._surveyed(rows) if self._attributes() or self._statuses() else rows:
+                if row and unknown:
+                    unknown -= self._warn_about_cells(row.cells, unknown)
                 for some, cell in zip(examples, row.cells if row else (), strict=False):
                     if cell and len(some) < MOST_EXAMPLES:
                         some[cell[:LONGEST_EXAMPLE]] = None
@@ -59,6 +62,15 @@ class Table:
                 for name, fields, some in zip(self.header.cells, self.header.fields, examples, strict=True)
                 if name
             ]
+
+    def _warn_about_cells(self, cells: list[str], places: set[int]) -> set[int]:
+        """Warn about the cells at these places that look like consent, and return their places."""
+        found = set()
+        for place, (name, cell) in enumerate(zip(self.header.cells, cells, strict=False)):
+            if place in places and (message := cell_warning(name, cell)):
+                self.warn(message)
+                found.add(place)
+        return found
 
     async def _surveyed(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
         surveys = [(place, name, ColumnSurvey(name)) for place, name in self._attributes()]

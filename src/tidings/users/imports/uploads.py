@@ -1,7 +1,7 @@
 """Reads an upload of NDJSON or CSV line by line, in limited memory."""
 
 import re
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import TypeVar
 
 import msgspec
@@ -10,8 +10,8 @@ from tidings.kit.errors import FieldFault
 from tidings.kit.http.patterns import in_words
 from tidings.users.imports.cells import Cells, read_rows
 from tidings.users.imports.columns import ColumnNames
-from tidings.users.imports.lines import TOO_LONG, Chunks, Line, UnreadableImport, read_lines
-from tidings.users.imports.names import ColumnPart
+from tidings.users.imports.lines import TOO_LONG, UNCALCULATED, Chunks, Line, UnreadableImport, read_lines
+from tidings.users.imports.names import CONSENT, ColumnPart
 from tidings.users.imports.surveys import Table
 from tidings.users.readings.words import is_surely_nothing
 
@@ -24,6 +24,7 @@ _NEVER_TEXT = {"email", "phone", "token", "locale", "time_zone", "expires_at", C
 _NAMING = {"external_id", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
 _NULL = "\\N"
 """A missing value in exports of PostgreSQL and MySQL. Unlike `NULL`, it cannot be a name or an id."""
+_ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!)")
 _TOTAL = re.compile(r"(?:grand )?total:?|sum:?", re.IGNORECASE)
 
 
@@ -64,6 +65,8 @@ async def read_table(
             yield None
         elif row.fault:
             yield refuse(row.line, [FieldFault(field="$", message=row.fault)])
+        elif faults := list(_cell_faults(row, table.header)):
+            yield refuse(row.line, faults)
         else:
             try:
                 yield row_of(row.line, _filled(row, table.header))
@@ -82,6 +85,25 @@ def _present(field: str, cell: str) -> str:
     """The cell, or an empty one if it says that the field has no value. `#N/A` stays an error."""
     is_missing = is_surely_nothing(cell) if field in _NEVER_TEXT else field in _NAMING and cell == _NULL
     return "" if is_missing and not cell.startswith("#") else cell
+
+
+def _cell_faults(row: Cells, header: ColumnNames) -> Iterator[FieldFault]:
+    """One error for each cell that is read, and contains a spreadsheet error or a formula without result."""
+    for name, fields, cell in zip(header.cells, header.fields, row.cells, strict=False):
+        if not fields or not cell.startswith("#"):
+            continue
+        if cell == UNCALCULATED:
+            message = (
+                f"The formula in the column {name!r} has no result in the file. Open the file in a "
+                "spreadsheet program, recalculate it and save it, or replace the formula with its value"
+            )
+        elif _ERROR_VALUE.fullmatch(cell):
+            message = f"{cell} in the column {name!r} is a spreadsheet error. Correct or empty the cell"
+        else:
+            continue
+        field = fields.partition("\n")[0]
+        field = "name" if field in {ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME} else field
+        yield FieldFault(field="$" if field in CONSENT else f"$.{field}", message=message)
 
 
 def _filled(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:

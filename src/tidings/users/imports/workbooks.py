@@ -13,7 +13,15 @@ from zipfile import BadZipFile, ZipFile
 
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
-from tidings.users.imports.lines import MAX_BYTES, MAX_LINE, Chunks, Line, TooLargeImport, UnreadableImport
+from tidings.users.imports.lines import (
+    MAX_BYTES,
+    MAX_LINE,
+    UNCALCULATED,
+    Chunks,
+    Line,
+    TooLargeImport,
+    UnreadableImport,
+)
 
 if TYPE_CHECKING:
     from python_calamine import CalamineWorkbook
@@ -29,6 +37,12 @@ _TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. S
 _ERROR_CELL = re.compile(
     rb'<c (?=[^>]*\bt="e")[^>]*\br="([A-Z]+)(\d+)"[^>]*(?<!/)>(?:<f[^<]*(?:</f>)?)?<v>(#[^<]*)</v>'
 )
+_FORMULA_CELL = re.compile(
+    rb'<c (?=[^>]*\br="([A-Z]+)(\d+)")([^>]*)(?<!/)>\s*<f\b[^<]*(?:</f>)?\s*(<v ?/>|<v>0?</v>)?\s*</c>'
+)
+"""A formula whose result is missing, empty or zero."""
+_NEVER_CALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
+"""Libraries mark their workbooks like this. Some write zero as the result of every formula."""
 
 
 class _Refused(Exception):
@@ -85,9 +99,9 @@ def _read(content: bytes, sheet: str | None) -> list[tuple[int, str]]:
             workbook = CalamineWorkbook.from_filelike(BytesIO(content))
             name = _chosen(workbook, sheet)
             errors = _errors(archive, name)
-            rows: list[list[object]] = [
-                list(row) for row in workbook.get_sheet_by_name(name).to_python(skip_empty_area=False)
-            ]
+            cells = workbook.get_sheet_by_name(name)
+            rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
+            merged = cells.merged_cell_ranges or []
     except (BadZipFile, CalamineError, KeyError, ParseError, zlib.error) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
@@ -96,9 +110,33 @@ def _read(content: bytes, sheet: str | None) -> list[tuple[int, str]]:
             "workbook, or as “CSV UTF-8”"
         )
         raise _Refused(message) from error
+    width = len(rows[0]) if rows else 0
     for row, column, text in errors:
+        rows += ([] for _ in range(row + 1 - len(rows)))
+        rows[row] += [""] * (max(width, column + 1) - len(rows[row]))
         rows[row][column] = text
+    _fill_merged(rows, merged)
     return list(_as_csv(rows))
+
+
+def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], tuple[int, int]]]) -> None:
+    """Give merged cells the value that they show. The file has it only in the first of them.
+
+    Empty rows stay empty, and so do columns without a header: they only make a cell higher or wider.
+    """
+    if not merged:
+        return
+    tops: dict[int, int] = {}
+    for number, row in enumerate(rows):
+        tops |= {column: number for column, cell in enumerate(row) if cell != "" and column not in tops}
+    used = [any(cell != "" for cell in row) for row in rows]
+    for (top, left), (bottom, right) in merged:
+        if top >= len(rows) or left >= len(rows[top]):
+            continue
+        for number in range(top, min(bottom + 1, len(rows))):
+            for column in range(left, min(right + 1, len(rows[number]))):
+                if used[number] and rows[number][column] == "" and tops.get(column, number) < number:
+                    rows[number][column] = rows[top][left]
 
 
 def _chosen(workbook: "CalamineWorkbook", sheet: str | None) -> str:
@@ -115,7 +153,10 @@ def _chosen(workbook: "CalamineWorkbook", sheet: str | None) -> str:
 
 
 def _errors(archive: ZipFile, sheet: str) -> list[tuple[int, int, str]]:
-    """The row, column and text of cells such as `#N/A`. Calamine returns them as empty cells."""
+    """The row, column and text of cells such as `#N/A`, and of formulas without a result.
+
+    Calamine returns them as empty cells.
+    """
     sheets, links = (
         fromstring(archive.read(name))  # noqa: S314 - in a process with limits
         for name in ("xl/workbook.xml", "xl/_rels/workbook.xml.rels")
@@ -129,7 +170,17 @@ def _errors(archive: ZipFile, sheet: str) -> list[tuple[int, int, str]]:
     }
     target = targets[ids[sheet]]
     xml = archive.read(target[1:] if target.startswith("/") else f"xl/{target}")
+    if prefix := re.search(rb"<(\w+:)worksheet\b", xml[:1000]):
+        xml = xml.replace(b"<" + prefix[1], b"<").replace(b"</" + prefix[1], b"</")
     found = _ERROR_CELL.findall(xml) if b't="e"' in xml else []
+    is_calculated = not _NEVER_CALCULATED.search(archive.read("xl/workbook.xml"))
+    for letters, row, marks, result in _FORMULA_CELL.findall(xml) if b"<f" in xml else []:
+        if result == b"<v>0</v>":
+            has_result = is_calculated or b't="b"' in marks
+        else:
+            has_result = bool(result) and b't="str"' in marks  # an empty text
+        if not has_result:
+            found.append((letters, row, UNCALCULATED.encode()))
     return [(int(row) - 1, _column(letters), text.decode()) for letters, row, text in found]
 
 

@@ -7,6 +7,8 @@ from decimal import Decimal
 from tidings.kit.ids import now
 from tidings.users.audiences.filters.nodes import Condition, Operator
 from tidings.users.audiences.filters.values import Wanted
+from tidings.users.readings.dates import is_date
+from tidings.users.readings.words import boolean_of
 
 AddParameter = Callable[[object, str], str]
 
@@ -61,6 +63,24 @@ class Attribute:
             return "a number", f"{is_text} and {is_unread} and {self.text} ~ {_OTHER_NUMBER}"
         parts = rf"regexp_split_to_array({self.text}, '\s*[,;|]\s*')"
         return "a list of tags", f"{is_text} and {self._set(value.texts)} ?| {parts}"
+
+    def misspelled(self, condition: Condition) -> tuple[str, str] | None:
+        """Advice for a boolean or date that a condition compares as text, and whether it misses the value."""
+        value = condition.value
+        if not isinstance(value, Wanted):
+            return None
+        for text in sorted(value.texts - value.days):
+            if (meant := boolean_of(text)) is not None and meant not in value.booleans:
+                word = str(meant).lower()
+                advice = f'"{text}" is compared as text. Write {word}'
+                has_kind = f"{self._call('boolean_in')} is {word}"
+            elif not value.numbers and is_date(text):
+                advice = f'"{text}" is compared as text. Write a date as year-month-day, like "2026-11-20"'
+                has_kind = f"{self._call('time_in')} is not null"
+            else:
+                continue
+            return advice, f"{has_kind} and not ({self._is_one_of(value)}) is true"
+        return None
 
     def _is_not(self, kind: str, function: str) -> tuple[str, str]:
         return kind, f"{self.has_value} and {self._call(function)} is null"
