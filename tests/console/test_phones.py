@@ -27,7 +27,9 @@ async def test_phone_number_of_a_person(stack, page, check):
     await expect(page.get_by_role("link", name=phone)).to_have_attribute("href", f"/people/{ada.id}")
     await page.goto("/suppressions")
     await page.get_by_label("Address or device").fill(phone)
-    await expect(page.get_by_role("row", name=phone)).to_contain_text("The recipient replied STOP")
+    await expect(page.get_by_role("row", name=phone)).to_contain_text(
+        "The recipient asked for no more text messages"
+    )
     assert phone[3:] not in page.url
     await page.goto(f"/suppressions/of/{ada.id}?field=phone")
     await expect(page.get_by_role("heading", name=phone)).to_be_visible()

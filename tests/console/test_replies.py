@@ -24,7 +24,9 @@ async def test_doubtful_reply_is_read_and_erased(stack, page, check, receiver):
             for owner in (None, other.id)
         ]
         webhook = f"{stack.gateway}/webhooks/sms/simulator?token=reports-of-the-simulator"
-        (await stack.http.post(webhook, json={"from": PHONE[1:], "text": TEXT})).raise_for_status()
+        (
+            await stack.http.post(webhook, json={"from": PHONE[1:], "to": "15005550006", "text": TEXT})
+        ).raise_for_status()
         await eventually(lambda: bool(receiver.got))
 
         async def texts_for(endpoint):
@@ -36,6 +38,7 @@ async def test_doubtful_reply_is_read_and_erased(stack, page, check, receiver):
         assert (await texts_for(reader), await texts_for(blind)) == ([TEXT], [])
         await page.goto("/replies")
         await expect(page.get_by_text(TEXT)).to_be_visible()
+        await expect(page.get_by_text("to +15005550006")).to_be_visible()
         await check()
         await page.get_by_role("button", name="Treat as STOP").click()
         await expect(page.get_by_role("button", name="Remove from the list")).to_be_visible()

@@ -8,7 +8,9 @@ import pytest
 
 from journeys.devices import person_with
 from support.polling import eventually
+from tidings.client.sdk import Tidings
 from tidings.contracts.secrets import HIDDEN
+from tidings.contracts.users import NewUser
 from tidings.sms.providers.gateway.reports import report_url
 
 pytestmark = pytest.mark.journey
@@ -148,8 +150,6 @@ async def test_unsent_texts_do_not_use_up_the_limit(stack):
 async def test_stop_and_start(stack):
     """After STOP, not even passwords are sent to the number, until its owner sends START."""
     phone = british()
-    receivers = [{"provider": "sms-gateway", "url": f"{stack.gateway}{WEBHOOK}"}]
-    (await stack.http.put(f"{stack.simulator}/api/webhooks", json=receivers)).raise_for_status()
 
     async def answer(text):
         reply = {"from": phone, "text": text}
@@ -173,6 +173,59 @@ async def test_stop_and_start(stack):
     await eventually(is_free)
     assert (await end_of_next())["status"] in {"sent", "delivered"}
     assert len(await texts_to(stack, phone)) == 2
+
+
+async def test_repeated_start_does_not_end_a_later_stop(stack):
+    """If a gateway repeats START after a STOP, the number stays suppressed."""
+    phone = british()
+
+    async def listed(name):
+        found = await stack.http.get(f"{stack.gateway}/v1/{name}", params={"phone": phone})
+        return found.raise_for_status().json()[name]
+
+    async def receive(text, message_id):
+        marker = secrets.token_hex(8)
+        # A request's opt-outs are queued before its other replies.
+        replies = [{"from": phone, "text": text, "message_id": message_id}]
+        replies.append({"from": phone, "text": marker})
+        (await stack.http.post(f"{stack.gateway}{WEBHOOK}", json=replies)).raise_for_status()
+
+        async def is_applied():
+            is_kept = marker in [one["text"] for one in await listed("replies")]
+            return is_kept and bool(await listed("suppressions")) == (text == "STOP" or is_stopped)
+
+        await eventually(is_applied)
+
+    is_stopped = False
+    await receive("STOP", "s0")
+    await receive("START", "s1")
+    await receive("STOP", "s2")
+    is_stopped = True
+    await receive("START", "s1")
+    end = await stack.wait_settled((await send(stack, to=phone))["id"])
+    assert end["reason"] == "address_suppressed"
+    for reply in await listed("replies"):
+        (await stack.http.delete(f"{stack.gateway}/v1/replies/{reply['id']}")).raise_for_status()
+
+
+async def test_test_key_has_no_access_to_replies(stack):
+    """A test key finds no reply in an export, and cannot delete one."""
+    async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
+        user = await tidings.users.add(NewUser(phone=british()))
+    new = {"name": "replies", "scopes": ["users:read", "users:write"], "mode": "test"}
+    key = (await stack.http.post(f"{stack.gateway}/v1/api-keys", json=new)).raise_for_status().json()
+    test_key = {"Authorization": f"Bearer {key['key']}"}
+    await stack.http.post(f"{stack.gateway}{WEBHOOK}", json={"from": user.phone, "text": "Hello"})
+
+    async def exported(headers=None):
+        export = await stack.http.get(f"{stack.gateway}/v1/users/{user.id}/export", headers=headers)
+        return export.raise_for_status().json().get("replies", [])
+
+    await eventually(exported)
+    assert await exported(test_key) == []
+    url = f"{stack.gateway}/v1/replies/{(await exported())[0]['id']}"
+    assert (await stack.http.delete(url, headers=test_key)).status_code == 404
+    assert (await stack.http.delete(url)).status_code == 204
 
 
 async def test_report_does_not_show_a_secret(stack):

@@ -4,6 +4,7 @@ import re
 import unicodedata
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
+from datetime import datetime, timedelta
 from typing import Final
 
 from tidings.contracts.messages import SubscriptionChange
@@ -43,6 +44,7 @@ _STOP: Final = {
 _CONFIRMATIONS: Final = {keyword_of(word): text for words, text in _STOP.items() for word in words.split()}
 """The keywords for an opt-out, each with a reply in its language that says how to undo it."""
 _START: Final = frozenset({"start", "unstop"})
+_SHORT_CODE_DIGITS: Final = 8
 _POLITE: Final = frozenset(
     _words(
         "please pls plz thanks thank you thx now just ok bitte danke sofort svp stp merci s'il vous plaît "
@@ -98,7 +100,14 @@ class ReplyReader:
     countries: Collection[str] = ()
 
     def events(
-        self, text: str, *, event_id: str, phone: str, to: str | None = None, service: str | None = None
+        self,
+        text: str,
+        *,
+        event_id: str,
+        phone: str,
+        to: str | None = None,
+        service: str | None = None,
+        at: datetime | None = None,
     ) -> Sequence[SubscriptionChange | NewReply]:
         """The opt-out or opt-in in a reply. Unless that is all, also the reply, for a person to read.
 
@@ -109,9 +118,11 @@ class ReplyReader:
         wanted = "".join(word for word in _words(text) if word not in _POLITE) in _START
         is_keyword = wanted or _stop_word(text) is not None
         scope = scope_of(self.advertising_from, to, service)
+        # If STOP and START have the same time, STOP counts as the later one.
+        at = (at or now()) - timedelta(microseconds=wanted)
         changes = [
             SubscriptionChange(
-                event_id=event_id, at=now(), provider=self.provider, address=one, scope=scope, wanted=wanted
+                event_id=event_id, at=at, provider=self.provider, address=one, scope=scope, wanted=wanted
             )
             for one in numbers or [phone]  # the user service may know the country
             if is_keyword or _asks(text)
@@ -127,9 +138,15 @@ class ReplyReader:
             at=now(),
             provider=self.provider,
             phone=_storable(next(iter(self.numbers(phone, to)), phone), NUMBER_CHARACTERS),
-            to=to and _storable(to, NUMBER_CHARACTERS),
+            to=to and _storable(self._ours(to.strip()), NUMBER_CHARACTERS),
             text=_storable(text, REPLY_CHARACTERS),
         )
+
+    def _ours(self, to: str) -> str:
+        """Our number in its normal form. Names and short codes do not change."""
+        if len(to) > _SHORT_CODE_DIGITS and len(readings := self.numbers(to)) == 1:
+            return readings[0]
+        return f"+{to}" if re.fullmatch(r"[1-9][0-9]{10,14}", to) else to
 
     def numbers(self, phone: str, to: str | None = None) -> list[str]:
         """The numbers that `phone` can mean. The country of our own number comes before the others."""

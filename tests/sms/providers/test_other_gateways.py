@@ -105,8 +105,45 @@ async def test_jasmin_reply_in_utf16():
     assert (change.address, change.wanted) == (PHONE, False)
 
 
-async def test_address_of_one_text_changes_no_opt_out():
-    """A reply to the report address of one text message is only kept."""
-    query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4())).query
+async def test_address_of_one_text_starts_only_its_number():
+    """At the report address of one text message, STOP always counts, and START only for its number."""
+    query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4(), PHONE)).query
     [event] = await read("kannel", {"from": OTHER, "text": "START"}, query)
     assert isinstance(event, NewReply)
+    for phone, text in ((PHONE, "START"), (PHONE, "STOP"), (OTHER, "STOP")):
+        [change] = await read("kannel", {"from": phone[1:], "text": text}, query)
+        assert (change.address, change.wanted) == (phone, text == "START")
+
+
+@pytest.mark.parametrize(
+    ("stop", "start", "wanted"),
+    [
+        ("2020-05-01T10:05:00.000+0000", "2020-05-01T12:00:00.000+0200", False),
+        ("2020-05-01 10:00:00", "2020-05-01T10:05:00Z", True),
+        (1588327200, 1588327200, False),
+        (None, None, False),
+        ("0001-01-01", "soon", False),
+    ],
+)
+async def test_latest_reply_of_a_batch_counts(stop, start, wanted):
+    """The gateway's times decide between STOP and START. Without a difference, STOP wins."""
+    results = [
+        {"from": PHONE, "text": text, "receivedAt": at} for text, at in (("STOP", stop), ("START", start))
+    ]
+    changes = await read("infobip", {"results": results})
+    assert max(changes, key=lambda one: one.at).wanted is wanted
+
+
+async def test_equal_replies_differ_by_their_ids():
+    """Only a reply with the same id is a repetition. Our own number gets its normal form."""
+    results = [{"from": PHONE, "to": "447700900000", "text": "Yes", "messageId": one} for one in "aab"]
+    first, repeated, second = await read("infobip", {"results": results})
+    assert first.event_id == repeated.event_id != second.event_id
+    assert first.to == "+447700900000"
+
+
+@pytest.mark.parametrize("text", ["ARR%CAT", "ARR%C3%8AT"])
+async def test_reply_in_latin_1(text):
+    """A keyword counts in Latin-1 and in UTF-8."""
+    [change] = await read("kannel", b"", f"token={SECRET}&from={PHONE[1:]}&text={text}")
+    assert (change.address, change.wanted) == (PHONE, False)

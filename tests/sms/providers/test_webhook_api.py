@@ -84,3 +84,21 @@ async def test_rejected_webhooks_are_findings(app, rejected):
     assert "no valid token" in found["webhooks of vonage"].detail
     assert "`vonnage`" in found["unknown webhooks"].detail
     assert "outdated-token" not in repr(found)
+
+
+@pytest.mark.parametrize(
+    ("fields", "is_named"),
+    [
+        ({"msisdn": "447400123456", "message": "STOP"}, True),
+        ({"sender": "447400123456", "text": "STOP"}, True),
+        ({"msisdn": "447400123456", "text": ""}, False),
+        ({"status": "delivered"}, False),
+    ],
+)
+async def test_unrecognised_webhooks_are_findings(app, rejected, fields, is_named):
+    """A wrong field name is a finding. An empty reply and a report about another system's text are not."""
+    async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://sms") as http:
+        assert (await http.get("/webhooks/vonage", params={"token": SECRET, **fields})).is_success
+    assert ["`msisdn` and `text`" in one.detail for one in await rejected.check.examine()] == [
+        True
+    ] * is_named

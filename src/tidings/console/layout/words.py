@@ -51,7 +51,7 @@ SUPPRESSED: Final = {
     SuppressionReason.UNSUBSCRIBE: "the recipient unsubscribed",
     SuppressionReason.MANUAL: "it was added manually",
     SuppressionReason.INVALID: "it is invalid",
-    SuppressionReason.STOPPED: "the recipient replied STOP",
+    SuppressionReason.STOPPED: "the recipient asked for no more text messages",
 }
 """Why an address is on the suppression list, after "because"."""
 

@@ -32,7 +32,7 @@ STANDINGS: Final = {
         "Remove it only if the recipient asked you to.",
     ),
     SuppressionReason.STOPPED: SuppressionWords(
-        "The recipient replied STOP to a text message",
+        "The recipient asked for no more text messages",
         "Remove it only if the recipient asked you to. Your provider may still block the number until the "
         "recipient replies START.",
     ),

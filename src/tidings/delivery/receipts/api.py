@@ -17,6 +17,7 @@ from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.delivery.receipts.webhook import (
     Forged,
     RespondingWebhook,
+    Unrecognised,
     Webhook,
     WebhookEvent,
     WebhookRequest,
@@ -68,13 +69,18 @@ class ProviderWebhooks:
         WEBHOOKS.labels(name, "taken").inc()
         for event in events:
             EVENTS.labels(name, _kind(event)).inc()
+        if unrecognised := next((one for one in events if isinstance(one, Unrecognised)), None):
+            log.warning("webhook_unrecognised", provider=name, detail=unrecognised.expected)
+            self._rejected.unrecognised(name, unrecognised.expected)
         return webhook.response_to(request) if isinstance(webhook, RespondingWebhook) else WebhookResponse()
 
-    async def _events(self, webhook: Webhook, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
+    async def _events(
+        self, webhook: Webhook, request: WebhookRequest
+    ) -> Sequence[WebhookEvent | Unrecognised | None]:
         """Publish the events in the request, and return them when they are durable."""
         try:
             events = await webhook.read(request)
-            await self._publish([event for event in events if event is not None])
+            await self._publish([event for event in events if isinstance(event, WebhookEvent)])
         except Forged as error:
             raise Unauthenticated(str(error), code="forged_webhook") from error
         except BrokerUnavailable as error:
@@ -83,7 +89,9 @@ class ProviderWebhooks:
         return events
 
 
-def _kind(event: WebhookEvent | None) -> str:
+def _kind(event: WebhookEvent | Unrecognised | None) -> str:
+    if isinstance(event, Unrecognised):
+        return "unrecognised"
     if isinstance(event, SubscriptionChange):
         return "subscribed" if event.wanted else "unsubscribed"
     if isinstance(event, NewReply):

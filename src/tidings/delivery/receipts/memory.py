@@ -90,9 +90,11 @@ class ReceiptMemory:
         return died_at is None or float(died_at) < at.timestamp()
 
     async def note_subscription(self, change: SubscriptionChange) -> bool:
-        """Whether this is the latest known change of this subscription for the address."""
+        """Whether this is the latest known change of this subscription, and not a repeated opt-in."""
         key, at = _address_key(f"subscription:{change.provider}:{change.scope}", change.address), change.at
         try:
+            if change.wanted and await self._redis.exists(_opt_in_key(change)):
+                return False
             latest = await self._redis.get(key)
             if latest is not None and float(latest) > at.timestamp():
                 return False
@@ -100,6 +102,17 @@ class ReceiptMemory:
         except _UNREACHABLE as error:
             _warn("note_subscription", error)
         return True
+
+    async def remember_opt_in(self, change: SubscriptionChange) -> None:
+        """Remember an opt-in that was handled, so that its repetition cannot end a later opt-out."""
+        try:
+            await self._redis.set(_opt_in_key(change), b"1", ex=KEPT_SECONDS)
+        except _UNREACHABLE as error:
+            _warn("remember_opt_in", error)
+
+
+def _opt_in_key(change: SubscriptionChange) -> str:
+    return _address_key(f"opt-in:{change.provider}", f"{change.address}:{change.scope}:{change.event_id}")
 
 
 def _seen_key(receipt: Receipt) -> str:

@@ -24,12 +24,17 @@ class RejectedWebhooks:
 
     def __init__(self) -> None:
         self._invalid = Incidents()
+        self._unrecognised = Incidents()
         self._unknown = Incidents()
         self.check = DiagnosticCheck(Subject(Area.PROVIDERS, "webhooks"), self._examine, quick=True)
 
     def invalid(self, provider: str, reason: str) -> None:
         """Count a webhook with a wrong signature or body."""
         self._invalid.note(provider, mask_address(reason[:DETAIL_CHARS]))
+
+    def unrecognised(self, provider: str, expected: str) -> None:
+        """Count a verified webhook that is neither a report nor a reply."""
+        self._unrecognised.note(provider, expected)
 
     def unknown(self, name: str) -> None:
         """Count a request for a name that has no webhook."""
@@ -46,6 +51,14 @@ class RejectedWebhooks:
                 f"providers file. Then copy the missed opt-outs from the provider's log. {ENDS}"
             )
             found.append((subject.error if one.count >= MANY else subject.warning)(message, remedy))
+        for one in self._unrecognised.recent():
+            subject = Subject(Area.PROVIDERS, f"unrecognised webhooks of {one.kind}")
+            message = f"Webhooks were neither a report nor a reply: {one.summary}. {one.detail}"
+            remedy = (
+                "Compare the fields that the gateway sends with `reports` and `replies` in the providers "
+                f"file. Then copy the missed opt-outs from the gateway's log. {ENDS}"
+            )
+            found.append(subject.warning(message, remedy))
         # Scanners try many names, so only the most frequent name counts, and only if it is repeated.
         for one in self._unknown.recent()[:1]:
             if one.count >= MANY:

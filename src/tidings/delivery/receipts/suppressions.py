@@ -64,8 +64,12 @@ class AddressNotes:
         Raises:
             RemoteUnavailable: the user service is not responding.
         """
-        if not await self._memory.note_subscription(change):
-            return
+        if await self._memory.note_subscription(change):
+            await self._apply(change)
+        if change.wanted and change.event_id:
+            await self._memory.remember_opt_in(change)
+
+    async def _apply(self, change: SubscriptionChange) -> None:
         address, about = change.address, change.notification_id
         whose, reason, source = self._whose(address), self._rules.opt_out, ""
         if self._rules.has_subscriptions or change.scope:

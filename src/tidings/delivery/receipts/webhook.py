@@ -34,10 +34,17 @@ class WebhookRequest:
     query: str = ""
 
 
+@dataclass(frozen=True, slots=True)
+class Unrecognised:
+    """A part of a verified request that is neither a report nor a reply. `expected` names their fields."""
+
+    expected: str
+
+
 class Webhook(Protocol):
     """The webhook of one provider. Each has its own file, and a case in `registry.py`."""
 
-    async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
+    async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | Unrecognised | None]:
         """The events in the request; None for each one that is irrelevant, or not about one of our messages.
 
         Raises:

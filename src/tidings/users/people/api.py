@@ -195,12 +195,12 @@ async def erase_user(user_id: FromPath[str], store: Store, request: Authenticate
     operation_class=example_of(answer=examples.EVERYTHING),
     responses=refusals({404: UNKNOWN_USER}),
 )
-async def export_user(user_id: FromPath[str], store: Store) -> UserExport:
+async def export_user(user_id: FromPath[str], store: Store, request: AuthenticatedRequest) -> UserExport:
     """Returns all data about a user: profile, removed devices, suppressions and notifications.
 
     The notifications also need the scope `notifications:read`; without it, they are left out.
     """
-    return await store.export_user(USER.id_of(user_id))
+    return await store.export_user(USER.id_of(user_id), with_replies=not request.user.sandbox)
 
 
 ROUTES: list[ControllerRouterHandler] = [

@@ -245,7 +245,7 @@ class UserStore:
             await self._forget([user_id])
             await add_erasure(connection, user_id)
 
-    async def export_user(self, user_id: UUID) -> UserExport:
+    async def export_user(self, user_id: UUID, *, with_replies: bool = True) -> UserExport:
         """All data about a user.
 
         Raises:
@@ -258,7 +258,7 @@ class UserStore:
             digests = [sha256(normal_token(token).encode()).digest() for token in tokens]
             suppressions = await connection.fetch(SELECT_SUPPRESSIONS, user.email, digests, user.phone)
             lists = await connection.fetch(SELECT_LISTS, user_id)
-            replies = await replies_of(connection, user_id, user.phone)
+            replies = await replies_of(connection, user_id, user.phone) if with_replies else []
         found = {
             "user": user,
             "removed_tokens": removed,

@@ -72,13 +72,14 @@ async def list_replies(
     guards=[requires("users:write")],
     tags=TAGS,
     summary="Delete a reply",
-    responses=refusals({404: "`unknown_reply`: This is not a valid id"}),
+    responses=refusals({404: "`unknown_reply`: This is not a valid id, or you use a test key"}),
 )
 async def delete_reply(reply_id: FromPath[str], reply_store: Store, request: AuthenticatedRequest) -> None:
     """Deletes a reply, also from stored callbacks. Deleting it twice is not an error."""
     wanted = REPLY.id_of(reply_id)
-    if not request.user.sandbox:
-        await reply_store.delete(wanted, actor=request.user.owner)
+    if request.user.sandbox:
+        raise REPLY.missing(wanted)
+    await reply_store.delete(wanted, actor=request.user.owner)
 
 
 # The gateway does not forward these paths.

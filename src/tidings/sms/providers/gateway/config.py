@@ -54,12 +54,14 @@ class Replies(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
 
     `to` contains your number, which `advertising_from` needs. `from` can list several fields, of which the
     first with a value counts. `when` tells replies from other requests. If `utf16` applies, the text is in
-    the field `hex`.
+    the field `hex`. The gateway's `id` and `time` of a reply show whether it is repeated or late.
     """
 
     from_: Path | list[Path] = msgspec.field(name="from")
     text: Path
     to: Path | None = None
+    id: Path | None = None
+    time: Path | None = None
     when: FieldIs | None = None
     utf16: FieldIs | None = None
     hex: Path | None = None

@@ -146,7 +146,8 @@ class GatewayProvider(HttpSmsProvider):
         if config.coding is not None:
             values["coding"] = config.coding.unicode if length_of(text).costly else config.coding.gsm
         if config.reports is not None:
-            values["report_url"] = report_url(self._webhook_url, config.reports.secret, notification_id)
+            secret = config.reports.secret
+            values["report_url"] = report_url(self._webhook_url, secret, notification_id, outbound.target)
         return values
 
     def _secrets_in(self, config: GatewayConfig) -> Iterator[str]:

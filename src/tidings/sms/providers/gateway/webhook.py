@@ -5,18 +5,21 @@ import re
 from base64 import b64encode
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from datetime import UTC, datetime
 from typing import Any
 from urllib.parse import parse_qsl
 from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.messages import Receipt, ReceiptKind
+from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
 from tidings.delivery.receipts.webhook import (
     Forged,
+    Unrecognised,
     WebhookEvent,
     WebhookRequest,
     WebhookResponse,
+    moment,
     words,
 )
 from tidings.kit.errors import Malformed
@@ -25,7 +28,7 @@ from tidings.sms.answers import ReplyReader
 from tidings.sms.providers.gateway.conditions import as_text, listed, texts_at
 from tidings.sms.providers.gateway.config import FieldIs, GatewayConfig, Replies, Reports
 from tidings.sms.providers.gateway.references import References
-from tidings.sms.providers.gateway.reports import NOTIFICATION, TOKEN, token_for
+from tidings.sms.providers.gateway.reports import NOTIFICATION, PHONE_PROOF, TOKEN, proof_for, token_for
 from tidings.sms.providers.resources import SmsResources
 
 Report = Mapping[str, Any]
@@ -46,20 +49,26 @@ class GatewayWebhook:
         self._references = References(resources.redis, name) if resources.redis else None
         senders = listed(reports.replies.from_) if reports.replies else []
         self._batch_paths = [reports.status, *senders]
+        expected = "the providers file has no `replies`"
+        if reports.replies:
+            expected = f"a reply needs `{'` or `'.join(senders)}` and `{reports.replies.text}`"
+        self._unrecognised = Unrecognised(f"A report needs the field `{reports.status}`, and {expected}")
 
     def response_to(self, _request: WebhookRequest) -> WebhookResponse:
         """The body that the gateway expects."""
         return WebhookResponse(self._reports.response)
 
-    async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | None]:
+    async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | Unrecognised | None]:
         """Verify the token or signature, then read each report."""
-        query = dict(parse_qsl(request.query))
+        text_field = self._reports.replies and self._reports.replies.text
+        query = {name: value for name, value in _form(request.query).items() if value or name == text_field}
+        arrived = now()
         certain = self._verified(request, query)
         reports = [{**query, **one} for body in _reports_in(request.body) for one in self._each_of(body)]
         with_state = [one for one in reports if _first(one, self._reports.status)]
         references = [_first(one, self._reports.message_id) for one in with_state]
         known = await self._references.find(list(filter(None, references))) if self._references else {}
-        return [event for one in reports for event in self._events(one, certain, known) or (None,)]
+        return [event for one in reports for event in self._events(one, certain, known, arrived) or (None,)]
 
     def _each_of(self, body: Report) -> Sequence[Report]:
         """The reports of a batch, each in a body of its own."""
@@ -88,8 +97,8 @@ class GatewayWebhook:
         raise Forged("The URL has no valid token: it must end in `?token=` and the `secret` of `reports`")
 
     def _events(
-        self, report: Report, certain: UUID | None, known: Mapping[str, UUID]
-    ) -> Sequence[WebhookEvent]:
+        self, report: Report, certain: UUID | None, known: Mapping[str, UUID], arrived: datetime
+    ) -> Sequence[WebhookEvent | Unrecognised]:
         """A receipt if the request has a state and names a notification. Otherwise it may be a reply."""
         reports, replies = self._reports, self._reports.replies
         status = _first(report, reports.status)
@@ -100,8 +109,12 @@ class GatewayWebhook:
         )
         receipts = [self._receipt(report, about, status)] if about and status is not None else []
         if replies is None or not (_fits(report, replies.when) if replies.when else not receipts):
-            return receipts
-        return self._reply(report, replies, trusted=certain is None)
+            return receipts if status is not None else [self._unrecognised]
+        phone = next(filter(None, (_first(report, path) for path in listed(replies.from_))), "").strip()
+        events = self._reply(report, replies, phone, certain, arrived)
+        is_complete = phone and _text_of(report, replies) is not None
+        is_foreign_report = status is not None and not replies.when
+        return events if is_complete or is_foreign_report else [*events, self._unrecognised]
 
     def _receipt(self, report: Report, notification_id: UUID, status: str) -> Receipt:
         reports = self._reports
@@ -116,19 +129,26 @@ class GatewayWebhook:
             detail=words(*(_without_text(one) for one in details if one)),
         )
 
-    def _reply(self, report: Report, replies: Replies, *, trusted: bool) -> Sequence[WebhookEvent]:
-        """The events of a reply. The token of one text message is not `trusted` with opt-outs."""
-        phone = next(filter(None, (_first(report, path) for path in listed(replies.from_))), "").strip()
+    def _reply(
+        self, report: Report, replies: Replies, phone: str, certain: UUID | None, arrived: datetime
+    ) -> Sequence[WebhookEvent]:
+        """The events of a reply. At the address of one text message, START only counts for its number."""
         text, to = _text_of(report, replies), _first(report, replies.to)
         # Some reports repeat our sender and our text, which may contain a secret.
         if not text or phone.removeprefix("+") in self._own:
             return []
-        event_id = (
-            f"{phone}:{text}:{now():%Y%m%dT%H%M}"  # a gateway that gets no response repeats the request
-        )
-        if trusted:
-            return self._reader.events(text, event_id=event_id, phone=phone, to=to)
-        return [self._reader.kept(text, event_id=event_id, phone=phone, to=to)]
+        # A gateway that gets no response repeats the request.
+        event_id = f"{phone}:{text}:{_first(report, replies.id) or format(arrived, '%Y%m%dT%H%M')}"
+        at = _time_of(_first(report, replies.time), arrived)
+        events = self._reader.events(text, event_id=event_id, phone=phone, to=to, at=at)
+        allowed = [one for one in events if certain is None or self._is_allowed(one, report, certain)]
+        return allowed or (events and [self._reader.kept(text, event_id=event_id, phone=phone, to=to)])
+
+    def _is_allowed(self, event: WebhookEvent, report: Report, notification_id: UUID) -> bool:
+        if not isinstance(event, SubscriptionChange) or not event.wanted:
+            return True
+        expected = proof_for(self._reports.secret, notification_id, event.address)
+        return hmac.compare_digest((_first(report, PHONE_PROOF) or "").encode(), expected.encode())
 
     def _kind(self, status: str) -> ReceiptKind:
         """The kind of a report. Any other state still shows that the gateway has the text message."""
@@ -169,6 +189,31 @@ def _text_of(report: Report, replies: Replies) -> str | None:
     return _first(report, replies.text)
 
 
+def _time_of(text: str | None, arrived: datetime) -> datetime:
+    """The time in ISO 8601 (UTC without an offset) or in seconds since 1970; at most `arrived`."""
+    try:
+        seconds = float(text or "")
+    except ValueError:
+        try:
+            at = datetime.fromisoformat(text or "")
+        except ValueError:
+            return arrived
+        seconds = at.replace(tzinfo=at.tzinfo or UTC).timestamp()
+    return min(moment(seconds), arrived) if seconds > 0 else arrived
+
+
+def _form(text: str) -> dict[str, str]:
+    """The fields of a query or form, whose bytes are given as Latin-1. Valid UTF-8 is read as UTF-8."""
+
+    def read(value: str) -> str:
+        with suppress(UnicodeError):
+            return value.encode("latin-1").decode()
+        return value
+
+    fields = parse_qsl(text, keep_blank_values=True, encoding="latin-1")
+    return {read(name): read(value) for name, value in fields}
+
+
 def _signed(template: str, request: WebhookRequest) -> bytes:
     """The bytes that the gateway signs. Each placeholder is `body` or the name of a header."""
 
@@ -186,7 +231,7 @@ def _reports_in(body: bytes) -> Iterator[Report]:
         Malformed: the body is none of these.
     """
     if not body.lstrip().startswith((b"{", b"[")):
-        yield dict(parse_qsl(body.decode(errors="replace"), keep_blank_values=True))
+        yield _form(body.decode("latin-1"))
         return
     try:
         found = msgspec.json.decode(body)
