@@ -14,8 +14,8 @@ RUN /opt/uv/bin/uv sync --frozen --no-dev --no-install-project --extra aws \
       --no-install-package pygments \
     && rm -r /opt/tidings/lib/python3*/site-packages/faker/providers/*/[!e_]?_?? \
       /opt/tidings/lib/python3*/site-packages/faker/providers/*/e[!n]_?? \
-    && find /opt/tidings/lib/python3*/site-packages/botocore/data -mindepth 1 -maxdepth 1 -type d \
-      ! -name sts ! -name 'sso*' ! -name signin -exec rm -r {} +
+    && for service in /opt/tidings/lib/python3*/site-packages/botocore/data/*/; do \
+      case "$service" in */sts/ | */sso*/ | */signin/) ;; *) rm -r "$service" ;; esac; done
 COPY LICENSE README.md ./
 COPY scripts/version.py scripts/
 COPY src src

@@ -84,6 +84,7 @@ async def test_stopping_a_weekly_report(stack, page, check):
     await check()
     await page.get_by_role("button", name="Pause").click()
     await page.get_by_role("button", name="Resume").click()
+    await page.get_by_role("button", name="Pause").wait_for()
     await page.get_by_text("End…").click()
     await page.get_by_role("button", name="End this schedule").click()
     await expect(page.get_by_role("button", name="Pause")).to_have_count(0)

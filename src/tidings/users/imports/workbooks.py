@@ -35,10 +35,10 @@ _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
 _TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
 _ERROR_CELL = re.compile(
-    rb'<c (?=[^>]*\bt="e")[^>]*\br="([A-Z]+)(\d+)"[^>]*(?<!/)>(?:<f[^<]*(?:</f>)?)?<v>(#[^<]*)</v>'
+    rb'<c (?=[^<>]*\bt="e")(?=[^<>]*\br="([A-Z]+)(\d+)")[^<>]*(?<!/)>(?:<f[^<]*(?:</f>)?)?<v>(#[^<]*)</v>'
 )
 _FORMULA_CELL = re.compile(
-    rb'<c (?=[^>]*\br="([A-Z]+)(\d+)")([^>]*)(?<!/)>\s*<f\b[^<]*(?:</f>)?\s*(<v ?/>|<v>0?</v>)?\s*</c>'
+    rb'<c (?=[^<>]*\br="([A-Z]+)(\d+)")([^<>]*)(?<!/)>\s*<f\b[^<]*(?:</f>)?\s*(<v ?/>|<v>0?</v>)?\s*</c>'
 )
 """A formula whose result is missing, empty or zero."""
 _NEVER_CALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')

@@ -19,7 +19,7 @@ _NAME_OR_ID = re.compile(
     r"(?:^|_)(?:(?:first|last|sur|nick|user|full|middle|vor|nach)?name|nom|nombre|apellidos?|initials?|"
     r"(?:e|le|uu|gu|user|customer)?id|(?:zip|post|postal)?code|zip|plz|sku|ean|isbn|iban|ref|reference|"
     r"version|(?:account|customer|order|invoice|member|phone|house|serial|card|tracking)_(?:number|no|nr)|"
-    r"\w*nummer|phone|fax)(?:_?\d+)?$"
+    r"[^\W_]*nummer|phone|fax)(?:_?\d+)?$"
 )
 _ASKS = re.compile(r"(?:is|has|was|can|wants|accepts|show|hide|use|verified|valid|confirmed)_")
 _ABBREVIATED = re.compile(r"(?:^|_)(?:country|land|pays|language|lang|locale|region|state)$")
