@@ -15,6 +15,7 @@ import pytest
 from client.remote import Reply, problem
 from intake.conftest import KEY, LIMITS, NO_SENDERS, Intake, OpenIntake, accepted, new_email, trusting
 from support.certificates import Certificates
+from support.polling import eventually
 from tidings.kit.settings import SettingsError
 
 
@@ -254,8 +255,14 @@ async def test_rejected_email_is_freed(intake: Intake, header: dict[str, str], a
             await intake.send(raw, answer=answer)
         del raised
         intake.remote.asked.clear()
-        kept = [one for one in tracemalloc.take_snapshot().traces if one.size >= 500_000]
+        # The thread that has read the email may still be ending its work.
+        await eventually(lambda: not large_copies())
     finally:
         tracemalloc.stop()
         gc.enable()
-    assert [str(one) for one in kept if "litestar" not in str(one)] == []  # the gateway keeps its own copy
+
+
+def large_copies() -> list[str]:
+    """The places that hold half a megabyte. The gateway keeps its own copy."""
+    large = [str(one) for one in tracemalloc.take_snapshot().traces if one.size >= 500_000]
+    return [place for place in large if "litestar" not in place]

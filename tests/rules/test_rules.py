@@ -139,7 +139,7 @@ async def test_opt_outs_and_suppressions(system):
 
 async def test_unsubscribe_links(system):
     """A link stops its category on the channel and at the address that got it. Only the recipient has it."""
-    link = re.compile(r"/unsubscribe/[\w-]+")
+    link = re.compile(r"/unsubscribe/[\w%-]+")
 
     async def stops_the_next(cell):
         assert await cell.outcome() == SENT
