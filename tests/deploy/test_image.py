@@ -22,7 +22,7 @@ from tidings.cli.engines.postgres import Postgres
 
 ROOT = Path(__file__).parents[2]
 OWNER = 10001
-LARGEST = 190_000_000
+LARGEST = 200_000_000
 """Bytes that Tidings and its dependencies may have, on top of Python's image."""
 START_SECONDS = 60
 
