@@ -325,3 +325,25 @@ async def test_correcting_a_dead_letter_keeps_secrets(stack, tidings, page):
     (made,) = (await tidings.dead_letters.read(letters[0].id)).replays
     await tidings.notifications.wait(made.id)
     assert [email["subject"] for email in await stack.inbox(address)] == ["482916 is your code"]
+
+
+async def test_corrected_amount_becomes_a_number(stack, tidings, page):
+    """Without a schema, `12,50` corrected to `12.5` is replayed as a number. Other digits stay a text."""
+    html = '<p>{{ total|currency("EUR") }}</p>'
+    await tidings.authoring.create(NewTemplate(id="comma", content=words_of(html)))
+    variables = {"order": "17", "total": "12,50"}
+    failed = await stack.accept(
+        user_id=None, to="comma@example.com", template_id="comma", variables=variables
+    )
+
+    async def letter_id():
+        return (await tidings.notifications.explain(failed)).dead_letter_id
+
+    await eventually(letter_id)
+    await page.goto(f"/dead-letters/{await letter_id()}")
+    await page.locator('[name$=".total"]').fill("12.5")
+    await page.get_by_role("button", name="Save and replay").click()
+    await page.wait_for_url("**/notifications/*")
+    assert (await stack.wait_settled(page.url.rpartition("/")[2]))["status"] == "sent"
+    edits = (await tidings.dead_letters.read(await letter_id())).edits
+    assert edits.variables == {"order": "17", "total": 12.5}

@@ -1,6 +1,8 @@
 """The form that corrects one dead letter before it is replayed."""
 
 import asyncio
+import json
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -18,6 +20,9 @@ from tidings.console.variables.typed import ROOT, Typed, turned, typed_of
 from tidings.contracts.dead_letters import DeadLetterDetail, DeadLetterEdits, DeadLetterPatch
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import Template
+
+_NUMBER = re.compile(r"-?(0|[1-9]\d{0,14})(\.\d{1,15})?")
+_WITH_COMMA = re.compile(r"\d,\d")
 
 
 @dataclass(frozen=True, slots=True)
@@ -102,10 +107,30 @@ async def typed_into(
     typed = turned({field: form.text(field) for field in form.fields}, form.text("do"))
     shape = shape_of(made_of.value, channel, before.variables)
     variables, faults = values_of(shape, typed)
+    declared = (made_of.value.schema or {}).get("properties", {})
+    variables = {
+        key: one if key in declared else with_numbers(one, before.variables.get(key))
+        for key, one in variables.items()
+    }
     if chosen.value.version != made_of.value.version and not faults:
         shape = shape_of(chosen.value, channel, variables)
         typed = dict(typed_of(shape, variables))
     return replace(sent, template=chosen.value, shape=shape, typed=typed, variables=variables, faults=faults)
+
+
+def with_numbers(typed: object, saved: object) -> object:
+    """A value in which a text such as `12,50` that was corrected to `12.5` is a number.
+
+    Without a schema, a text gets a text field, although the template may need a number.
+    """
+    match typed, saved:
+        case dict(), dict():
+            return {name: with_numbers(one, saved.get(name)) for name, one in typed.items()}
+        case list(), list() if len(typed) == len(saved):
+            return list(map(with_numbers, typed, saved))
+        case str(), str() if _WITH_COMMA.search(saved) and _NUMBER.fullmatch(typed):
+            return json.loads(typed)
+    return typed
 
 
 def saved_of(message: DeliveryMessage, edits: DeadLetterEdits | None) -> Saved:
