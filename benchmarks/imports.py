@@ -1,4 +1,4 @@
-"""What a line of an import costs in a small and in a large table of users.
+"""The cost of an imported line in a small and in a large table of users.
 
 Run `.venv/bin/python benchmarks/imports.py`, or with `--people 10000 100000`. It starts PostgreSQL, Valkey
 and the user service on this machine, fills the table by SQL, and takes a minute or two. In each file, half of

@@ -1,4 +1,4 @@
-"""What the rules need to know about each channel."""
+"""The traits of each channel that the rules need."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
