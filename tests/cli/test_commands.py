@@ -99,9 +99,13 @@ async def test_wait_prints_the_cause_of_a_delay() -> None:
 async def test_send_that_fails(stack: Stack) -> None:
     """A refused notification ends with the server's words and exit code 1."""
     # Without an enhanced code nothing says that the address is dead, so it is not suppressed.
-    await stack.faults({"provider": "smtp", "smtp_code": 550, "text": "not now", "times": 1})
-    code, shown = await run_command(*_send(stack, "email", *VALUES, "--wait"))
-    assert code == 1
+    address = "refused@example.com"
+    await stack.faults(
+        {"provider": "smtp", "smtp_code": 550, "text": "not now", "times": 1, "match": address}
+    )
+    command = ("send", "--home", str(stack.home), "--to", address, "--template", "welcome")
+    code, shown = await run_command(*command, *VALUES, "--wait")
+    assert code == 1, shown
     assert "failed (recipient_refused)" in shown
     assert "550" in shown
 

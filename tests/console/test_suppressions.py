@@ -10,7 +10,9 @@ from tidings.contracts.users import NewUser
 async def test_unblocking_an_address(stack, page, check):
     """The entry shows the server's error and the notification. To remove the entry, a reason is needed."""
     address = "unblock@example.com"
-    await stack.faults({"provider": "smtp", "smtp_code": 550, "text": "5.1.1 no such mailbox", "times": 1})
+    await stack.faults(
+        {"provider": "smtp", "smtp_code": 550, "text": "5.1.1 no such mailbox", "times": 1, "match": address}
+    )
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         user = await tidings.users.add(NewUser(name="Ada", email=address))
         sent = await stack.accept(user_id=str(user.id))

@@ -146,7 +146,7 @@ async def test_erasure_removes_the_address(mover):
 async def test_replay_to_a_corrected_address(stack):
     """A dead letter of a mistyped address is replayed to the corrected one. Its content keeps the first."""
     mover = Mover(stack, "email")
-    await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1})
+    await stack.faults({"provider": "smtp", "smtp_code": 550, "times": 1, "match": mover.old})
     failed = await mover.settled("notifications", mover.request(mover.old))
     await mover.move(mover.new)
     url = f"{stack.gateway}/v1/notifications/{failed['id']}"

@@ -209,7 +209,7 @@ async def test_missing_response_of_a_provider(
 ) -> None:
     """The template decides whether an email that may have arrived is sent again, with the same id."""
     address = someone()
-    await world.stack.faults({"provider": "smtp", "drop_response": True, "times": 1})
+    await world.stack.faults({"provider": "smtp", "drop_response": True, "times": 1, "match": address})
     template_id = await world.template(when_ambiguous=policy)
     sent = await world.send(address, template_id=template_id, variables={})
     settled = await world.stack.wait_settled(sent)
