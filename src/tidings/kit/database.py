@@ -98,10 +98,33 @@ class Database:
         async with self.connection(limit=limit) as connection, connection.transaction():
             yield connection
 
+    async def fetch(
+        self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+    ) -> list[asyncpg.Record]:
+        """Run one statement on a `connection`, and return its rows."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.fetch(statement, *values)
+
+    async def fetchrow(
+        self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT
+    ) -> asyncpg.Record | None:
+        """Run one statement, and return its first row."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.fetchrow(statement, *values)
+
+    async def fetchval(self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT) -> Any:  # noqa: ANN401 - as asyncpg has it
+        """Run one statement, and return the first column of its first row."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.fetchval(statement, *values)
+
+    async def execute(self, statement: str, *values: object, limit: float = DATABASE_TIMEOUT) -> str:
+        """Run one statement, and return the server's status message."""
+        async with self.connection(limit=limit) as connection:
+            return await connection.execute(statement, *values)
+
     async def ping(self) -> None:
         """Raise unless PostgreSQL responds."""
-        async with self.connection() as connection:
-            await connection.fetchval("select 1")
+        await self.fetchval("select 1")
 
 
 class _Cut:
