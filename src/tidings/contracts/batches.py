@@ -1,33 +1,15 @@
 """Requests with many notifications, and the result for each."""
 
 from datetime import datetime
-from typing import Annotated, Any, ClassVar
+from typing import Annotated, Any
 from uuid import UUID
 
 from msgspec import Meta
 
-from tidings.contracts.base import Incoming, Locale, Outgoing
+from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.explaining import DryRun
-from tidings.contracts.notifications import (
-    MAIN_FIELDS,
-    AcceptedBeside,
-    Addressee,
-    Also,
-    Confidential,
-    Content,
-    ContentCategory,
-    DedupeSeconds,
-    EmailOnly,
-    ExpiresAt,
-    Fallback,
-    Metadata,
-    SendAt,
-    SendAtLocal,
-    TemplateId,
-    UserId,
-    Variables,
-)
+from tidings.contracts.notifications import AcceptedBeside, TimedFields
 from tidings.contracts.warnings import RequestWarning
 
 MAX_ITEMS = 1_000
@@ -42,33 +24,15 @@ _ITEM = {
 }
 
 
-class BatchDefaults(Incoming, frozen=True, kw_only=True, omit_defaults=True):
+class BatchDefaults(TimedFields, frozen=True, kw_only=True, omit_defaults=True):
     """Fields that all notifications of a batch have in common: those of a notification, except `request_id`.
 
     They can have up to 64 KiB as JSON, because each notification gets a copy. With `all_or_nothing`, they can
     be larger and contain attachments.
     """
 
-    shown_first: ClassVar = MAIN_FIELDS
-
-    channel: Channel | None = None
-    user_id: UserId | None = None
-    template_id: TemplateId | None = None
-    variables: Variables = {}
-    locale: Locale | None = None
-    priority: Priority | None = None
-    expires_at: ExpiresAt | None = None
-    metadata: Metadata = {}
-    email: EmailOnly | None = None
-    send_at: SendAt | None = None
-    send_at_local: SendAtLocal | None = None
-    also: Also | None = None
-    fallback: Fallback | None = None
-    dedupe_seconds: DedupeSeconds | None = None
-    content: Content = None
-    category: ContentCategory | None = None
-    to: Addressee = None
-    confidential: Confidential | None = None
+    channel: Channel | None = None  # type: ignore[assignment] # each notification may have its own
+    priority: Priority | None = None  # type: ignore[assignment] # the same
 
 
 class NewBatch(Incoming, frozen=True, kw_only=True):

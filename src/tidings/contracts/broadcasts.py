@@ -3,26 +3,20 @@
 from collections.abc import Mapping
 from datetime import datetime
 from enum import StrEnum
-from typing import Annotated, ClassVar, Final, Literal
+from typing import Annotated, Final, Literal
 from uuid import UUID
 
 from msgspec import Meta
 
-from tidings.contracts.base import Incoming, Locale, Outgoing, Slug
-from tidings.contracts.codes import Channel, Status
+from tidings.contracts.base import Incoming, Outgoing, Slug
+from tidings.contracts.codes import Status
 from tidings.contracts.notifications import (
-    MAIN_FIELDS,
     Addressee,
-    Content,
-    ContentCategory,
-    EmailOnly,
-    Metadata,
+    NotificationFields,
     RequestId,
     SendAt,
     SendAtLocal,
-    TemplateId,
     UserId,
-    Variables,
 )
 from tidings.contracts.warnings import RequestWarning
 
@@ -108,24 +102,14 @@ class SkipReason(StrEnum):
     CANCELLED = "cancelled"
 
 
-class BroadcastNotification(Incoming, frozen=True, kw_only=True):
+class BroadcastNotification(NotificationFields, frozen=True, kw_only=True):
     """The notification that everyone gets. Its priority is always `bulk`.
 
     If the template uses the variable `person`, it contains each recipient's `attributes`, `name`, `email`,
     `locale` and `external_id`. In `content`, exactly `{{ unsubscribe_url }}` becomes the recipient's link.
     """
 
-    shown_first: ClassVar = MAIN_FIELDS
-
-    channel: Channel
-    template_id: TemplateId | None = None
-    variables: Variables = {}
-    locale: Locale | None = None
-    priority: Literal["bulk"] = "bulk"
-    metadata: Metadata = {}
-    email: EmailOnly | None = None
-    content: Content = None
-    category: ContentCategory | None = None
+    priority: Literal["bulk"] = "bulk"  # type: ignore[assignment] # a Literal cannot name a member of an enum
 
 
 class NewBroadcast(Incoming, frozen=True, kw_only=True):

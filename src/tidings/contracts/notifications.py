@@ -1,4 +1,4 @@
-"""Requests and answers about notifications."""
+"""Requests and responses about notifications."""
 
 from datetime import datetime
 from typing import Annotated, Any, ClassVar, Final
@@ -114,6 +114,14 @@ ToCurrentAddress = Annotated[
 
 MAIN_FIELDS: Final = ("to", "channel", "template_id", "variables", "content", "request_id")
 """The fields that most requests need: the API description shows them first."""
+ORDERED_FIELDS: Final = (
+    *("request_id", "channel", "user_id", "template_id", "variables", "locale", "priority", "expires_at"),
+    *("metadata", "email", "send_at", "send_at_local", "also", "fallback", "dedupe_key", "dedupe_seconds"),
+    *("content", "category", "to", "confidential"),
+)
+"""The order of these fields in stored fingerprints and in the API description. Never add a new field."""
+CONTENT_OPTIONS: Final = ("category", "confidential")
+"""The fields that only apply to `content`, and not to a template."""
 
 
 class Fallback(Incoming, frozen=True, kw_only=True):
@@ -133,36 +141,50 @@ class Fallback(Incoming, frozen=True, kw_only=True):
     unless: Reached = Reached.DISPLAYED
 
 
-class NewNotification(Incoming, frozen=True, kw_only=True):
+class NotificationFields(Incoming, frozen=True, kw_only=True):
+    """The fields of a notification in every way to send. Broadcasts have only these."""
+
+    shown_first: ClassVar = (*MAIN_FIELDS, *ORDERED_FIELDS)
+
+    channel: Channel
+    template_id: TemplateId | None = None
+    variables: Variables = {}
+    locale: Locale | None = None
+    priority: Priority = Priority.NORMAL
+    metadata: Metadata = {}
+    email: EmailOnly | None = None
+    content: Content = None
+    category: ContentCategory | None = None
+
+
+class AddressedFields(NotificationFields, frozen=True, kw_only=True):
+    """The fields of a notification to one recipient. Schedules have these."""
+
+    to: Addressee = None
+    user_id: UserId | None = None
+    also: Also | None = None
+    fallback: Fallback | None = None
+    confidential: Confidential | None = None
+
+
+class TimedFields(AddressedFields, frozen=True, kw_only=True):
+    """The fields of a notification that is sent once. The defaults of batches have these."""
+
+    expires_at: ExpiresAt | None = None
+    send_at: SendAt | None = None
+    send_at_local: SendAtLocal | None = None
+    dedupe_seconds: DedupeSeconds | None = None
+
+
+class NewNotification(TimedFields, frozen=True, kw_only=True):
     """A request to send a notification to one recipient.
 
     Name the recipient with either `to` or `user_id`. Give either a `template_id` with its `variables`, or
     your own `content`.
     """
 
-    shown_first: ClassVar = MAIN_FIELDS
-
     request_id: RequestId | None = None
-    channel: Channel
-    user_id: UserId | None = None
-    template_id: TemplateId | None = None
-    variables: Variables = {}
-    locale: Locale | None = None
-    priority: Priority = Priority.NORMAL
-    expires_at: ExpiresAt | None = None
-    metadata: Metadata = {}
-    # Added later, so at the end, and None where not given (gateway/accept/fingerprints.py).
-    email: EmailOnly | None = None
-    send_at: SendAt | None = None
-    send_at_local: SendAtLocal | None = None
-    also: Also | None = None
-    fallback: Fallback | None = None
     dedupe_key: DedupeKey | None = None
-    dedupe_seconds: DedupeSeconds | None = None
-    content: Content = None
-    category: ContentCategory | None = None
-    to: Addressee = None
-    confidential: Confidential | None = None
 
     @property
     def channels(self) -> list[Channel]:

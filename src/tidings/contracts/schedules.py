@@ -2,27 +2,13 @@
 
 from datetime import datetime
 from enum import StrEnum
-from typing import Annotated, ClassVar
+from typing import Annotated
 from uuid import UUID
 
 from msgspec import Meta
 
-from tidings.contracts.base import WALL_CLOCK, Incoming, Locale, Outgoing
-from tidings.contracts.codes import Channel, Priority
-from tidings.contracts.notifications import (
-    MAIN_FIELDS,
-    Addressee,
-    Also,
-    Confidential,
-    Content,
-    ContentCategory,
-    EmailOnly,
-    Fallback,
-    Metadata,
-    TemplateId,
-    UserId,
-    Variables,
-)
+from tidings.contracts.base import WALL_CLOCK, Incoming, Outgoing
+from tidings.contracts.notifications import AddressedFields
 from tidings.contracts.users import TimeZone
 from tidings.contracts.warnings import RequestWarning
 
@@ -61,29 +47,12 @@ class ScheduleStatus(StrEnum):
     ENDED = "ended"
 
 
-class RecurringNotification(Incoming, frozen=True, kw_only=True):
+class RecurringNotification(AddressedFields, frozen=True, kw_only=True):
     """The notification that is sent each time. It has no fields that apply only once, such as `request_id`.
 
     The recipient in `to` is looked up when you create the schedule, and stored as `user_id`. Attachments need
     a `url`, and are fetched again each time.
     """
-
-    shown_first: ClassVar = MAIN_FIELDS
-
-    channel: Channel
-    user_id: UserId | None = None
-    template_id: TemplateId | None = None
-    variables: Variables = {}
-    locale: Locale | None = None
-    priority: Priority = Priority.NORMAL
-    metadata: Metadata = {}
-    email: EmailOnly | None = None
-    also: Also | None = None
-    fallback: Fallback | None = None
-    content: Content = None
-    category: ContentCategory | None = None
-    to: Addressee = None
-    confidential: Confidential | None = None
 
 
 class NewSchedule(Incoming, frozen=True, kw_only=True):

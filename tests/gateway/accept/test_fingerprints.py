@@ -7,6 +7,7 @@ import pytest
 
 from tidings.contracts.notifications import NewNotification
 from tidings.gateway.accept.fingerprints import fingerprint_of
+from tidings.intake.requests import read_email
 
 REQUEST = {
     "request_id": "order-17",
@@ -38,6 +39,37 @@ CONTENT = {
     "content": {"push": {"title": "Déjà vu", "data": {"order": "17"}}},
     "category": "orders",
     "confidential": True,
+}
+EVERY_FIELD = {
+    **REQUEST,
+    **FIRST_RELEASE,
+    "email": EMAIL_OPTIONS
+    | {"sender": "shop", "shown_cc": [{"address": "bob@example.com"}], "from_name": "Shop"},
+    "send_at": "2027-01-30T09:00:00+01:00",
+    "send_at_local": "2027-01-30T09:00:00",
+    "also": ["push", "inbox"],
+    "fallback": {"channel": "sms", "after_seconds": 60, "unless": "sent"},
+    "dedupe_key": "order-17-shipped",
+    "dedupe_seconds": 60,
+    "content": {
+        "email": {"subject": "Shipped", "html": "<p>Today</p>", "text": "Today"},
+        "push": {"title": "Shipped", "body": "Today", "badge": 1},
+        "inbox": {"title": "Shipped", "body": "Today"},
+        "sms": {"text": "Shipped"},
+        "fill_unsubscribe_url": True,
+    },
+    "category": "orders",
+    "to": {
+        "external_id": "customer-4711",
+        "email": "ada@example.com",
+        "phone": "+447900900123",
+        "name": "Ada",
+        "locale": "en",
+        "time_zone": "Europe/London",
+        "attributes": {"plan": "free"},
+        "device": {"provider": "fcm", "token": "device-17"},
+    },
+    "confidential": False,
 }
 STORED: dict[str, tuple[dict[str, Any], str]] = {
     "smallest": (REQUEST, "ed3bb2440bd25adee3064e2436472819ca47fac809b865f35c71249b9bdceed5"),
@@ -74,6 +106,7 @@ STORED: dict[str, tuple[dict[str, Any], str]] = {
         TO | {"to": {"external_id": "customer-4711", "email": "ada@example.com", "name": "Ada"}},
         "3e7f2e9707018824272cd1cbce70efd6f3aad89c5849324022a41cc4412fcb90",
     ),
+    "every field": (EVERY_FIELD, "e05f15af619178f6a70eb32d59f3d2cf60631559d4b9ac989da0a0d1df73b8f2"),
 }
 
 
@@ -82,3 +115,12 @@ def test_fingerprint_of_accepted_request_stays_the_same(body: dict[str, Any], st
     """A changed fingerprint would refuse a repeated request that an earlier release has accepted."""
     request = msgspec.json.decode(msgspec.json.encode(body), type=NewNotification)
     assert fingerprint_of(request, "order-17").hex() == stored
+
+
+def test_digest_of_accepted_smtp_email_stays_the_same() -> None:
+    """The key of an email over SMTP contains its fields. With a changed key, a repetition would be sent."""
+    email = read_email(
+        b"From: ada@example.com\r\nTo: bob@example.com\r\nSubject: Hello\r\nX-Tidings-Priority: bulk\r\n"
+        b"X-Tidings-Category: news\r\nMessage-ID: <17@example.com>\r\n\r\nHello\r\n"
+    )
+    assert email.digest.hex() == "28aaba57cfc3a6b6633903b1bdcd304a3bdb82e7b49ec559af5aace77e745924"

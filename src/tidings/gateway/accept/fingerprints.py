@@ -6,11 +6,13 @@ not store.
 
 import re
 from hashlib import sha256
+from operator import attrgetter
 
 import msgspec
 
+from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailOptions
-from tidings.contracts.notifications import NewNotification
+from tidings.contracts.notifications import ORDERED_FIELDS, NewNotification
 from tidings.kit.errors import ContentTooLarge, Unprocessable
 from tidings.kit.http.service import MAX_BODY_BYTES
 
@@ -22,28 +24,20 @@ _TEXT = re.compile(rb'"[^"\\]*+(?:\\.[^"\\]*+)*+(?:"|\Z)')
 _EXPONENT = re.compile(rb"\de[+-]?(\d{1,3})")
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 
-_ADDED = (
-    "email",
-    "send_at",
-    "send_at_local",
-    "also",
-    "fallback",
-    "dedupe_key",
-    "dedupe_seconds",
-    "content",
-    "category",
-    "to",
-    "confidential",
-)
-"""Fields that earlier releases did not have, in the order in which they were added."""
+_Ordered = msgspec.defstruct("_Ordered", [*ORDERED_FIELDS, "others"])
+"""A request in the form of its fingerprint. `others` contains all further fields that were given, by name."""
+_ordered_values = attrgetter(*ORDERED_FIELDS)
+_DEFAULTS = NewNotification(channel=Channel.EMAIL)
+_OTHER_DEFAULTS = {
+    name: default for name, default in msgspec.structs.asdict(_DEFAULTS).items() if name not in ORDERED_FIELDS
+}
 _ENDINGS = [
-    "".join(f',"{name}":null' for name in _ADDED[first:]).encode() + b"}" for first in range(len(_ADDED))
+    "".join(f',"{name}":null' for name in ORDERED_FIELDS[first:]).encode() + b"}"
+    for first in range(ORDERED_FIELDS.index("email"), len(ORDERED_FIELDS))
 ]
-"""The ends of requests without these fields: without all of them, without all but the first, and so on."""
-
-
-_ADDED_TO_EMAIL = (b',"sender":null', b',"shown_to":[]', b',"shown_cc":[]')
-"""The same for the email options: the fields at their end if they are not given."""
+"""The empty fields at the end of a request, the longest ending first. Stored fingerprints lack them."""
+_EMAIL_ENDINGS = (b',"sender":null', b',"shown_to":[]', b',"shown_cc":[]')
+"""The same for the email options."""
 
 
 def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | None = None) -> bytes:
@@ -58,10 +52,14 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     """
     if request.email is not None:
         request = msgspec.structs.replace(request, email=digests or with_digests(request.email))
-    encoded = storable(request)
+    others = {
+        name: value
+        for name, default in _OTHER_DEFAULTS.items()
+        if (value := getattr(request, name)) != default
+    }
+    encoded = storable(_Ordered(*_ordered_values(request), others or msgspec.UNSET))
     if "\0" in key:
         raise _holds_nul()
-    # Earlier releases did not write these fields, and requests that they accepted can still be repeated.
     for ending in _ENDINGS:
         if encoded.endswith(ending):
             encoded = encoded.removesuffix(ending) + b"}"
@@ -121,7 +119,7 @@ def with_digests(email: EmailOptions) -> msgspec.Raw:
     ]
     replaced = msgspec.structs.replace(email, attachments=attachments)
     encoded = msgspec.json.encode(replaced, order="deterministic").removesuffix(b"}")
-    for field in reversed(_ADDED_TO_EMAIL):
+    for field in reversed(_EMAIL_ENDINGS):
         if not encoded.endswith(field):
             break
         encoded = encoded.removesuffix(field)

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 
 from tidings.contracts.batches import BatchDefaults, NewBatch
-from tidings.contracts.notifications import NewNotification
+from tidings.contracts.notifications import CONTENT_OPTIONS, NewNotification
 from tidings.kit.errors import FieldFault, Unprocessable, invalid_field
 from tidings.kit.http.choices import with_choices
 from tidings.kit.http.patterns import in_words
@@ -16,7 +16,7 @@ from tidings.kit.http.spellings import respelled
 MAX_DEFAULTS_BYTES = 64 * 1024
 MERGED = ("variables", "metadata")
 _INSTEAD = {
-    "template_id": ("content", "category", "confidential"),
+    "template_id": ("content", *CONTENT_OPTIONS),
     "content": ("template_id", "variables"),
     "user_id": ("to",),
     "to": ("user_id",),
