@@ -11,7 +11,7 @@ from client.remote import Reply, running_server
 from support.commands import run_command, run_process
 from support.ports import free_port
 from support.stack import Stack
-from tidings.cli.app import app
+from tidings.cli.app import LazyCommand, app
 from tidings.cli.ports import SERVICES
 from tidings.client import Tidings
 from tidings.contracts.codes import Channel
@@ -33,13 +33,17 @@ def _send(stack: Stack, channel: str, *more: str) -> list[str]:
 
 async def test_help() -> None:
     """Each list of commands says in a line of 80 columns what each of them does, with nothing cut off."""
-    groups: list[tuple[str, ...]] = [
-        (),
-        *((name,) for name, one in app.commands.items() if isinstance(one, Group)),
-    ]
-    shown = [await run_command(*message, "--help", env={"COLUMNS": "80"}) for message in groups]
+    groups = [[], *([name] for name in app.commands)]
+    shown = [await run_command(*group, "--help", env={"COLUMNS": "80"}) for group in groups]
     lists = [text.partition("Commands:")[2] for _, text in shown]
     assert [line for text in lists for line in text.splitlines() if line.endswith("...")] == []
+
+
+def test_lists_of_commands_repeat_their_help() -> None:
+    """The summary of a command that is not imported yet is the first sentence of its own help."""
+    groups = [app, *(one for one in app.commands.values() if isinstance(one, Group))]
+    entries = [one for group in groups for one in group.commands.values() if isinstance(one, LazyCommand)]
+    assert [one.help for one in entries] == [one.load().get_short_help_str(80) for one in entries]
 
 
 async def test_help_of_run_names_every_service() -> None:

@@ -13,7 +13,7 @@ import click
 import msgspec
 from msgspec import NODEFAULT, Meta
 
-from tidings.cli.app import app
+from tidings.cli.app import LazyCommand, app
 from tidings.console.settings import ConsoleSettings
 from tidings.delivery.settings import ChannelSettings
 from tidings.email.settings import EmailSettings
@@ -200,11 +200,16 @@ def _option_rows() -> Iterator[str]:
 
 
 def _options() -> Iterator[tuple[str, click.Option]]:
-    for name, command in app.commands.items():
-        inner = command.commands.values() if isinstance(command, click.Group) else ()
+    for name, entry in app.commands.items():
+        command = _loaded(entry)
+        inner = map(_loaded, command.commands.values()) if isinstance(command, click.Group) else ()
         for one in (command, *inner):
             shown = name if one is command else f"{name} …"
             yield from ((shown, option) for option in one.params if isinstance(option, click.Option))
+
+
+def _loaded(entry: click.Command) -> click.Command:
+    return entry.load() if isinstance(entry, LazyCommand) else entry
 
 
 if __name__ == "__main__":

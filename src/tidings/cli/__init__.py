@@ -1,4 +1,4 @@
-"""The command line. Commands import what they need when they run, so that `tidings --help` is fast."""
+"""The command line. `app.py` lists all commands."""
 
 
 def main() -> None:

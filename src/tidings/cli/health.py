@@ -6,7 +6,10 @@ import os
 import click
 import msgspec
 
+from tidings.cli.options import run_async
+from tidings.cli.output import exit_unless
 from tidings.cli.ports import ALL, DEFAULT_PORTS, SERVICES, TOGETHER, set_up
+from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.kit.settings import Port, Settings, load_settings
 
 HEALTH_TIMEOUT = 3.0
@@ -59,11 +62,17 @@ class _Address(Settings, frozen=True, kw_only=True):
     port: Port | None = None
 
 
-async def tell_health(service: str | None, *, ready: bool) -> bool:
-    """Print the health of `service`, of `all`, or of those that respond; returns whether all are healthy.
+@click.command()
+@click.argument("service", metavar="[SERVICE]", type=click.Choice((ALL, *SERVICES)), required=False)
+@click.option("--ready", is_flag=True, help="Also check what the service depends on, such as the database.")
+@exit_on_wrong_settings()
+@run_async
+async def health(*, service: str | None, ready: bool) -> None:
+    """Check the health of a service on this machine.
 
-    Raises:
-        SettingsError: a variable that names an address is malformed.
+    SERVICE is the same as for `tidings run`. Without SERVICE, this checks the services that respond, such as
+    the one in a container. Exits with code 1 if a service is not healthy. The port is TIDINGS_<SERVICE>_PORT,
+    or the service's default port.
     """
     services = SERVICES if service is None else set_up(TOGETHER, os.environ) if service == ALL else (service,)
     answers = await asyncio.gather(*(_ask(name, ready=ready) for name in services))
@@ -74,7 +83,7 @@ async def tell_health(service: str | None, *, ready: bool) -> bool:
         if answer is not None or service is not None:
             click.echo(f"{name}: {_words(answer)}")
     enough = len(found) == len(services) if service else bool(found)
-    return enough and all(answer.status != "fail" for answer in found)
+    exit_unless(enough and all(answer.status != "fail" for answer in found))
 
 
 async def _ask(service: str, *, ready: bool) -> Readiness | None:

@@ -1,10 +1,13 @@
 """`tidings migrate`: runs the migrations of services as a separate job."""
 
 import os
-from collections.abc import Sequence
 
 import click
 
+from tidings.cli.options import run_async
+from tidings.cli.output import exit_unless
+from tidings.cli.ports import STORING, set_up
+from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.kit.indexes import build_beside
 from tidings.kit.migrations import (
     DIRECT_URL_SETTING,
@@ -25,19 +28,28 @@ class MigrationSettings(LogSettings, frozen=True, kw_only=True):
     database_direct_url: DirectUrl | None = None
 
 
-async def migrate(services: Sequence[str], *, only_check: bool) -> bool:
-    """Update the schemas of `services`, or only check them; returns whether they are up to date.
+@click.command()
+@click.argument("services", nargs=-1, type=click.Choice(STORING), metavar="[SERVICE]...")
+@click.option(
+    "--check", is_flag=True, help="Only list missing migrations. Exits with code 1 if there are any."
+)
+@exit_on_wrong_settings()
+@run_async
+async def migrate(*, services: tuple[str, ...], check: bool) -> None:
+    """Update the database schemas.
 
-    Raises:
-        SettingsError: a URL is missing or invalid. If PostgreSQL is down, this waits for it.
+    Without SERVICE, this updates the schemas of gateway, users and templates, and of the inbox if
+    TIDINGS_INBOX_DATABASE_URL is set. It reads the TIDINGS_<SERVICE>_DATABASE_URL of each. Services also do
+    this when they start, unless TIDINGS_MIGRATE is false.
     """
+    services = services or set_up(STORING, os.environ)
     wanted = {service: load_settings(MigrationSettings, service, os.environ) for service in services}
     up_to_date = True
     for service, settings in wanted.items():
         configure_logging("migrate", settings.log_level, settings.log_format)
         direct, package = settings.database_direct_url, f"tidings.{service}"
         url, setting = (direct, DIRECT_URL_SETTING) if direct else (settings.database_url, URL_SETTING)
-        if only_check:
+        if check:
             lacking = await missing_when_there(url, schema=service, package=package, setting=setting)
             up_to_date &= not lacking
         else:
@@ -45,6 +57,6 @@ async def migrate(services: Sequence[str], *, only_check: bool) -> bool:
             large = await migrate_when_there(url, schema=service, package=package, setting=setting)
             if large:
                 await build_beside(url, schema=service, indexes=large)
-        said = f"{service}: {'missing ' + ', '.join(lacking) if lacking else 'up to date'}"
-        click.echo(said, file=steady_output())  # a job that has migrated does not fail for a full disk
-    return up_to_date
+        line = f"{service}: {'missing ' + ', '.join(lacking) if lacking else 'up to date'}"
+        click.echo(line, file=steady_output())  # a job that has migrated does not fail for a full disk
+    exit_unless(up_to_date)

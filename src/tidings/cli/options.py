@@ -1,13 +1,19 @@
-"""Options that several commands share."""
+"""Options and decorators that several commands share."""
 
+import asyncio
 import functools
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine, Sequence
 from pathlib import Path
+from typing import Any
 
 import click
 
-from tidings.cli.home import DEFAULT_HOME, Home
+from tidings.cli.home import DEFAULT_HOME
+from tidings.kit.settings import UnreadableFile, read_value
+
+Option = Callable[[Any], Any]
+"""A decorator from `click.option`."""
 
 home_option = click.option(
     "--home",
@@ -28,9 +34,6 @@ class SecretOption(click.Option):
         Raises:
             click.BadParameter: the file contains no value.
         """
-        # Imported when it is needed, so that --help does not wait for it.
-        from tidings.kit.settings import UnreadableFile, read_value  # noqa: PLC0415 - the line above
-
         value = super().resolve_envvar_value(ctx)
         path = os.environ.get(f"{self.envvar}_FILE")
         if value or not path:
@@ -63,15 +66,31 @@ def gateway_options(command: Callable[..., None]) -> Callable[..., None]:
     return home_option(url(key(command)))
 
 
-def target_options(command: Callable[..., None]) -> Callable[..., None]:
-    """Give a command its `target`: the gateway in the options, or the one of a running `tidings up`."""
+def run_async(command: Callable[..., Coroutine[Any, Any, None]]) -> Callable[..., None]:
+    """Let click run an `async` command."""
 
-    @gateway_options
     @functools.wraps(command)
-    def with_target(*, home: Path, url: str | None, api_key: str | None, **options: object) -> None:
-        # Imported when it runs, so that other commands, and --help, do not wait for it.
-        from tidings.cli.target import find_target  # noqa: PLC0415 - the line above
+    def run(**options: object) -> None:
+        asyncio.run(command(**options))
 
-        command(target=find_target(Home(home), url, api_key), **options)
+    return run
 
-    return with_target
+
+def wanted_options(
+    command: Callable[..., None], options: Sequence[Option], make: Callable[..., object]
+) -> Callable[..., None]:
+    """Give a command `wanted`, which `make` creates from the values of `options`."""
+    names = [str(one.name) for one in click.command()(_add(options, lambda: None)).params]
+
+    @functools.wraps(command)
+    def with_wanted(**given: object) -> None:
+        asked = {name: given.pop(name) for name in names}
+        command(wanted=make(**asked), **given)
+
+    return _add(options, with_wanted)
+
+
+def _add(options: Sequence[Option], command: Callable[..., None]) -> Callable[..., None]:
+    for option in reversed(options):
+        command = option(command)
+    return command

@@ -44,3 +44,9 @@ def answer(value: T, show: Callable[[T], None], *, as_json: bool) -> None:
         click.echo(msgspec.json.format(msgspec.json.encode(value)))
     else:
         show(value)
+
+
+def exit_unless(succeeded: object) -> None:
+    """End the command with exit code 1 and no further message, unless it has succeeded."""
+    if not succeeded:
+        raise click.exceptions.Exit(1)

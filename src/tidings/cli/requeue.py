@@ -6,7 +6,9 @@ from uuid import UUID
 import click
 
 from tidings.cli.migrate import MigrationSettings
+from tidings.cli.options import run_async
 from tidings.cli.output import counted
+from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.gateway.outbox.dispatch_store import DispatchStore
 from tidings.gateway.restore.store import leave_out_restored_steps
 from tidings.kit.database import open_database
@@ -16,11 +18,15 @@ from tidings.kit.telemetry import configure_logging
 STEP = 5_000
 
 
+@click.command()
+@exit_on_wrong_settings()
+@run_async
 async def requeue() -> None:
-    """Requeue all notifications that wait for a message on a queue, oldest first.
+    """Requeue notifications that the broker has lost.
 
-    Raises:
-        SettingsError: the gateway's database URL is missing or invalid.
+    Run this after you have restored RabbitMQ or the database. It queues every notification again that is
+    queued or waiting for a retry. Notifications that were sent in the meantime may arrive twice if Redis has
+    also lost its data. Reads TIDINGS_GATEWAY_DATABASE_URL.
     """
     settings = load_settings(MigrationSettings, "gateway", os.environ)
     configure_logging("requeue", settings.log_level, settings.log_format)

@@ -3,10 +3,14 @@
 import os
 from functools import partial
 
+import click
+
 from tidings.cli.broadcasts import tables as broadcasts
 from tidings.cli.errors import CannotContinue
 from tidings.cli.migrate import MigrationSettings
+from tidings.cli.options import run_async
 from tidings.cli.output import counted, moment, out
+from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.cli.schedules import tables as schedules
 from tidings.gateway.restore.store import HeldWork, hold_work
 from tidings.kit.database import open_database
@@ -20,12 +24,15 @@ PATIENCE = 600.0
 """Seconds for each step. A restored database has no statistics and an empty cache."""
 
 
+@click.command()
+@exit_on_wrong_settings()
+@run_async
 async def after_restore() -> None:
-    """Pause broadcasts and overdue schedules, and print them with the next steps.
+    """Pause the work that a restored backup would repeat.
 
-    Raises:
-        SettingsError: the gateway's database URL is missing or invalid.
-        CannotContinue: nothing was restored, or PostgreSQL stopped responding.
+    Run this after you have restored the database, and before you start the services. It pauses and lists all
+    broadcasts that have not ended, and all overdue schedules, because they may have been sent or stopped
+    after the backup. You can run it again. Reads TIDINGS_GATEWAY_DATABASE_URL.
     """
     settings = load_settings(MigrationSettings, "gateway", os.environ)
     configure_logging("after-restore", settings.log_level, settings.log_format)

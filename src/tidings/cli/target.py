@@ -1,17 +1,26 @@
-"""Finds the gateway and the API key for a command, and explains the gateway's errors."""
+"""Connects a command to the gateway: finds its address and the API key, and explains its errors."""
 
+import asyncio
+import functools
 import logging
-from collections.abc import AsyncIterator, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager
 from dataclasses import dataclass
+from pathlib import Path
+from typing import TypeVar
 
 import structlog
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
+from tidings.cli.options import gateway_options
 from tidings.cli.ready_file import read_ready
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.client.sdk import Tidings
+
+T = TypeVar("T")
+Client = TypeVar("Client")
+Connect = Callable[[str, str], AbstractAsyncContextManager[Client]]
+"""Opens a client from a URL and an API key, as `Tidings` and `AuthoringClient.open` do."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,15 +31,48 @@ class Target:
     api_key: str
 
     @asynccontextmanager
-    async def open(self) -> AsyncIterator[Tidings]:
-        """Open the gateway's API.
-
-        Raises:
-            CannotContinue: the gateway rejects a request, or is not responding.
-        """
+    async def open(self, connect: Connect[Client]) -> AsyncIterator[Client]:
+        """Open a client whose errors end the command with an explanation."""
         with explained(self.url):
-            async with Tidings(self.url, self.api_key) as tidings:
-                yield tidings
+            async with connect(self.url, self.api_key) as client:
+                yield client
+
+    def call(self, connect: Connect[Client], work: Callable[[Client], Awaitable[T]]) -> T:
+        """Run `work` with a client, in its own event loop.
+
+        Commands that ask for confirmation use this, because Ctrl-C cannot end a prompt inside a loop.
+        """
+
+        async def run() -> T:
+            async with self.open(connect) as client:
+                return await work(client)
+
+        return asyncio.run(run())
+
+
+def target_options(command: Callable[..., None]) -> Callable[..., None]:
+    """Give a command its `target`: the gateway in the options, or the one of a running `tidings up`."""
+
+    @gateway_options
+    @functools.wraps(command)
+    def with_target(*, home: Path, url: str | None, api_key: str | None, **options: object) -> None:
+        command(target=find_target(Home(home), url, api_key), **options)
+
+    return with_target
+
+
+def with_client(connect: Connect[Client]) -> Callable[[Callable[..., Awaitable[None]]], Callable[..., None]]:
+    """Run an `async` command with an open `client` for its target."""
+
+    def decorate(command: Callable[..., Awaitable[None]]) -> Callable[..., None]:
+        @target_options
+        @functools.wraps(command)
+        def run(*, target: Target, **options: object) -> None:
+            target.call(connect, lambda client: command(client=client, **options))
+
+        return run
+
+    return decorate
 
 
 def find_target(home: Home, url: str | None, api_key: str | None) -> Target:

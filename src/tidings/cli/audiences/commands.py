@@ -1,18 +1,25 @@
-"""`tidings audiences …`: the commands and their options."""
+"""`tidings audiences …`."""
 
-import asyncio
 from collections.abc import Sequence
-from typing import IO, TYPE_CHECKING
+from contextlib import suppress
+from typing import IO, Any
 
 import click
+import msgspec
 
-from tidings.cli.options import json_option, target_options
+from tidings.cli.audiences.tables import show_audience, show_list, show_membership
+from tidings.cli.errors import CannotContinue
+from tidings.cli.notifications.tables import show_warnings
+from tidings.cli.options import json_option
+from tidings.cli.output import answer, counted, exit_unless, out
+from tidings.cli.target import with_client
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.sdk import Tidings
+from tidings.contracts.audiences import MAX_CHANGES, NewAudience
+from tidings.kit.text_files import decode_text
 
-if TYPE_CHECKING:
-    from tidings.cli.target import Target
-
-# What a command needs is imported when it runs, so that --help does not wait for it.
-# ruff: noqa: PLC0415
+MAX_SHOWN = 10
+"""How many unknown ids an error lists."""
 
 audience_argument = click.argument("audience_id", metavar="ID")
 users_argument = click.argument("users", metavar="USER...", nargs=-1)
@@ -31,23 +38,20 @@ def audiences() -> None:
 
 @audiences.command("list")
 @json_option
-@target_options
-def list_(*, as_json: bool, target: "Target") -> None:
+@with_client(Tidings)
+async def list_(*, as_json: bool, client: Tidings) -> None:
     """List the audiences with their filters."""
-    from tidings.cli.audiences import client
-
-    asyncio.run(client.list_all(target, as_json=as_json))
+    answer([one async for one in client.audiences.find()], show_list, as_json=as_json)
 
 
 @audiences.command()
 @audience_argument
 @json_option
-@target_options
-def show(*, audience_id: str, as_json: bool, target: "Target") -> None:
+@with_client(Tidings)
+async def show(*, audience_id: str, as_json: bool, client: Tidings) -> None:
     """Show the number of users in an audience, and the newest."""
-    from tidings.cli.audiences import client
-
-    asyncio.run(client.show(target, audience_id, as_json=as_json))
+    preview = await client.audiences.preview({"field": "audience", "is": audience_id})
+    answer(preview, show_audience, as_json=as_json)
 
 
 @audiences.command()
@@ -55,65 +59,95 @@ def show(*, audience_id: str, as_json: bool, target: "Target") -> None:
 @click.option("--name", required=True, help="Name of the audience, for lists.")
 @click.option(
     "--filter",
-    "said",
+    "conditions",
     metavar="JSON",
     help='Conditions, such as \'{"field": "locale", "is": "de"}\'. Without a filter, the audience is a list.',
 )
-@target_options
-def put(*, audience_id: str, name: str, said: str | None, target: "Target") -> None:
+@with_client(Tidings)
+async def put(*, audience_id: str, name: str, conditions: str | None, client: Tidings) -> None:
     """Add or replace an audience."""
-    from tidings.cli.audiences import client
-
-    asyncio.run(client.put(target, audience_id, name, said))
+    new = NewAudience(name=name, filter=None if conditions is None else _filter(conditions))
+    show_list([await client.audiences.put(audience_id, new)])
+    if new.filter is not None:
+        # The audience is stored, even if the API key cannot read users.
+        with suppress(RemoteProblem, RemoteUnavailable):
+            show_warnings((await client.audiences.preview(new.filter)).warnings)
 
 
 @audiences.command()
 @audience_argument
 @users_argument
 @file_option
-@target_options
-def add(*, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, target: "Target") -> None:
+@with_client(Tidings)
+async def add(*, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, client: Tidings) -> None:
     """Add users to a list, by their id or external id.
 
     Exits with code 1 if an id belongs to no user. The other users are added anyway.
     """
-    from tidings.cli.audiences import client
-
-    asyncio.run(client.change(target, audience_id, users, listed, removing=False))
+    await _change_members(client, audience_id, [*users, *_read_ids(listed)], removing=False)
 
 
 @audiences.command()
 @audience_argument
 @users_argument
 @file_option
-@target_options
-def remove(*, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, target: "Target") -> None:
+@with_client(Tidings)
+async def remove(
+    *, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, client: Tidings
+) -> None:
     """Remove users from a list, by their id or external id."""
-    from tidings.cli.audiences import client
-
-    asyncio.run(client.change(target, audience_id, users, listed, removing=True))
+    await _change_members(client, audience_id, [*users, *_read_ids(listed)], removing=True)
 
 
 @audiences.command()
 @audience_argument
 @click.argument("user", metavar="USER")
 @json_option
-@target_options
-def check(*, audience_id: str, user: str, as_json: bool, target: "Target") -> None:
+@with_client(Tidings)
+async def check(*, audience_id: str, user: str, as_json: bool, client: Tidings) -> None:
     """Show why a user is in an audience, or why not.
 
     Exits with code 1 if the user is not in it.
     """
-    from tidings.cli.audiences import client
-
-    asyncio.run(client.check(target, audience_id, user, as_json=as_json))
+    membership = await client.audiences.check_member(audience_id, user)
+    answer(membership, show_membership, as_json=as_json)
+    exit_unless(membership.member)
 
 
 @audiences.command()
 @audience_argument
-@target_options
-def delete(*, audience_id: str, target: "Target") -> None:
+@with_client(Tidings)
+async def delete(*, audience_id: str, client: Tidings) -> None:
     """Delete an audience, but not its users."""
-    from tidings.cli.audiences import client
+    await client.audiences.delete(audience_id)
+    out(f"{audience_id} is deleted")
 
-    asyncio.run(client.delete(target, audience_id))
+
+def _read_ids(file: IO[bytes] | None) -> list[str]:
+    try:
+        text = decode_text(file.read()) if file else ""
+    except UnicodeDecodeError as error:
+        raise CannotContinue("The file is not text in UTF-8 or UTF-16. Save it as UTF-8") from error
+    return [line for line in map(str.strip, text.split("\n")) if line]
+
+
+async def _change_members(client: Tidings, audience_id: str, users: list[str], *, removing: bool) -> None:
+    """Add or remove users, in requests of 1,000, and print the progress after each one."""
+    done, unknown = 0, list[str]()
+    for start in range(0, len(users), MAX_CHANGES):
+        changes = {"remove" if removing else "add": users[start : start + MAX_CHANGES]}
+        changed = await client.audiences.change_members(audience_id, **changes)
+        done += changed.removed if removing else changed.added
+        unknown += changed.unknown
+        click.echo(f"{counted(done, 'user')} {'removed' if removing else 'added'}", err=True)
+    if unknown:
+        named = ", ".join(unknown[:MAX_SHOWN]) + (", …" if len(unknown) > MAX_SHOWN else "")
+        raise CannotContinue(f"No users found for {counted(len(unknown), 'id')}: {named}")
+
+
+def _filter(text: str) -> dict[str, Any]:
+    try:
+        return msgspec.json.decode(text, type=dict[str, Any])
+    except msgspec.DecodeError as error:
+        advice = 'Write it in single quotes, such as --filter \'{"field": "locale", "is": "de"}\''
+        raise CannotContinue(f"The filter is not a JSON object: {error}. {advice}") from error

@@ -1,20 +1,25 @@
-"""`tidings broadcasts …`: the commands and their options."""
+"""`tidings broadcasts …`."""
 
 import asyncio
-from typing import TYPE_CHECKING
+from typing import Final
 from uuid import UUID
 
 import click
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
 from tidings.cli.broadcasts.options import broadcast_options
-from tidings.cli.options import json_option, target_options
+from tidings.cli.broadcasts.tables import plan_words, show_broadcast, show_list, show_plan
+from tidings.cli.notifications.tables import show_warnings
+from tidings.cli.options import json_option
+from tidings.cli.output import answer
+from tidings.cli.target import Target, target_options, with_client
+from tidings.client.api.broadcasts import BroadcastsClient
+from tidings.client.sdk import Tidings
+from tidings.contracts.broadcasts import Broadcast, BroadcastStatus, NewBroadcast
 
-if TYPE_CHECKING:
-    from tidings.cli.target import Target
-    from tidings.contracts.broadcasts import NewBroadcast
-
-# What a command needs is imported when it runs, so that --help does not wait for it.
-# ruff: noqa: PLC0415
+ASK_EVERY: Final = 1.0
+OVER: Final = {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}
 
 broadcast_argument = click.argument("broadcast_id", metavar="ID", type=click.UUID)
 
@@ -30,20 +35,20 @@ def broadcasts() -> None:
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @json_option
 @target_options
-def start(*, wanted: "NewBroadcast", dry_run: bool, yes: bool, as_json: bool, target: "Target") -> None:
+def start(*, wanted: NewBroadcast, dry_run: bool, yes: bool, as_json: bool, target: Target) -> None:
     """Send a notification to everyone in an audience.
 
     The command first shows how many users would get it and any warnings, and asks for confirmation.
     """
-    from tidings.cli.broadcasts import client
-
-    if dry_run:
-        asyncio.run(client.plan(target, wanted, as_json=as_json))
-        return
-    if not yes:
-        planned = asyncio.run(client.count(target, wanted))
-        click.confirm(f"{planned}. Send it?", abort=True, err=True)
-    asyncio.run(client.start(target, wanted, as_json=as_json))
+    if dry_run or not yes:
+        plan = target.call(Tidings, lambda client: client.broadcasts.plan(wanted))
+        if dry_run:
+            answer(plan, show_plan, as_json=as_json)
+            return
+        show_warnings(plan.warnings)
+        click.confirm(f"{plan_words(plan)}. Send it?", abort=True, err=True)
+    started = target.call(Tidings, lambda client: client.broadcasts.send(wanted))
+    answer(started, show_broadcast, as_json=as_json)
 
 
 @broadcasts.command("list")
@@ -53,58 +58,64 @@ def start(*, wanted: "NewBroadcast", dry_run: bool, yes: bool, as_json: bool, ta
     help="Only broadcasts with this status.",
 )
 @json_option
-@target_options
-def list_(*, status: str | None, as_json: bool, target: "Target") -> None:
+@with_client(Tidings)
+async def list_(*, status: str | None, as_json: bool, client: Tidings) -> None:
     """List the broadcasts of this API key, newest first.
 
     A key with the scope `*` lists the broadcasts of all keys.
     """
-    from tidings.cli.broadcasts import client
-    from tidings.contracts.broadcasts import BroadcastStatus
-
-    asyncio.run(client.list_all(target, BroadcastStatus(status) if status else None, as_json=as_json))
+    found = client.broadcasts.find(status=BroadcastStatus(status) if status else None)
+    answer([one async for one in found], show_list, as_json=as_json)
 
 
 @broadcasts.command()
 @broadcast_argument
 @click.option("--wait", is_flag=True, help="Follow the progress until the broadcast has ended.")
 @json_option
-@target_options
-def show(*, broadcast_id: UUID, wait: bool, as_json: bool, target: "Target") -> None:
+@with_client(Tidings)
+async def show(*, broadcast_id: UUID, wait: bool, as_json: bool, client: Tidings) -> None:
     """Show a broadcast with its progress by outcome."""
-    from tidings.cli.broadcasts import client
-
-    asyncio.run(client.show(target, broadcast_id, wait=wait, as_json=as_json))
+    found = await client.broadcasts.read(broadcast_id)
+    if wait:
+        found = await _follow(client.broadcasts, found)
+    answer(found, show_broadcast, as_json=as_json)
 
 
 @broadcasts.command()
 @broadcast_argument
-@target_options
-def pause(*, broadcast_id: UUID, target: "Target") -> None:
+@with_client(Tidings)
+async def pause(*, broadcast_id: UUID, client: Tidings) -> None:
     """Pause a broadcast until you resume it."""
-    from tidings.cli.broadcasts import client
-
-    asyncio.run(client.pause(target, broadcast_id))
+    show_broadcast(await client.broadcasts.pause(broadcast_id))
 
 
 @broadcasts.command()
 @broadcast_argument
-@target_options
-def resume(*, broadcast_id: UUID, target: "Target") -> None:
+@with_client(Tidings)
+async def resume(*, broadcast_id: UUID, client: Tidings) -> None:
     """Resume a paused broadcast."""
-    from tidings.cli.broadcasts import client
-
-    asyncio.run(client.resume(target, broadcast_id))
+    show_broadcast(await client.broadcasts.resume(broadcast_id))
 
 
 @broadcasts.command()
 @broadcast_argument
-@target_options
-def stop(*, broadcast_id: UUID, target: "Target") -> None:
+@with_client(Tidings)
+async def stop(*, broadcast_id: UUID, client: Tidings) -> None:
     """Stop a broadcast permanently.
 
     Users who have not got the notification yet will not get it.
     """
-    from tidings.cli.broadcasts import client
+    show_broadcast(await client.broadcasts.stop(broadcast_id))
 
-    asyncio.run(client.stop(target, broadcast_id))
+
+async def _follow(client: BroadcastsClient, broadcast: Broadcast) -> Broadcast:
+    columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
+    with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
+        task = bar.add_task(broadcast.status)
+        while broadcast.status not in OVER:
+            progress = broadcast.progress
+            done = progress.people - progress.waiting - progress.on_hold
+            bar.update(task, description=broadcast.status, completed=done, total=progress.people)
+            await asyncio.sleep(ASK_EVERY)
+            broadcast = await client.read(broadcast.id)
+    return broadcast

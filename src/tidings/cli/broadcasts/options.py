@@ -5,16 +5,15 @@ from typing import Any, Final
 
 import click
 
-from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE, inline_content
 from tidings.cli.notifications.options import (
-    CHANNELS,
     MOMENT,
     WALL,
-    build_wanted,
+    field_options,
+    notification_fields,
     parse_moment,
-    parse_variables,
     parse_wall,
 )
+from tidings.cli.options import wanted_options
 from tidings.contracts.broadcasts import (
     MOST_PER_SECOND,
     BroadcastNotification,
@@ -22,13 +21,11 @@ from tidings.contracts.broadcasts import (
     NewBroadcast,
     OncePer,
 )
-from tidings.contracts.codes import Channel
-from tidings.contracts.email import EmailOptions
 
 
 def broadcast_options(command: Callable[..., None]) -> Callable[..., None]:
     """Give a command `wanted`, the `NewBroadcast` from its options."""
-    return build_wanted(command, _OPTIONS, (*_OF_BROADCAST, *_OF_CONTENT, *OF_INLINE), _broadcast)
+    return wanted_options(command, _OPTIONS, _broadcast)
 
 
 def _broadcast(**asked: Any) -> NewBroadcast:  # noqa: ANN401 - click's options
@@ -42,31 +39,7 @@ def _broadcast(**asked: Any) -> NewBroadcast:  # noqa: ANN401 - click's options
         **own,
         late=late and LateRecipients(late),
         once_per=OncePer(asked.pop("once_per")),
-        notification=_notification(**asked),
-    )
-
-
-def _notification(
-    *,
-    channel: str,
-    template_id: str | None,
-    variables: tuple[str, ...],
-    sender: str | None,
-    locale: str | None,
-    category: str | None,
-    **inline: Any,  # noqa: ANN401 - click's options
-) -> BroadcastNotification:
-    content = inline_content({Channel(channel)}, **inline)
-    if content is None and template_id is None:
-        raise click.UsageError("Add the content: --template, or --subject and --text, or --title.")
-    return BroadcastNotification(
-        channel=Channel(channel),
-        template_id=template_id,
-        variables=parse_variables(variables),
-        email=None if sender is None else EmailOptions(sender=sender),
-        locale=locale,
-        category=category,
-        content=content,
+        notification=BroadcastNotification(**notification_fields(**asked)),
     )
 
 
@@ -75,20 +48,7 @@ _OPTIONS: Final = [
         "--audience", required=True, metavar="ID", help="Audience to send to. `everyone` means all users."
     ),
     click.option("--name", metavar="TEXT", help="Name of the broadcast, for lists."),
-    click.option("--channel", type=CHANNELS, default="email", show_default=True, help="Channel to send on."),
-    click.option("--template", "template_id", metavar="ID", help="Template to send."),
-    click.option(
-        "--var",
-        "variables",
-        multiple=True,
-        metavar="KEY=VALUE",
-        help="Value for a variable of the template, the same for everyone. Can be repeated.",
-    ),
-    *INLINE_OPTIONS,
-    click.option("--sender", metavar="ID", help="Sender of the email. [default: the category's]"),
-    click.option(
-        "--locale", metavar="TAG", help="Language, as a BCP 47 tag such as pt-BR. [default: each user's]"
-    ),
+    *field_options(broadcast=True),
     click.option(
         "--send-at",
         metavar="TIME",
@@ -134,4 +94,3 @@ _OF_BROADCAST: Final = (
     *("audience", "name", "send_at", "send_at_local", "late", "per_second"),
     *("confirm_required", "request_id"),
 )
-_OF_CONTENT: Final = ("channel", "template_id", "variables", "sender", "locale", "category", "once_per")

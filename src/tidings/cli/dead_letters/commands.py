@@ -1,21 +1,34 @@
-"""`tidings dead-letters …`: the commands and their options."""
+"""`tidings dead-letters …`."""
 
 import asyncio
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from functools import partial
+from typing import Any
 from uuid import UUID
 
 import click
+from msgspec.structs import replace
+from rich.console import Console
+from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
+from tidings.cli.dead_letters import tables
 from tidings.cli.dead_letters.options import filter_options, patch_of
-from tidings.cli.options import json_option, target_options
+from tidings.cli.errors import CannotContinue
+from tidings.cli.options import json_option
+from tidings.cli.output import answer, counted, out
+from tidings.cli.target import Target, target_options, with_client
+from tidings.client.api.dead_letters import DeadLettersClient
+from tidings.contracts.dead_letters import (
+    DeadLetter,
+    DeadLetterFilter,
+    NewReplayJob,
+    ReplayJob,
+    ReplayState,
+    is_narrow,
+)
 
-if TYPE_CHECKING:
-    from tidings.cli.target import Target
-    from tidings.contracts.dead_letters import DeadLetterFilter
-
-# What a command needs is imported when it runs, so that --help does not wait for it.
-# ruff: noqa: PLC0415
+ASK_EVERY = 0.5
+PAGE = 200
 
 Command = Callable[..., None]
 
@@ -39,35 +52,38 @@ def dead_letters() -> None:
 @filter_options
 @limit_option(50, 10_000)
 @json_option
-@target_options
-def list_(*, wanted: "DeadLetterFilter", limit: int, as_json: bool, target: "Target") -> None:
+@with_client(DeadLettersClient.open)
+async def list_(*, wanted: DeadLetterFilter, limit: int, as_json: bool, client: DeadLettersClient) -> None:
     """List dead letters, newest first."""
-    from tidings.cli.dead_letters import client
-
-    asyncio.run(client.list_letters(target, wanted, limit=limit, as_json=as_json))
+    found: list[DeadLetter] = []
+    cursor: str | None = None
+    while len(found) < limit:
+        page = await client.page(wanted, cursor=cursor, limit=min(PAGE, limit - len(found)))
+        found += page.dead_letters
+        cursor = page.next_cursor
+        if cursor is None:
+            break
+    answer(found, partial(tables.show_list, more=cursor is not None), as_json=as_json)
 
 
 @dead_letters.command()
 @filter_options
 @limit_option(50, 200)
 @json_option
-@target_options
-def groups(*, wanted: "DeadLetterFilter", limit: int, as_json: bool, target: "Target") -> None:
+@with_client(DeadLettersClient.open)
+async def groups(*, wanted: DeadLetterFilter, limit: int, as_json: bool, client: DeadLettersClient) -> None:
     """Group dead letters by cause, largest group first."""
-    from tidings.cli.dead_letters import client
-
-    asyncio.run(client.list_groups(target, wanted, limit=limit, as_json=as_json))
+    found = await client.groups(wanted, limit=limit)
+    answer(found.groups, partial(tables.show_groups, more=found.more), as_json=as_json)
 
 
 @dead_letters.command()
 @click.argument("letter_id", metavar="ID", type=click.UUID)
 @json_option
-@target_options
-def show(*, letter_id: UUID, as_json: bool, target: "Target") -> None:
+@with_client(DeadLettersClient.open)
+async def show(*, letter_id: UUID, as_json: bool, client: DeadLettersClient) -> None:
     """Show a dead letter with its message, attempts and replays."""
-    from tidings.cli.dead_letters import client
-
-    asyncio.run(client.show(target, letter_id, as_json=as_json))
+    answer(await client.read(letter_id), tables.show_letter, as_json=as_json)
 
 
 @dead_letters.command()
@@ -95,12 +111,10 @@ def show(*, letter_id: UUID, as_json: bool, target: "Target") -> None:
     help="Do not send after this time, such as 2026-01-31T12:00:00Z, or never expire.",
 )
 @json_option
-@target_options
-def edit(*, letter_id: UUID, as_json: bool, target: "Target", **changes: Any) -> None:  # noqa: ANN401 - click's options
+@with_client(DeadLettersClient.open)
+async def edit(*, letter_id: UUID, as_json: bool, client: DeadLettersClient, **changes: Any) -> None:  # noqa: ANN401 - click's options
     """Edit what a replay will send. The original is kept too."""
-    from tidings.cli.dead_letters import client
-
-    asyncio.run(client.edit(target, letter_id, patch_of(**changes), as_json=as_json))
+    answer(await client.edit(letter_id, patch_of(**changes)), tables.show_letter, as_json=as_json)
 
 
 @dead_letters.command()
@@ -124,11 +138,11 @@ def edit(*, letter_id: UUID, as_json: bool, target: "Target", **changes: Any) ->
 @click.option("--everything", is_flag=True, help="Replay all, if you give no ids and no filter.")
 @click.option("--no-wait", is_flag=True, help="Print the id of the replay job and exit.")
 @json_option
-@target_options
-def replay(
+@with_client(DeadLettersClient.open)
+async def replay(
     *,
     ids: tuple[UUID, ...],
-    wanted: "DeadLetterFilter",
+    wanted: DeadLetterFilter,
     rate: float,
     dry_run: bool,
     again: bool,
@@ -137,47 +151,44 @@ def replay(
     everything: bool,
     no_wait: bool,
     as_json: bool,
-    target: "Target",
+    client: DeadLettersClient,
 ) -> None:
     """Replay dead letters as new notifications.
 
     Each new notification is linked to the original. Ctrl-C cancels the rest of the replay permanently. With a
     single ID, this prints the id of the new notification.
     """
-    from msgspec.structs import replace
-
-    from tidings.cli.dead_letters import client
-    from tidings.contracts.dead_letters import NewReplay, NewReplayJob, is_narrow
-
     if not (ids or is_narrow(wanted) or everything):
         raise click.UsageError("Add ids, a filter or --everything.")
     if len(ids) == 1 and not (is_narrow(wanted) or dry_run or expired):
-        how = NewReplay(again=again, to_current_address=to_current_address)
-        asyncio.run(client.replay_one(target, ids[0], how, as_json=as_json))
+        replayed = await client.replay(ids[0], again=again, to_current_address=to_current_address)
+        answer(replayed, lambda one: out(str(one.notification_id)), as_json=as_json)
         return
     if to_current_address:
         raise click.UsageError(
             "--to-current-address needs a single ID, and no filter, --dry-run or --expired."
         )
-    job = NewReplayJob(
+    new_job = NewReplayJob(
         filter=replace(wanted, ids=list(ids) or None), rate=rate, skip_expired=not expired, again=again
     )
     if dry_run:
-        asyncio.run(client.plan(target, job, as_json=as_json))
-    else:
-        asyncio.run(client.replay_many(target, job, wait=not no_wait, as_json=as_json))
+        answer(await client.plan(new_job), tables.show_plan, as_json=as_json)
+        return
+    started = await client.start(new_job)
+    if not as_json:
+        click.echo(f"replay job {started.id}", err=True)
+    answer(started if no_wait else await _follow(client, started), tables.show_job, as_json=as_json)
 
 
 @dead_letters.command()
 @click.argument("job_id", metavar="JOB", type=click.UUID)
 @click.option("--cancel", is_flag=True, help="Cancel the rest of the replay permanently.")
 @json_option
-@target_options
-def job(*, job_id: UUID, cancel: bool, as_json: bool, target: "Target") -> None:
+@with_client(DeadLettersClient.open)
+async def job(*, job_id: UUID, cancel: bool, as_json: bool, client: DeadLettersClient) -> None:
     """Show the progress of a replay."""
-    from tidings.cli.dead_letters import client
-
-    asyncio.run(client.job(target, job_id, cancel=cancel, as_json=as_json))
+    found = await client.cancel(job_id) if cancel else await client.job(job_id)
+    answer(found, tables.show_job, as_json=as_json)
 
 
 @dead_letters.command()
@@ -187,14 +198,35 @@ def job(*, job_id: UUID, cancel: bool, as_json: bool, target: "Target") -> None:
 @click.option("--yes", is_flag=True, help="Do not ask for confirmation.")
 @target_options
 def discard(
-    *, ids: tuple[UUID, ...], wanted: "DeadLetterFilter", everything: bool, yes: bool, target: "Target"
+    *, ids: tuple[UUID, ...], wanted: DeadLetterFilter, everything: bool, yes: bool, target: Target
 ) -> None:
     """Delete dead letters permanently.
 
     Their notifications are kept, in the state dead_lettered.
     """
-    from tidings.cli.dead_letters import client
-
     if not yes:
         click.confirm("You cannot restore deleted dead letters. Delete them?", abort=True)
-    asyncio.run(client.discard(target, wanted, ids, everything=everything))
+    if not (ids or is_narrow(wanted) or everything):
+        raise CannotContinue("Add ids, a filter or --everything.")
+    filters = [replace(wanted, ids=[one]) for one in ids] or [wanted]
+
+    async def delete(client: DeadLettersClient) -> int:
+        return sum([(await client.discard(one, everything=everything)).discarded for one in filters])
+
+    out(f"{counted(target.call(DeadLettersClient.open, delete), 'dead letter')} deleted")
+
+
+async def _follow(client: DeadLettersClient, job: ReplayJob) -> ReplayJob:
+    """Show the progress of a replay job until it is finished. Ctrl-C cancels the job permanently."""
+    columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn(), TimeRemainingColumn())
+    try:
+        with Progress(*columns, console=Console(stderr=True), transient=True) as bar:
+            task = bar.add_task("replaying", total=job.matched)
+            while job.state is ReplayState.RUNNING:
+                await asyncio.sleep(ASK_EVERY)
+                job = await client.job(job.id)
+                bar.update(task, completed=job.matched - job.remaining)
+    except asyncio.CancelledError:
+        tables.show_job(await client.cancel(job.id))
+        raise
+    return job

@@ -1,6 +1,5 @@
 """Options that select dead letters, and options that edit one."""
 
-import functools
 import re
 from collections.abc import Callable, Sequence
 from datetime import datetime, timedelta
@@ -11,6 +10,7 @@ import msgspec
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.options import parse_variables
+from tidings.cli.options import wanted_options
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch
 from tidings.kit.ids import now
@@ -59,22 +59,16 @@ def filter_options(command: Callable[..., None]) -> Callable[..., None]:
             help="Only those that have, or have not, been replayed.",
         ),
     ]
+    return wanted_options(command, options, _filter)
 
-    @functools.wraps(command)
-    def with_filter(**given: Any) -> None:  # noqa: ANN401 - click's options
-        names = [name for name in DeadLetterFilter.__struct_fields__ if name != "ids"]
-        asked = {name: given.pop(name) for name in names}
-        for name in ("since", "until"):
-            asked[name] = asked[name] and parse_moment(asked[name])
-        try:
-            wanted = msgspec.convert(asked, DeadLetterFilter)
-        except msgspec.ValidationError as error:
-            raise CannotContinue(f"Invalid filter: {error}.") from None
-        command(wanted=wanted, **given)
 
-    for option in reversed(options):
-        with_filter = option(with_filter)
-    return with_filter
+def _filter(**asked: Any) -> DeadLetterFilter:  # noqa: ANN401 - click's options
+    for name in ("since", "until"):
+        asked[name] = asked[name] and parse_moment(asked[name])
+    try:
+        return msgspec.convert(asked, DeadLetterFilter)
+    except msgspec.ValidationError as error:
+        raise CannotContinue(f"Invalid filter: {error}.") from None
 
 
 def patch_of(

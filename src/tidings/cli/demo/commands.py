@@ -5,17 +5,16 @@ import signal
 import sys
 from collections.abc import Coroutine, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import Any, TypeVar
 
 import click
+import msgspec
 
+from tidings.cli.demo.app import play, remove
+from tidings.cli.demo.narrator import StoryLink
+from tidings.cli.home import Home
 from tidings.cli.options import home_option
-
-if TYPE_CHECKING:
-    from tidings.cli.demo.narrator import StoryLink
-
-# What a command needs is imported when it runs, so that --help does not wait for it.
-# ruff: noqa: PLC0415
+from tidings.cli.ready_file import read_ready
 
 T = TypeVar("T")
 
@@ -46,12 +45,6 @@ def demo(*, no_pause: bool, readers: int, record: Path | None, removes: bool, ho
     The demo shows what can go wrong, and how you notice. It needs no account and sends nothing to real
     people: it does not start if emails go to a real provider.
     """
-    import msgspec
-
-    from tidings.cli.demo.app import play, remove
-    from tidings.cli.home import Home
-    from tidings.cli.ready_file import read_ready
-
     ready = read_ready(Home(home))
     if removes:
         _run(remove(ready))
@@ -79,11 +72,11 @@ def _run(work: Coroutine[Any, Any, T]) -> T:
         raise click.Abort from None
 
 
-async def _go_on(_then: str, _links: "Sequence[StoryLink]") -> None:
+async def _go_on(_then: str, _links: Sequence[StoryLink]) -> None:
     """Continue without a question."""
 
 
-async def _wait_for_enter(then: str, _links: "Sequence[StoryLink]") -> None:
+async def _wait_for_enter(then: str, _links: Sequence[StoryLink]) -> None:
     loop, typed = asyncio.get_running_loop(), asyncio.Event()
     click.echo()
     click.secho(f"Press Enter to go on: {then}. ", dim=True, nl=False)

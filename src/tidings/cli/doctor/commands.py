@@ -1,24 +1,32 @@
-"""`tidings doctor`: the command and its options."""
+"""`tidings doctor`: reads the diagnosis from the gateway, or finds out why the gateway is not responding."""
 
-import asyncio
-import sys
+import os
 from pathlib import Path
 
 import click
 
+from tidings.cli.doctor.tables import exit_code, show_diagnosis
 from tidings.cli.errors import CannotContinue
-from tidings.cli.options import gateway_options, json_option
+from tidings.cli.home import Home
+from tidings.cli.options import gateway_options, json_option, run_async
+from tidings.cli.output import answer
+from tidings.cli.target import Target, find_target
+from tidings.client.http import RemoteUnavailable
+from tidings.client.sdk import Tidings
+from tidings.kit.cache import open_redis
+from tidings.kit.diagnosis.findings import Diagnosis
+from tidings.kit.diagnosis.processes import failed_start
+from tidings.kit.diagnosis.reports import UNREACHABLE, process_reports
+from tidings.kit.settings import CacheUrl, Settings, SettingsError, load_settings
 
-# What a command needs is imported when it runs, so that --help does not wait for it.
-# ruff: noqa: PLC0415
-
-COULD_NOT_LOOK = 3
+COULD_NOT_CHECK = 3
 
 
 @click.command()
 @json_option
 @gateway_options
-def doctor(*, as_json: bool, home: Path, url: str | None, api_key: str | None) -> None:
+@run_async
+async def doctor(*, as_json: bool, home: Path, url: str | None, api_key: str | None) -> None:
     """Find problems in an installation and how to fix them.
 
     The gateway and all other services check their settings, PostgreSQL, Redis, the broker, clocks, the DNS
@@ -31,16 +39,52 @@ def doctor(*, as_json: bool, home: Path, url: str | None, api_key: str | None) -
       2  there are errors
       3  the gateway is not responding, or rejects the request
     """  # noqa: D301 - click's mark for lines that stay as they are
-    from tidings.cli.doctor.client import read_diagnosis
-    from tidings.cli.doctor.tables import exit_code, show_diagnosis
-    from tidings.cli.home import Home
-    from tidings.cli.output import answer
-    from tidings.cli.target import find_target
-
     try:
-        diagnosis = asyncio.run(read_diagnosis(find_target(Home(home), url, api_key)))
+        diagnosis = await _read_diagnosis(find_target(Home(home), url, api_key))
     except CannotContinue as error:
         click.echo(f"Error: {error}", err=True)
-        sys.exit(COULD_NOT_LOOK)
+        raise click.exceptions.Exit(COULD_NOT_CHECK) from None
     answer(diagnosis, show_diagnosis, as_json=as_json)
-    sys.exit(exit_code(diagnosis))
+    raise click.exceptions.Exit(exit_code(diagnosis))
+
+
+async def _read_diagnosis(target: Target) -> Diagnosis:
+    async with target.open(Tidings) as client:
+        try:
+            return await client.diagnosis.read()
+        except RemoteUnavailable as error:
+            raise CannotContinue(await _what_to_try(target.url, error)) from error
+
+
+async def _what_to_try(url: str, error: RemoteUnavailable) -> str:
+    if error.problem is not None:
+        problem = f"{error.problem.detail} ({error.problem.code})"
+        return (
+            f"The gateway at {url} responds, but cannot run the checks: {problem}.\n"
+            f"See {url}/health/ready for the reason."
+        )
+    if reason := await _why_it_could_not_start():
+        return f"The gateway at {url} is not responding. Its last start failed:\n  {reason}"
+    return (
+        f"The gateway at {url} is not responding, so nothing could be checked.\n"
+        "  Is it running? Start it with `tidings run gateway` (on a laptop: `tidings up`). Read its log.\n"
+        "  Can this machine reach it? Check TIDINGS_HOST and TIDINGS_GATEWAY_PORT.\n"
+        "  Is this its address? Set another one with --url or TIDINGS_URL."
+    )
+
+
+async def _why_it_could_not_start() -> str | None:
+    """The reason that the gateway has left in Redis, if this command has the settings of a service."""
+    try:
+        settings = load_settings(_Cache, "gateway", os.environ)
+        if settings.cache_url is None:
+            return None
+        async with open_redis(settings.cache_url) as redis:
+            failed = failed_start("gateway", await process_reports(redis).read())
+    except (SettingsError, *UNREACHABLE):
+        return None
+    return failed.failed_start if failed else None
+
+
+class _Cache(Settings, frozen=True, kw_only=True):
+    cache_url: CacheUrl | None = None

@@ -6,6 +6,7 @@ from base64 import b64encode
 from collections.abc import Sequence
 from hashlib import pbkdf2_hmac, sha256
 from importlib.resources import files
+from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
 import asyncpg
@@ -14,7 +15,8 @@ import msgspec
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import draw_secret
-from tidings.cli.init.folder import SecretsFolder
+from tidings.cli.init.folder import SecretsFolder, folder_option
+from tidings.cli.options import SecretOption, run_async
 from tidings.cli.output import table
 from tidings.cli.ports import STORING
 from tidings.cli.setup.database import connect
@@ -29,6 +31,47 @@ ITERATIONS = 4096
 SALT_BYTES = 16
 
 PASSWORD_LETTERS = 32
+
+
+@click.command()
+@folder_option
+@click.option(
+    "--database",
+    cls=SecretOption,
+    envvar="TIDINGS_ADMIN_DATABASE_URL",
+    metavar="URL",
+    required=True,
+    help="Address of the database, postgresql://…, with a user who can create roles and schemas. With --sql, "
+    "it needs no login. You can also set TIDINGS_ADMIN_DATABASE_URL or TIDINGS_ADMIN_DATABASE_URL_FILE.",
+)
+@click.option("--broker", is_flag=True, help="Also prepare PostgreSQL as the broker, instead of RabbitMQ.")
+@click.option("--sql", is_flag=True, help="Only print the SQL, for an administrator to run.")
+@click.option(
+    "--prefix",
+    default="tidings",
+    show_default=True,
+    metavar="NAME",
+    help="Prefix for the names of the roles. A second installation on the same server needs another.",
+)
+@click.option(
+    "--new-passwords", is_flag=True, help="Give the roles new passwords. Restart the services afterwards."
+)
+@run_async
+async def database(
+    *, root: Path, database: str, broker: bool, sql: bool, prefix: str, new_passwords: bool
+) -> None:
+    """Create a database role and a schema for each service.
+
+    The services are gateway, users, templates and inbox. Each role can only access its own schema. The
+    database URLs for the services are written to the folder.
+    """
+    setup = DatabaseInit(
+        SecretsFolder(root), database, prefix=prefix, broker=broker, new_passwords=new_passwords
+    )
+    if sql:
+        setup.print_sql()
+    else:
+        await setup.apply()
 
 
 class _Login(msgspec.Struct, frozen=True, kw_only=True):

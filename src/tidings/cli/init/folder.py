@@ -6,7 +6,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+import click
+
 from tidings.cli.errors import CannotContinue
+
+folder_option = click.option(
+    "--folder",
+    "root",
+    type=click.Path(path_type=Path, file_okay=False),
+    default="secrets",
+    show_default=True,
+    help="Folder for the secrets. Each has its own file that only the owner can read.",
+)
 
 
 class SecretsFolder:

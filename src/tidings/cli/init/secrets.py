@@ -1,10 +1,12 @@
 """`tidings init secrets`: generates missing secrets, and prints their use and what to publish."""
 
-import secrets
 from base64 import b64encode
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
+from pathlib import Path
+from secrets import token_hex
 
+import click
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 from cryptography.hazmat.primitives.asymmetric.rsa import generate_private_key
 from cryptography.hazmat.primitives.serialization import (
@@ -16,7 +18,7 @@ from cryptography.hazmat.primitives.serialization import (
 )
 
 from tidings.cli.home import draw_secret
-from tidings.cli.init.folder import SecretsFolder
+from tidings.cli.init.folder import SecretsFolder, folder_option
 from tidings.cli.output import out, table
 from tidings.push.providers.webpush.keys import base64url, make_vapid_keys, public_point, read_private_key
 
@@ -41,7 +43,7 @@ class DrawnSecret:
 
 
 def _hex() -> str:
-    return secrets.token_hex(32)
+    return token_hex(32)
 
 
 def _api_key() -> str:
@@ -87,12 +89,16 @@ DRAWN = (
 )
 
 
-def init_secrets(folder: SecretsFolder) -> None:
-    """Generate the secrets that are missing in `folder`, and list all of them without their values.
+@click.command()
+@folder_option
+def secrets(*, root: Path) -> None:
+    """Generate any missing secrets.
 
-    Raises:
-        CannotContinue: the folder cannot be read or written.
+    These are the service secret, the token for metrics, the first API key, and the private keys for Web Push
+    (VAPID) and email (DKIM). The public keys and the DNS record are printed. Services read each secret from
+    the file in TIDINGS_<NAME>_FILE.
     """
+    folder = SecretsFolder(root)
     folder.make()
     rows: list[tuple[str, ...]] = []
     publications: list[str] = []

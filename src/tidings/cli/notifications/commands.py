@@ -1,20 +1,27 @@
-"""`tidings send`, `status`, `cancel`, `repeat` and `explain`: the commands and their options."""
+"""`tidings send`, `status`, `cancel`, `repeat` and `explain`."""
 
 import asyncio
-from typing import TYPE_CHECKING
+from time import monotonic
 from uuid import UUID
 
 import click
+from rich.console import Console
+from rich.text import Text
 
+from tidings.cli.errors import CannotContinue
+from tidings.cli.notifications import tables
 from tidings.cli.notifications.options import notification_options, parse_variables
-from tidings.cli.options import json_option, target_options
+from tidings.cli.options import json_option
+from tidings.cli.output import answer, exit_unless, out
+from tidings.cli.target import with_client
+from tidings.client.sdk import Tidings
+from tidings.contracts.codes import Status
+from tidings.contracts.explaining import Would
+from tidings.contracts.notifications import NewNotification, Notification
 
-if TYPE_CHECKING:
-    from tidings.cli.target import Target
-    from tidings.contracts.notifications import NewNotification
-
-# What a command needs is imported when it runs, so that --help does not wait for it.
-# ruff: noqa: PLC0415
+ASK_EVERY = 0.1
+SUCCEEDED = {Status.SENT, Status.DELIVERED}
+DELAYED = {Status.PARKED, Status.RETRYING}
 
 id_argument = click.argument("notification_id", metavar="ID", type=click.UUID)
 
@@ -33,6 +40,7 @@ id_argument = click.argument("notification_id", metavar="ID", type=click.UUID)
 )
 @click.option(
     "--timeout",
+    "seconds",
     type=click.FloatRange(min=0),
     default=60.0,
     show_default=True,
@@ -40,56 +48,55 @@ id_argument = click.argument("notification_id", metavar="ID", type=click.UUID)
     help="How long to --wait.",
 )
 @json_option
-@target_options
-def send(
+@with_client(Tidings)
+async def send(
     *,
-    wanted: "NewNotification",
+    wanted: NewNotification,
     dry_run: bool,
     wait: bool,
-    timeout: float,
+    seconds: float,
     as_json: bool,
-    target: "Target",
+    client: Tidings,
 ) -> None:
     """Send a notification and print its id.
 
     The ids of notifications on other channels go to standard error.
     """
-    from tidings.cli.notifications import client
-
     if dry_run and wait:
         raise click.UsageError("Use either --dry-run or --wait: a dry run sends nothing to wait for.")
     if dry_run:
-        went_well = asyncio.run(client.dry_run(target, wanted, as_json=as_json))
+        outlook = await client.notifications.dry_run(wanted)
+        answer(outlook, tables.show_dry_run, as_json=as_json)
+        exit_unless(outlook.would in {Would.SEND, Would.WAIT})
+    elif wait:
+        accepted = await client.notifications.send(wanted)
+        tables.show_remarks(accepted)
+        settled = await _follow(client, accepted.id, seconds)
+        answer(settled, tables.show_notification, as_json=as_json)
+        exit_unless(settled.status in SUCCEEDED)
     else:
-        seconds = timeout if wait else None
-        went_well = asyncio.run(client.send(target, wanted, wait=seconds, as_json=as_json))
-    if not went_well:
-        raise click.exceptions.Exit(1)
+        answer(await client.notifications.send(wanted), tables.show_accepted, as_json=as_json)
 
 
 @click.command()
 @id_argument
 @json_option
-@target_options
-def status(*, notification_id: UUID, as_json: bool, target: "Target") -> None:
+@with_client(Tidings)
+async def status(*, notification_id: UUID, as_json: bool, client: Tidings) -> None:
     """Show the state and timeline of a notification."""
-    from tidings.cli.notifications import client
-
-    asyncio.run(client.status(target, notification_id, as_json=as_json))
+    answer(await client.notifications.read(notification_id), tables.show_notification, as_json=as_json)
 
 
 @click.command()
 @id_argument
 @click.option("--reason", metavar="TEXT", help="Reason for the timeline, up to 200 characters.")
-@target_options
-def cancel(*, notification_id: UUID, reason: str | None, target: "Target") -> None:
+@with_client(Tidings)
+async def cancel(*, notification_id: UUID, reason: str | None, client: Tidings) -> None:
     """Cancel a notification before it is sent.
 
     Exits with code 1 if it is too late.
     """
-    from tidings.cli.notifications import client
-
-    asyncio.run(client.cancel(target, notification_id, reason))
+    tables.show_notification(await client.notifications.cancel(notification_id, reason=reason))
 
 
 @click.command()
@@ -110,35 +117,52 @@ def cancel(*, notification_id: UUID, reason: str | None, target: "Target") -> No
     metavar="KEY=VALUE",
     help="Value of a secret variable, which was deleted after sending. Can be repeated.",
 )
-@target_options
-def repeat(
+@with_client(Tidings)
+async def repeat(
     *,
     notification_id: UUID,
     reason: str | None,
     ignore_expiry: bool,
     to_current_address: bool,
     variables: tuple[str, ...],
-    target: "Target",
+    client: Tidings,
 ) -> None:
     """Send a notification again and print its new id."""
-    from tidings.cli.notifications import client
-    from tidings.contracts.notifications import NewRepeat
-
-    wanted = NewRepeat(
+    repeated = await client.notifications.repeat(
+        notification_id,
         reason=reason,
         ignore_expiry=ignore_expiry,
         to_current_address=to_current_address,
         variables=parse_variables(variables),
     )
-    asyncio.run(client.repeat(target, notification_id, wanted))
+    out(str(repeated.id))
 
 
 @click.command()
 @id_argument
 @json_option
-@target_options
-def explain(*, notification_id: UUID, as_json: bool, target: "Target") -> None:
+@with_client(Tidings)
+async def explain(*, notification_id: UUID, as_json: bool, client: Tidings) -> None:
     """Show every decision about a notification, in order."""
-    from tidings.cli.notifications import client
+    answer(await client.notifications.explain(notification_id), tables.show_explanation, as_json=as_json)
 
-    asyncio.run(client.explain(target, notification_id, as_json=as_json))
+
+async def _follow(client: Tidings, notification_id: UUID, seconds: float) -> Notification:
+    """The finished notification. The cause of a delay is printed immediately, also without a terminal."""
+    console = Console(stderr=True, soft_wrap=True)
+    started, printed = monotonic(), ""
+    with console.status("accepted") as line:
+        while True:
+            found = await client.notifications.read(notification_id)
+            if found.settled:
+                return found
+            if monotonic() - started > seconds:
+                raise CannotContinue(
+                    f"{notification_id} is not finished after {seconds:.0f} s. Its state is "
+                    f"{tables.state(found)}\nSee it later with: tidings status {notification_id}"
+                )
+            state = tables.state(found)
+            if found.status in DELAYED and state != printed:
+                console.print(Text(printed := state))
+            line.update(Text(state))
+            await asyncio.sleep(ASK_EVERY)

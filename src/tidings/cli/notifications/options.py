@@ -1,7 +1,6 @@
 """Options for the content, recipient, channels and time of a notification."""
 
-import functools
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from datetime import datetime
 from typing import Any
 
@@ -10,6 +9,7 @@ import msgspec
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE, inline_content
+from tidings.cli.options import Option, wanted_options
 from tidings.contracts.codes import Channel, Priority, Reached
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import Fallback, NewNotification
@@ -23,12 +23,12 @@ CHANNELS = click.Choice([one.value for one in Channel])
 
 def notification_options(command: Callable[..., None]) -> Callable[..., None]:
     """Give a command `wanted`, the `NewNotification` from its options."""
-    return build_wanted(command, [*_CONTENT, *_ONCE], (*_OF_CONTENT, *_OF_ONCE), _notification)
+    return wanted_options(command, [*field_options(broadcast=False), *_ONCE], _notification)
 
 
 def schedule_options(command: Callable[..., None]) -> Callable[..., None]:
     """Give a command `wanted`, the `NewSchedule` from its options."""
-    return build_wanted(command, [*_RECURRENCE, *_CONTENT], (*_OF_RECURRENCE, *_OF_CONTENT), _schedule)
+    return wanted_options(command, [*_RECURRENCE, *field_options(broadcast=False)], _schedule)
 
 
 def parse_variables(pairs: Sequence[str]) -> dict[str, str]:
@@ -46,66 +46,61 @@ def parse_variables(pairs: Sequence[str]) -> dict[str, str]:
     return parsed
 
 
-def build_wanted(
-    command: Callable[..., None],
-    options: Sequence[Callable[..., Any]],
-    names: Sequence[str],
-    make: Callable[..., object],
-) -> Callable[..., None]:
-    """Give a command `wanted`, which `make` creates from the options with these names."""
-
-    @functools.wraps(command)
-    def with_wanted(**given: Any) -> None:  # noqa: ANN401 - click's options
-        asked = {name: given.pop(name) for name in names}
-        command(wanted=make(**asked), **given)
-
-    for option in reversed(options):
-        with_wanted = option(with_wanted)
-    return with_wanted
-
-
-def _notification(**asked: Any) -> NewNotification:  # noqa: ANN401 - click's options
-    once = {name: asked.pop(name) for name in _OF_ONCE}
-    if once["send_at"] is not None and once["send_at_local"] is not None:
-        raise click.UsageError("Use either --send-at or --send-at-local.")
-    if once["dedupe_seconds"] is not None and once["dedupe_key"] is None:
-        raise click.UsageError("--dedupe-seconds also needs a --dedupe-key.")
-    return NewNotification(**_content(**asked), **once)
-
-
-def _schedule(**asked: Any) -> NewSchedule:  # noqa: ANN401 - click's options
-    recurrence = {name: asked.pop(name) for name in _OF_RECURRENCE}
-    return NewSchedule(notification=RecurringNotification(**_content(**asked)), **recurrence)
-
-
-def _content(
+def notification_fields(
+    other_channels: Collection[Channel] = (),
     *,
     channel: str,
     variables: tuple[str, ...],
-    priority: str,
-    also: tuple[str, ...],
     sender: str | None,
-    fill_unsubscribe_url: bool,
-    **rest: Any,  # noqa: ANN401 - members that are options as they are, and the terms of a fallback
+    **rest: Any,  # noqa: ANN401 - click's options
 ) -> dict[str, Any]:
-    channels = {Channel(one) for one in (channel, *also, rest["fallback"]) if one is not None}
-    content = inline_content(channels, **{name: rest.pop(name) for name in OF_INLINE})
+    """The fields of a notification from `field_options`. Options with the name of a field need no code."""
+    inline = {name: rest.pop(name) for name in OF_INLINE}
+    content = inline_content({Channel(channel), *other_channels}, **inline)
     if content is None and rest["template_id"] is None:
         raise click.UsageError("Add the content: --template, or --subject and --text, or --title.")
-    if content is not None and fill_unsubscribe_url:
-        content = msgspec.structs.replace(content, fill_unsubscribe_url=True)
-    if (rest["to"] is None) == (rest["user_id"] is None):
-        raise click.UsageError("Add the recipient: either --to ada@example.com or --user ID.")
-    fallback = _fallback(*(rest.pop(name) for name in ("fallback", "fallback_after", "fallback_unless")))
     return {
         "channel": Channel(channel),
         "variables": parse_variables(variables),
-        "priority": Priority(priority),
-        "also": [Channel(one) for one in also] or None,
         "email": None if sender is None else EmailOptions(sender=sender),
-        "fallback": fallback,
         "content": content,
         **rest,
+    }
+
+
+def _notification(**asked: Any) -> NewNotification:  # noqa: ANN401 - click's options
+    if asked["send_at"] is not None and asked["send_at_local"] is not None:
+        raise click.UsageError("Use either --send-at or --send-at-local.")
+    if asked["dedupe_seconds"] is not None and asked["dedupe_key"] is None:
+        raise click.UsageError("--dedupe-seconds also needs a --dedupe-key.")
+    return NewNotification(**_addressed_fields(**asked))
+
+
+def _schedule(**asked: Any) -> NewSchedule:  # noqa: ANN401 - click's options
+    own = {name: asked.pop(name) for name in ("rrule", "start_at_local", "time_zone", "name")}
+    return NewSchedule(notification=RecurringNotification(**_addressed_fields(**asked)), **own)
+
+
+def _addressed_fields(
+    *,
+    priority: str,
+    also: tuple[str, ...],
+    fallback: str | None,
+    fallback_after: int | None,
+    fallback_unless: str | None,
+    fill_unsubscribe_url: bool,
+    **rest: Any,  # noqa: ANN401 - click's options
+) -> dict[str, Any]:
+    """The fields of a notification to one recipient."""
+    fields = notification_fields([Channel(one) for one in (*also, fallback) if one is not None], **rest)
+    if fields["content"] is not None and fill_unsubscribe_url:
+        fields["content"] = msgspec.structs.replace(fields["content"], fill_unsubscribe_url=True)
+    if (fields["to"] is None) == (fields["user_id"] is None):
+        raise click.UsageError("Add the recipient: either --to ada@example.com or --user ID.")
+    return fields | {
+        "priority": Priority(priority),
+        "also": [Channel(one) for one in also] or None,
+        "fallback": _fallback(fallback, fallback_after, fallback_unless),
     }
 
 
@@ -150,29 +145,41 @@ def _time(text: str | None, form: str) -> datetime | None:
         raise click.BadParameter(f"{text!r} is not a valid date and time. Write it as {form}.") from None
 
 
-_CONTENT = [
-    click.option(
-        "--channel",
-        type=CHANNELS,
-        default="email",
-        show_default=True,
-        help="Channel to send on.",
-    ),
+def field_options(*, broadcast: bool) -> list[Option]:
+    """The options that `send`, schedules and broadcasts share. A broadcast has no single recipient."""
+    same, whose = (", the same for everyone", "each user's") if broadcast else ("", "the user's")
+    return [
+        click.option(
+            "--channel", type=CHANNELS, default="email", show_default=True, help="Channel to send on."
+        ),
+        *(() if broadcast else _RECIPIENT),
+        click.option("--template", "template_id", metavar="ID", help="Template to send."),
+        click.option(
+            "--var",
+            "variables",
+            multiple=True,
+            metavar="KEY=VALUE",
+            help=f"Value for a variable of the template{same}. Can be repeated.",
+        ),
+        *INLINE_OPTIONS,
+        *(() if broadcast else _PERSONAL_CONTENT),
+        click.option("--sender", metavar="ID", help="Sender of the email. [default: the category's]"),
+        click.option(
+            "--locale", metavar="TAG", help=f"Language, as a BCP 47 tag such as pt-BR. [default: {whose}]"
+        ),
+        *(() if broadcast else _DELIVERY),
+    ]
+
+
+_RECIPIENT = [
     click.option(
         "--to",
         metavar="ADDRESS",
         help="Email address or phone number of the recipient, who is stored as a user.",
     ),
     click.option("--user", "user_id", metavar="ID", help="Id of a stored user. Use either --to or --user."),
-    click.option("--template", "template_id", metavar="ID", help="Template to send."),
-    click.option(
-        "--var",
-        "variables",
-        multiple=True,
-        metavar="KEY=VALUE",
-        help="Value for a variable of the template. Can be repeated.",
-    ),
-    *INLINE_OPTIONS,
+]
+_PERSONAL_CONTENT = [
     click.option(
         "--fill-unsubscribe-url",
         is_flag=True,
@@ -184,10 +191,8 @@ _CONTENT = [
         default=None,
         help="Hide this text from all but the recipient, and delete it after sending.",
     ),
-    click.option("--sender", metavar="ID", help="Sender of the email. [default: the category's]"),
-    click.option(
-        "--locale", metavar="TAG", help="Language, as a BCP 47 tag such as pt-BR. [default: the user's]"
-    ),
+]
+_DELIVERY = [
     click.option(
         "--priority",
         type=click.Choice([one.value for one in Priority]),
@@ -211,11 +216,6 @@ _CONTENT = [
         help="Skip the fallback if the first channel gets this far. [default: displayed]",
     ),
 ]
-_OF_CONTENT = (
-    *("channel", "to", "user_id", "template_id", "variables", "sender", "locale", "priority", "also"),
-    *("fallback", "fallback_after", "fallback_unless", "category", "confidential", *OF_INLINE),
-    "fill_unsubscribe_url",
-)
 _ONCE = [
     click.option(
         "--send-at",
@@ -247,7 +247,6 @@ _ONCE = [
         help="How long that key applies. [default: 3600]",
     ),
 ]
-_OF_ONCE = ("send_at", "send_at_local", "expires_at", "request_id", "dedupe_key", "dedupe_seconds")
 _RECURRENCE = [
     click.option(
         "--rule",
@@ -271,4 +270,3 @@ _RECURRENCE = [
     ),
     click.option("--name", metavar="TEXT", help="Name of the schedule, for lists."),
 ]
-_OF_RECURRENCE = ("rrule", "start_at_local", "time_zone", "name")

@@ -21,12 +21,12 @@ EXIT_INTERRUPTED = 130
 def run_service(name: str) -> None:
     """Run a service, or `all`, configured by the environment, until SIGTERM.
 
-    Wrong settings are told on stderr and end the process with code 2, and a port in use with code 1.
+    Wrong settings end the process with code 2, and a port in use with code 1. Both are printed to stderr.
     """
     from tidings.kit.http.process import CannotListen, run_process  # noqa: PLC0415 - slow, and few commands need it
     from tidings.kit.http.shared_process import run_together  # noqa: PLC0415 - as above
 
-    with telling_settings():
+    with exit_on_wrong_settings():
         try:
             if name == ALL:
                 run_together(
@@ -35,7 +35,7 @@ def run_service(name: str) -> None:
             else:
                 run_process(_service(name))
         except CannotListen as error:
-            _tell(error)
+            _print_error(error)
             sys.exit(EXIT_FAILED)
 
 
@@ -45,17 +45,17 @@ def _service(name: str) -> "Service[Any]":
 
 
 @contextmanager
-def telling_settings() -> Iterator[None]:
-    """Wrong settings are told on stderr and end the process with code 2."""
+def exit_on_wrong_settings() -> Iterator[None]:
+    """Print wrong settings to stderr, and end the process with code 2."""
     try:
         yield
     except SettingsError as error:
-        _tell(error)
+        _print_error(error)
         sys.exit(EXIT_SETTINGS)
     except KeyboardInterrupt:  # while it was still waiting for a backing service
         sys.exit(EXIT_INTERRUPTED)
 
 
-def _tell(error: Exception) -> None:
+def _print_error(error: Exception) -> None:
     with suppress(OSError):  # a full disk
         sys.stderr.write(f"{error}\n")

@@ -82,7 +82,7 @@ class ProofOptions:
         return " ".join(message)
 
 
-def prove(options: ProofOptions, console: Console) -> Report:
+def run_proof(options: ProofOptions, console: Console) -> Report:
     """Run the proof.
 
     Raises:

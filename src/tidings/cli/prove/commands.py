@@ -5,11 +5,15 @@ import sys
 from pathlib import Path
 
 import click
+import msgspec
+from rich.console import Console
 
 from tidings.cli.errors import CannotContinue
-
-# What a command needs is imported when it runs, so that --help does not wait for it.
-# ruff: noqa: PLC0415
+from tidings.cli.prove.app import ProofOptions, run_proof
+from tidings.cli.prove.installation import EngineUrls
+from tidings.cli.prove.page import page_of
+from tidings.cli.prove.report import show_report
+from tidings.cli.up.stopping import Interrupted
 
 NOT_PROVEN = 1
 COULD_NOT_RUN = 3
@@ -115,16 +119,6 @@ def prove(
       1  something was lost, or sent twice without a known reason
       3  the test could not run
     """  # noqa: D301 - click's mark for lines that stay as they are
-    import msgspec
-    from rich.console import Console
-
-    from tidings.cli.prove.app import ProofOptions
-    from tidings.cli.prove.app import prove as run_proof
-    from tidings.cli.prove.installation import EngineUrls
-    from tidings.cli.prove.page import page_of
-    from tidings.cli.prove.report import show_report
-    from tidings.cli.up.stopping import Interrupted
-
     for file in (json_file, page):
         if file and not file.absolute().parent.is_dir():
             raise click.UsageError(f"There is no folder {file.absolute().parent}.")

@@ -39,23 +39,3 @@ class Seeding(msgspec.Struct, frozen=True, kw_only=True, tag=True):
 
 
 Job = DatabaseSetup | BrokerCheck | Seeding
-
-
-async def run_job(job: Job) -> str | None:
-    """Run the job, and return its result.
-
-    Raises:
-        CannotContinue: the job has failed.
-    """
-    # Imported here, so that other processes do not load these libraries.
-    from tidings.cli.setup.broker import refuse_company  # noqa: PLC0415 - the line above
-    from tidings.cli.setup.database import prepare  # noqa: PLC0415 - the same
-    from tidings.cli.setup.first_data import ensure_seeded  # noqa: PLC0415 - the same
-
-    if isinstance(job, DatabaseSetup):
-        await prepare(job)
-        return None
-    if isinstance(job, BrokerCheck):
-        await refuse_company(job)
-        return None
-    return await ensure_seeded(job)

@@ -1,20 +1,15 @@
 """The ready-made templates on a server."""
 
 import asyncio
-from collections.abc import Callable
 from importlib.resources import as_file, files
 
 import msgspec
 
-from tidings.cli.output import table
-from tidings.cli.repeating import CALL_SECONDS, open_repeating_session
-from tidings.cli.target import Target, explained
 from tidings.cli.templates.files.faults import Faulty
 from tidings.cli.templates.files.folder import Contents, Folder
 from tidings.client.api.authoring import AuthoringClient
-from tidings.client.http import RemoteProblem, ServiceHttp
+from tidings.client.http import RemoteProblem
 from tidings.contracts.templates import NewTemplate
-from tidings.kit.auth import ServiceTokens
 
 
 async def store_ready_made(authoring: AuthoringClient) -> dict[str, bool]:
@@ -44,29 +39,6 @@ async def create_once(authoring: AuthoringClient, template: NewTemplate) -> None
     except RemoteProblem as refused:
         if refused.code != "template_exists":
             raise
-
-
-async def init_through_gateway(target: Target) -> None:
-    """Store missing ready-made templates with an API key, and print the result for each.
-
-    Raises:
-        CannotContinue: the gateway rejects the request, or is not responding.
-    """
-    await _init(target.url, "/v1", lambda: target.api_key)
-
-
-async def init_at_service(url: str, service_secret: str) -> None:
-    """Do the same at the template service, which needs no API key."""
-    tokens = ServiceTokens("cli", service_secret)
-    await _init(url, "", lambda: tokens.sign("templates"))
-
-
-async def _init(url: str, prefix: str, credential: Callable[[], str]) -> None:
-    with explained(url):
-        async with open_repeating_session() as session:
-            http = ServiceHttp(session, url, credential, seconds=CALL_SECONDS)
-            stored = await store_ready_made(AuthoringClient(http, prefix=prefix))
-    table([(template_id, "created" if is_new else "kept") for template_id, is_new in stored.items()])
 
 
 def ready_made() -> Contents:

@@ -1,13 +1,16 @@
 """`tidings templates lint`: finds errors that a server would reject, and probable mistakes."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
-from tidings.cli.output import counted
+import click
+
+from tidings.cli.output import counted, exit_unless
 from tidings.cli.templates.files.faults import Faulty, FileFault
 from tidings.cli.templates.files.folder import Contents, Folder
 from tidings.cli.templates.files.names import ABOUT
 from tidings.cli.templates.local_template import LocalTemplate, fault_of
+from tidings.cli.templates.options import folder_option, only_argument
 from tidings.cli.templates.printer import Printer
 from tidings.contracts.codes import Channel
 from tidings.kit.errors import Unprocessable
@@ -17,13 +20,15 @@ from tidings.rendering.locales import nearest_locale
 from tidings.templates.compiling.rules import check_partial
 
 
-def lint(root: Path, only: Sequence[str]) -> bool:
-    """Print every error and warning; returns whether there are no errors.
+@click.command()
+@only_argument
+@folder_option
+def lint(*, only: tuple[str, ...], folder: Path) -> None:
+    """Check the files, and render each template with its sample.
 
-    Raises:
-        CannotContinue: the folder, or a template named, does not exist.
+    This needs no server. Exits with code 1 if a file has errors.
     """
-    printer, contents = Printer(root), Folder(root).read(only)
+    printer, contents = Printer(folder), Folder(folder).read(only)
     faults = dict.fromkeys([*contents.faults, *_broken_partials(contents)])
     broken, warnings = {fault.path for fault in faults}, list[FileFault]()
     with printer.progress("checking", len(contents.templates)) as advance:
@@ -40,7 +45,7 @@ def lint(root: Path, only: Sequence[str]) -> bool:
         printer.warning(warning)
     counts = ((len(contents.files), "template"), (len(faults), "error"), (len(warnings), "warning"))
     printer.say(", ".join(counted(count, noun) for count, noun in counts))
-    return not faults
+    exit_unless(not faults)
 
 
 def _broken_partials(contents: Contents) -> Iterator[FileFault]:

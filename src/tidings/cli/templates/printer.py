@@ -1,6 +1,5 @@
 """Prints the results of commands: differences in colour, errors with file and line, and progress."""
 
-import difflib
 import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
@@ -12,15 +11,8 @@ from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn
 from rich.text import Text
 
 from tidings.cli.templates.files.faults import FileFault
-from tidings.cli.templates.sync.changes import Change, FileChange, Kind
 
 _CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]")
-_STYLES = {"+": "green", "-": "red", "@": "cyan"}
-_KINDS = {
-    Kind.NEW: "is new",
-    Kind.CHANGED: "differs",
-    Kind.OUTDATED: "is the same, but was published with other partials",
-}
 
 
 class Printer:
@@ -37,13 +29,6 @@ class Printer:
     def say(self, message: str, style: str = "") -> None:
         """Print a line."""
         self._out.print(Text(_CONTROLS.sub("\ufffd", message), style))
-
-    def change(self, change: Change) -> None:
-        """Print a change with its unified diffs."""
-        self.say(f"{change.path} {_KINDS[change.kind]}", "bold")
-        for file in change.files:
-            for line in _unified(file):
-                self.say(line, "bold" if line.startswith(("--- ", "+++ ")) else _STYLES.get(line[:1], ""))
 
     def faults(self, faults: Iterable[FileFault]) -> None:
         """Print each error on its own line, in a format that editors recognise."""
@@ -75,16 +60,3 @@ class Printer:
 
     def _placed(self, fault: FileFault) -> str:
         return str(fault.within(str(self._folder)) if self._folder else fault)
-
-
-def _unified(file: FileChange) -> Iterator[str]:
-    before, after = (_lines(text) for text in (file.before, file.after))
-    names = (f"{file.path} (server)", f"{file.path} (folder)")
-    return difflib.unified_diff(before, after, *names, lineterm="")
-
-
-def _lines(text: str | None) -> list[str]:
-    if not text:
-        return []
-    *lines, last = text.split("\n")
-    return [*lines, f"{last} (no line end)"] if last else lines

@@ -7,34 +7,87 @@ import click
 import msgspec
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.target import Target, explained
+from tidings.cli.home import Home
+from tidings.cli.notifications.options import parse_variables
+from tidings.cli.options import gateway_options, run_async
+from tidings.cli.target import find_target
 from tidings.cli.templates.files.faults import Faulty
 from tidings.cli.templates.files.folder import Folder
 from tidings.cli.templates.local_template import LocalTemplate
+from tidings.cli.templates.options import folder_option
 from tidings.cli.templates.printer import Printer
 from tidings.client.api.authoring import AuthoringClient
+from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT, Rendered
 from tidings.contracts.templates import RenderRequest
 
 
-async def from_server(
-    target: Target, template_id: str, request: RenderRequest, variables: Mapping[str, str]
-) -> Rendered:
-    """The content that the server would send. `variables` override the sample's.
+@click.command()
+@click.argument("template_id", metavar="ID")
+@click.option(
+    "--locale", metavar="TAG", help="Language, as a BCP 47 tag such as pt-BR. [default: the template's]"
+)
+@click.option(
+    "--var",
+    "variables",
+    multiple=True,
+    metavar="KEY=VALUE",
+    help="Value that replaces the one in the sample. Can be repeated.",
+)
+@click.option("--version", type=click.IntRange(min=1), help="Version to render. [default: the newest]")
+@click.option("--draft", is_flag=True, help="Render the draft on the server.")
+@click.option("--file", "from_files", is_flag=True, help="Render the files in the folder, without a server.")
+@click.option(
+    "--show",
+    type=click.Choice(["all", "subject", "text", "html", *(one.value for one in Channel if one != "email")]),
+    default="all",
+    show_default=True,
+    help="Part to print. `all` leaves out the HTML, which is for browsers.",
+)
+@click.option(
+    "--output",
+    type=click.Path(path_type=Path, file_okay=False),
+    help="Write <id>.<locale>.html, .txt and a .json for each other channel to this folder instead.",
+)
+@folder_option
+@gateway_options
+@run_async
+async def render(
+    *,
+    template_id: str,
+    locale: str | None,
+    variables: tuple[str, ...],
+    version: int | None,
+    draft: bool,
+    from_files: bool,
+    show: str,
+    output: Path | None,
+    folder: Path,
+    home: Path,
+    url: str | None,
+    api_key: str | None,
+) -> None:
+    """Render a template and print the result for each channel.
 
-    Raises:
-        CannotContinue: the request was rejected, or the gateway is not responding.
+    Warnings go to standard error.
     """
-    with explained(target.url):
-        async with AuthoringClient.open(target.url, target.api_key) as authoring:
-            if variables:
-                found = await authoring.template(template_id, version=request.version, draft=request.draft)
+    if sum((version is not None, draft, from_files)) > 1:
+        raise click.UsageError("Use only one of --version, --draft and --file.")
+    values = parse_variables(variables)
+    if from_files:
+        rendered = _from_files(folder, template_id, locale, values)
+    else:
+        request = RenderRequest(version=version, draft=draft, locale=locale)
+        async with find_target(Home(home), url, api_key).open(AuthoringClient.open) as authoring:
+            if values:
+                found = await authoring.template(template_id, version=version, draft=draft)
                 sample = found.value.sample if found else {}
-                request = msgspec.structs.replace(request, variables={**sample, **variables})
-            return await authoring.render(template_id, request)
+                request = msgspec.structs.replace(request, variables={**sample, **values})
+            rendered = await authoring.render(template_id, request)
+    _print_or_write(rendered, show=show, output=output)
 
 
-def from_files(root: Path, template_id: str, locale: str | None, variables: Mapping[str, str]) -> Rendered:
+def _from_files(root: Path, template_id: str, locale: str | None, variables: Mapping[str, str]) -> Rendered:
     """The content from the files, without a server.
 
     Raises:
@@ -50,7 +103,7 @@ def from_files(root: Path, template_id: str, locale: str | None, variables: Mapp
     raise CannotContinue("\n".join(map(str, faults)))
 
 
-def deliver(rendered: Rendered, *, show: str, output: Path | None) -> None:
+def _print_or_write(rendered: Rendered, *, show: str, output: Path | None) -> None:
     """Print the requested part, or write all parts to files. Warnings go to stderr."""
     printer = Printer()
     for warning in rendered.warnings:

@@ -6,11 +6,14 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from time import monotonic
+from typing import Any
 
+import click
 from rich.console import Console
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
+from tidings.cli.options import home_option
 from tidings.cli.ports import Ports, plan_ports, refuse_taken
 from tidings.cli.ready_file import ReadyFiles, describe_ready
 from tidings.cli.up.environment import email_server, service_environment
@@ -33,12 +36,47 @@ class UpOptions:
     ready_file: Path | None
 
 
-def up(options: UpOptions) -> None:
-    """Start everything, print the addresses, and keep it running until SIGINT, SIGTERM or SIGHUP.
+@click.command()
+@home_option
+@click.option(
+    "--port-base",
+    type=click.IntRange(1, 65_000),
+    metavar="N",
+    help="First port: gateway N, users N+1, templates N+2, email N+3, push N+4, console N+5, intake N+6 "
+    "(SMTP N+27), inbox N+7, sms N+8, simulator N+25 (SMTP N+26). [default: 8000, with SMTP on 2587 and "
+    "1025]",
+)
+@click.option(
+    "--broker",
+    envvar="TIDINGS_BROKER_URL",
+    metavar="URL",
+    help="Address of RabbitMQ, amqp://… [default: the database is the broker]",
+)
+@click.option(
+    "--database",
+    envvar="TIDINGS_DATABASE_URL",
+    metavar="URL",
+    help="Address of PostgreSQL, postgresql://…, with a user who can create roles. "
+    "[default: embedded PostgreSQL]",
+)
+@click.option(
+    "--cache",
+    envvar="TIDINGS_CACHE_URL",
+    metavar="URL",
+    help="Address of Redis, redis://… [default: embedded Valkey]",
+)
+@click.option(
+    "--ready-file",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="Write addresses and keys to this JSON file for scripts. It exists while everything is ready.",
+)
+def up(**given: Any) -> None:  # noqa: ANN401 - click's options
+    """Run everything on this machine until Ctrl-C.
 
-    Raises:
-        CannotContinue: something cannot run; everything that was started is stopped again.
+    This starts all services, PostgreSQL and Valkey (unless you name your own), and a simulator that replaces
+    mail servers, push services and phones. Processes that end are restarted.
     """
+    options = UpOptions(**given)
     ready_file = options.ready_file
     if ready_file and not ready_file.absolute().parent.is_dir():
         raise CannotContinue(f"There is no folder {ready_file.absolute().parent} for --ready-file.")

@@ -5,13 +5,16 @@ from collections.abc import Sequence
 from html import unescape
 from pathlib import Path
 
-from tidings.cli.output import counted
+import click
+
+from tidings.cli.output import counted, exit_unless
 from tidings.cli.templates.convert.exports import Export, ExportedText, read_exports
 from tidings.cli.templates.files.content import files_of
 from tidings.cli.templates.files.faults import Faulty, FileFault
 from tidings.cli.templates.files.folder import PARTIALS, Folder
 from tidings.cli.templates.files.names import ABOUT
 from tidings.cli.templates.local_template import LocalTemplate
+from tidings.cli.templates.options import folder_option
 from tidings.cli.templates.printer import Printer
 from tidings.contracts.contents import LocalContent
 from tidings.contracts.email import EmailContent
@@ -21,37 +24,58 @@ from tidings.rendering.handlebars.translation import Dialect, dialect_of, transl
 _TITLE = re.compile(r"<title[^<>]*+>([^<]*+)</title>", re.IGNORECASE)
 
 
+@click.command()
+@click.argument("paths", nargs=-1, required=True, type=click.Path(path_type=Path, exists=True))
+@click.option(
+    "--from",
+    "dialect",
+    type=click.Choice(["sendgrid", "postmark"]),
+    help="Provider whose Handlebars the files use. [default: detected from the files]",
+)
+@click.option(
+    "--subject", help="Subject of the emails. [default: the exported subject, or the title of the page]"
+)
+@click.option(
+    "--locale",
+    metavar="TAG",
+    default="en",
+    show_default=True,
+    help="Language of the files, as a BCP 47 tag such as pt-BR.",
+)
+@click.option("--partials", is_flag=True, help="Convert the files to partials, which templates can include.")
+@folder_option
 def convert(
-    paths: Sequence[Path],
-    root: Path,
     *,
+    paths: tuple[Path, ...],
     dialect: Dialect | None,
     subject: str | None,
     locale: str,
     partials: bool,
-) -> bool:
-    """Convert the templates in the files, and write them to the folder `root`; returns whether all succeeded.
+    folder: Path,
+) -> None:
+    """Convert templates from SendGrid or Postmark to files.
 
-    Raises:
-        CannotContinue: a file cannot be read.
+    PATHS are html, txt or mjml files, responses of the providers' APIs as .json, or a folder from
+    `postmark templates pull`. If something has no equivalent, this prints its line, does not write the
+    template, and exits with code 1.
     """
-    printer, folder = Printer(), Folder(root)
+    printer, output = Printer(), Folder(folder)
     faults, written = list[FileFault](), list[str]()
     for export in read_exports(paths, partials=partials):
         try:
-            files = _files(export, folder, dialect or export.dialect, subject, locale)
+            files = _files(export, output, dialect or export.dialect, subject, locale)
         except Faulty as found:
             faults += found.faults
             continue
         for path, text in files.items():
-            folder.write(path, text)
-            printer.say(str(root / path))
+            output.write(path, text)
+            printer.say(str(folder / path))
         if not export.is_partial:
             written.append(export.id)
-    faults += [fault for template_id in written for fault in _faults(folder, template_id)]
+    faults += [fault for template_id in written for fault in _faults(output, template_id)]
     printer.faults(faults)
     printer.remark(f"{counted(len(written), 'template')} written, {counted(len(faults), 'error')}")
-    return not faults
+    exit_unless(not faults)
 
 
 def _files(

@@ -1,5 +1,6 @@
-"""Finds the changes that a push would make on a server."""
+"""Finds and prints the changes that a push would make on a server."""
 
+import difflib
 from collections.abc import Iterator
 from dataclasses import dataclass
 from enum import StrEnum
@@ -8,6 +9,7 @@ from tidings.cli.templates.files.content import files_of, normal_lines, same_mea
 from tidings.cli.templates.files.faults import Faulty
 from tidings.cli.templates.files.folder import PARTIALS, Contents
 from tidings.cli.templates.files.names import stands_alone
+from tidings.cli.templates.printer import Printer
 from tidings.cli.templates.sync.server import Published, ServerTemplates
 from tidings.contracts.templates import TemplateContent
 
@@ -19,6 +21,14 @@ class Kind(StrEnum):
     CHANGED = "changed"
     OUTDATED = "outdated"
     """The template's own files are the same, but a partial it was published with has changed."""
+
+
+_STYLES = {"+": "green", "-": "red", "@": "cyan"}
+_KINDS = {
+    Kind.NEW: "is new",
+    Kind.CHANGED: "differs",
+    Kind.OUTDATED: "is the same, but was published with other partials",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,9 +94,8 @@ def _template(
 def _files_on_server(content: TemplateContent) -> dict[str, str]:
     try:
         return files_of(content)
-    except (
-        Faulty
-    ):  # files cannot express a template that was written through the API, so all of it is replaced
+    except Faulty:
+        # Files cannot express a template that was written through the API, so all of it is replaced.
         return {}
 
 
@@ -94,3 +103,24 @@ def _same(name: str, before: dict[str, str], after: dict[str, str]) -> bool:
     if name not in before or name not in after:
         return False
     return same_meaning(name, before[name], after[name], alone=stands_alone(name, after))
+
+
+def show_change(printer: Printer, change: Change) -> None:
+    """Print a change with its unified diffs."""
+    printer.say(f"{change.path} {_KINDS[change.kind]}", "bold")
+    for file in change.files:
+        for line in _unified(file):
+            printer.say(line, "bold" if line.startswith(("--- ", "+++ ")) else _STYLES.get(line[:1], ""))
+
+
+def _unified(file: FileChange) -> Iterator[str]:
+    before, after = (_lines(text) for text in (file.before, file.after))
+    names = (f"{file.path} (server)", f"{file.path} (folder)")
+    return difflib.unified_diff(before, after, *names, lineterm="")
+
+
+def _lines(text: str | None) -> list[str]:
+    if not text:
+        return []
+    *lines, last = text.split("\n")
+    return [*lines, f"{last} (no line end)"] if last else lines

@@ -9,7 +9,7 @@ from tidings.cli.templates.files.faults import FileFault
 from tidings.cli.templates.files.folder import PARTIALS, Contents
 from tidings.cli.templates.files.places import fault_at
 from tidings.cli.templates.printer import Printer
-from tidings.cli.templates.sync.changes import Change, Kind, changes
+from tidings.cli.templates.sync.changes import Change, Kind, changes, show_change
 from tidings.cli.templates.sync.server import ServerTemplates
 from tidings.cli.templates.sync.synced import Synced
 from tidings.client.api.authoring import AuthoringClient
@@ -72,7 +72,7 @@ class TemplatePush:
         pushed = Pushed()
         try:
             for change in plan:
-                self._printer.change(change)
+                show_change(self._printer, change)
                 faults = await self._try(change)
                 pushed.faults += faults
                 pushed.done += not faults

@@ -1,0 +1,17 @@
+"""Runs a set-up job. Only the job's process imports this module, because its libraries are large."""
+
+from tidings.cli.setup.broker import refuse_company
+from tidings.cli.setup.database import prepare
+from tidings.cli.setup.first_data import ensure_seeded
+from tidings.cli.setup.jobs import BrokerCheck, DatabaseSetup, Job
+
+
+async def run_job(job: Job) -> str | None:
+    """Run the job, and return its result."""
+    if isinstance(job, DatabaseSetup):
+        await prepare(job)
+        return None
+    if isinstance(job, BrokerCheck):
+        await refuse_company(job)
+        return None
+    return await ensure_seeded(job)

@@ -1,0 +1,130 @@
+"""`tidings templates pull`, `push` and `diff`, which compare and synchronise a folder with a server."""
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import click
+
+from tidings.cli.errors import CannotContinue
+from tidings.cli.options import run_async
+from tidings.cli.output import counted, exit_unless
+from tidings.cli.target import Target, target_options
+from tidings.cli.templates.files.folder import Contents, Folder
+from tidings.cli.templates.options import folder_option, only_argument
+from tidings.cli.templates.printer import Printer
+from tidings.cli.templates.sync.changes import show_change
+from tidings.cli.templates.sync.pull import TemplatePull, missing
+from tidings.cli.templates.sync.push import TemplatePush
+from tidings.cli.templates.sync.server import ServerTemplates, read_server
+from tidings.cli.templates.sync.synced import Synced
+from tidings.client.api.authoring import AuthoringClient
+
+
+@click.command()
+@only_argument
+@folder_option
+@target_options
+@run_async
+async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
+    """Write the published templates to files.
+
+    Files with the same content do not change, nor do templates and partials that exist only in the folder.
+    """
+    printer = Printer(folder)
+    async with target.open(AuthoringClient.open) as authoring:
+        server = await _read(authoring, printer, only or None)
+    absent = missing(only, server)
+    if absent:
+        raise CannotContinue(f"{target.url} has published no template {', '.join(absent)}.")
+    run = TemplatePull(Folder(folder), Synced(folder, target.url))
+    written = 0
+    for line in run.run(server):
+        printer.say(line)
+        written += 1
+    printer.faults(run.faults)
+    files = counted(written, "file")
+    printer.remark(f"{counted(len(server.templates), 'template')}, {files} written or removed in {folder}")
+    exit_unless(not run.faults)
+
+
+@click.command()
+@only_argument
+@folder_option
+@click.option("--dry-run", is_flag=True, help="Only show what would change.")
+@click.option(
+    "--force", is_flag=True, help="Overwrite changes that others have published since your last pull."
+)
+@click.option("--note", help="Describe the change for the history of each template.")
+@target_options
+@run_async
+async def push(
+    *,
+    only: tuple[str, ...],
+    folder: Path,
+    dry_run: bool,
+    force: bool,
+    note: str | None,
+    target: Target,
+) -> None:
+    """Publish the templates that you have changed.
+
+    Unchanged templates get no new version. If a template has errors, the others are still published, and the
+    exit code is 1. Templates and partials that exist only on the server do not change.
+    """
+    async with _compared(target, folder, only, force=force, note=note) as (contents, run, printer):
+        plan = run.plan()
+        if dry_run:
+            for change in plan:
+                show_change(printer, change)
+            faults = [fault for change in plan if (fault := run.overwrites(change))]
+            summary = f"{len(plan)} would change"
+        else:
+            pushed = await run.run(plan)
+            faults, summary = pushed.faults, f"{pushed.done} changed"
+    printer.faults([*contents.faults, *faults])
+    printer.remark(f"{summary}, {counted(len(contents.faults) + len(faults), 'error')}")
+    exit_unless(not (contents.faults or faults))
+
+
+@click.command()
+@only_argument
+@folder_option
+@target_options
+@run_async
+async def diff(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
+    """Show what `push` would change.
+
+    Exits with code 1 if there are differences.
+    """
+    async with _compared(target, folder, only, force=False) as (contents, run, printer):
+        plan = run.plan()
+    for change in plan:
+        show_change(printer, change)
+    printer.faults(contents.faults)
+    exit_unless(not (plan or contents.faults))
+
+
+@asynccontextmanager
+async def _compared(
+    target: Target, root: Path, only: Sequence[str], *, force: bool, note: str | None = None
+) -> AsyncIterator[tuple[Contents, TemplatePush, Printer]]:
+    printer, contents = Printer(root), Folder(root).read(only)
+    async with target.open(AuthoringClient.open) as authoring:
+        run = TemplatePush(
+            authoring=authoring,
+            contents=contents,
+            server=await _read(authoring, printer, contents.files),
+            synced=Synced(root, target.url),
+            printer=printer,
+            force=force,
+            note=note,
+        )
+        yield contents, run, printer
+
+
+async def _read(
+    authoring: AuthoringClient, printer: Printer, only: Sequence[str] | dict[str, dict[str, str]] | None
+) -> ServerTemplates:
+    with printer.progress("reading", len(only) if only is not None else None) as advance:
+        return await read_server(authoring, only, advance)
