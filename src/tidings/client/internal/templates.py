@@ -59,11 +59,6 @@ class TemplatesClient:
             return kept
         return await self._once(template_id, version)
 
-    def knows_newest(self, template_id: str) -> bool:
-        """Whether `newest` would return immediately."""
-        seen = self._newest.get(template_id)
-        return seen is not None and _is_current(seen.asked_at)
-
     async def newest(self, template_id: str, *, surely: bool = False) -> CompiledTemplate | None:
         """The newest version; None if there is no such template. Its `archived` tells whether it is archived.
 

@@ -116,17 +116,13 @@ class UsersClient:
         answer = await self._http.call("POST", "/contacts/addressed", body=query, attempts=3)
         return answer.read(Contacts).contacts.get(str(query.user_id))
 
-    def knows(self, user_id: str) -> bool:
-        """Whether `exists` has found a user within the last minute."""
-        return user_id in self._existing
-
     async def exists(self, user_id: str) -> bool:
         """Whether there is such a user. Users who were found are remembered for a minute.
 
         Raises:
             RemoteUnavailable: the user service is not responding.
         """
-        if self.knows(user_id):
+        if user_id in self._existing:
             return True
         found = await self.contact(user_id) is not None
         if found:

@@ -1,9 +1,9 @@
 """Accepts a notification: commits it with its idempotency key. After that it cannot be lost."""
 
 import asyncio
-from collections.abc import Awaitable, Sequence
+from collections import deque
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass, field
-from datetime import timedelta
 from typing import Any
 
 import msgspec
@@ -13,6 +13,7 @@ from structlog.contextvars import bind_contextvars, get_contextvars
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
 from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.accept.email_options import Enclosed
 from tidings.gateway.accept.fingerprints import fingerprint_as_written, fingerprint_of
 from tidings.gateway.accept.recipients import UserTurns
 from tidings.gateway.accept.resolver import RequestResolver, sibling_id
@@ -20,7 +21,7 @@ from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.limits.usage import CountedNotifications, RateLimitUsage, count_together
 from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.store import AcceptReceipt, NewRow, OutboxStore, ResolvedRequest
+from tidings.gateway.outbox.store import AcceptReceipt, KeyTaken, NewRow, OutboxStore, ResolvedRequest
 from tidings.kit.auth import Principal
 from tidings.kit.errors import TooManyRequests, Unprocessable, invalid_field
 from tidings.kit.ids import in_one_form
@@ -30,6 +31,9 @@ ACCEPTED = Counter("tidings_accepted_total", "Notifications committed", ["channe
 _ACCEPTED_ON = {channel: ACCEPTED.labels(channel) for channel in Channel}
 REPLAYED = Counter("tidings_replayed_total", "Repeated requests that got the first response")
 
+KEY_REUSED = "idempotency_key_reused"
+QUICK_BYTES = 64 * 1024
+"""Attachments up to this size get their digests in 0.2 ms. Larger ones need a thread."""
 
 Outcome = tuple[Accepted, bool] | Exception
 """The response to a request and whether it repeats an earlier one, or the error."""
@@ -39,8 +43,8 @@ Outcome = tuple[Accepted, bool] | Exception
 class Submission:
     """A request on its way to a receipt or an error.
 
-    `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and `body`
-    is the JSON of a plain request.
+    `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and
+    `shared` the checked email options that it shares with others. `body` is the JSON of a single request.
     """
 
     request: NewNotification
@@ -49,6 +53,7 @@ class Submission:
     usage: RateLimitUsage
     log_ids: dict[str, Any] = field(default_factory=get_contextvars)
     batch_keys: frozenset[str] = frozenset()
+    shared: Enclosed | None = None
     body: bytes | None = None
     key: str = ""
     fingerprint: bytes = b""
@@ -58,26 +63,47 @@ class Submission:
     error: Exception | None = None
 
     @property
+    def is_open(self) -> bool:
+        """Whether it has neither a receipt nor an error yet."""
+        return self.receipt is None and self.error is None
+
+    @property
     def user_id(self) -> str | None:
         """The recipient, or None if `to` was not looked up yet."""
         if self.resolved is not None:
             return self.resolved.first.user_id
         return None if self.request.user_id is None else in_one_form(self.request.user_id)
 
+    def identify(self, digests: msgspec.Raw | None = None) -> None:
+        """Set the key and the fingerprint. `digests` are those of shared email options.
+
+        Raises:
+            ProblemError: the request has no key, or cannot be stored.
+        """
+        key = key_of(self.request, self.idempotency_key)
+        self.fingerprint = fingerprint_of(self.request, key, digests)
+        self.key = key
+
+
+Respond = Callable[[Submission, Outcome], Awaitable[None]]
+
 
 class Acceptance:
-    """Accepts requests, one by one or together, and hands what is due now to the dispatcher."""
+    """Admits, resolves and commits requests, and hands what is due now to the dispatcher.
+
+    Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
+    to the earliest.
+    """
 
     def __init__(self, store: OutboxStore, dispatcher: Dispatcher, resolver: RequestResolver) -> None:
         self._store = store
         self._dispatcher = dispatcher
         self._resolver = resolver
+        self._tasks: set[asyncio.Task[None]] = set()
         self.large_batch = asyncio.Lock()
         """Held by the large batch that is being accepted, so that others wait and small requests do not."""
 
-    async def accept(
-        self, request: NewNotification, idempotency_key: str | None, caller: Principal, usage: RateLimitUsage
-    ) -> tuple[Accepted, bool]:
+    async def accept(self, submission: Submission) -> tuple[Accepted, bool]:
         """Commit a notification. The second value tells whether an earlier request had done so.
 
         Raises:
@@ -88,99 +114,175 @@ class Acceptance:
             Unavailable: the database is not responding, or only the user service knows the recipient and it
                 is not responding. Nothing was accepted.
         """
-        submission = Submission(request, idempotency_key, caller, usage)
-        (outcome,) = await self.accept_together([submission])
+        (outcome,) = await self.accept_each([submission])
         bind_contextvars(**submission.log_ids)
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
 
-    async def accept_together(
-        self, submissions: Sequence[Submission], *, known: bool = False
-    ) -> list[Outcome]:
-        """Accept requests that share each step. Each has its own outcome. A common key goes to the earliest.
+    async def accept_each(self, submissions: Sequence[Submission]) -> list[Outcome]:
+        """Take requests through all steps together. If one waits for another service, all others wait too."""
+        await self._admit(submissions)
+        await self.resolve_all(submissions)
+        return await self._finish(submissions)
 
-        If one of them has to wait for another service, all others wait for it. If all are `known`, none has
-        to wait, and they need no tasks.
+    async def accept_promptly(self, submissions: Sequence[Submission], respond: Respond) -> None:
+        """Accept requests together, but let those that have to wait finish alone, after this has returned.
+
+        One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
+        has to stay with one request, the remaining requests get a task each.
         """
-        try:
-            # Before the recipients are looked up, so that a repeated request stays the same whatever has
-            # happened to the user.
-            await _identify(submissions)
-            await self._count(_open(submissions))
-            # A repeated request must not store an erased user again.
-            unknown = [one for one in _open(submissions) if one.user_id is None]
-            await self._find_earlier(unknown)
-            unresolved = _open(submissions)
-            if known or len(unresolved) == 1:
-                for one in unresolved:
-                    await self._resolve(one)
-            else:
-                turns = UserTurns(one.request for one in unresolved)
-                await asyncio.gather(*(turns.run(one.request, self._resolve(one)) for one in unresolved))
-            await self._count(_open(unknown))
-            await self._commit(_open(submissions))
-            # A repeated request gets its first response, even if its template has changed or a limit is used
-            # up since. Requests that come too often are not worth a query.
-            await self._find_earlier([one for one in submissions if one.key and _may_repeat(one.error)])
-        finally:
-            for one in submissions:
-                if one.counted is not None and (one.receipt is None or not one.receipt.made):
-                    one.counted.refund()
-        return [await self._outcome(one) for one in submissions]
+        await self._admit(submissions)
+        unresolved, is_late = deque(submissions), False
+        ready: list[Submission] = []
 
-    async def _count(self, submissions: Sequence[Submission]) -> None:
-        """Count requests, and the notifications to known recipients."""
-        if not submissions:
-            return
-        counts = await count_together([(one.usage, one.user_id, one.request.channels) for one in submissions])
-        for one, counted in zip(submissions, counts, strict=True):
-            if isinstance(counted, TooManyRequests):
-                one.error = counted
-            else:
-                one.counted = counted
+        async def resolve_in_turn() -> None:
+            while unresolved:
+                await self._resolve(one := unresolved.popleft())
+                # Attachments wait for transactions of their own, and the warnings of a repeated request may
+                # wait for other services.
+                if is_late or one.resolved is None or one.resolved.files:
+                    await self._finish_and_respond([one], respond)
+                    return
+                ready.append(one)
+
+        self._start(resolve_in_turn())
+        await asyncio.sleep(0)
+        if unresolved:
+            for _ in unresolved:
+                self._start(resolve_in_turn())
+            await asyncio.sleep(0)
+        is_late = True
+        await self._finish_and_respond(ready, respond)
+
+    def _start(self, work: Coroutine[None, None, None]) -> None:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _finish_and_respond(self, submissions: Sequence[Submission], respond: Respond) -> None:
+        try:
+            outcomes = await self._finish(submissions)
+        except Exception as error:  # noqa: BLE001 - even after a bug, each request gets a response
+            outcomes = [error] * len(submissions)
+        for one, outcome in zip(submissions, outcomes, strict=True):
+            await respond(one, outcome)
+
+    async def _admit(self, submissions: Sequence[Submission]) -> None:
+        """Identify requests, and count them against their callers' limits."""
+        # Before the recipients are looked up, so that a repeated request stays the same whatever has
+        # happened to the user.
+        await _identify(submissions)
+        await self._count(submissions)
+        # A repeated request must not store an erased user again.
+        await self.find_earlier([one for one in _open(submissions) if one.user_id is None])
 
     async def _resolve(self, one: Submission) -> None:
+        """Resolve a request, unless it has its receipt or an error already."""
+        if not one.is_open:
+            return
         bind_contextvars(**one.log_ids)
         try:
             one.resolved = await self._resolver.resolve(
-                one.request, one.key, one.fingerprint, one.caller, batch_keys=one.batch_keys
+                one.request,
+                one.key,
+                one.fingerprint,
+                one.caller,
+                shared=one.shared,
+                batch_keys=one.batch_keys,
             )
         except Exception as error:  # noqa: BLE001 - it belongs to this request alone
             one.error = error
 
-    async def _commit(self, submissions: Sequence[Submission]) -> None:
-        with span("commit"):
-            commits = self._store.commit([one.resolved for one in submissions if one.resolved])
-            await _add_receipts(submissions, commits)
-        for one in submissions:
-            if one.resolved and one.receipt and one.receipt.made:
-                self.hand_over(one.resolved.rows)
+    async def resolve_all(self, submissions: Sequence[Submission]) -> None:
+        """Resolve requests at the same time, so that they share look-ups."""
+        unresolved = _open(submissions)
+        if len(unresolved) == 1:
+            await self._resolve(unresolved[0])
+        else:
+            turns = UserTurns(one.request for one in unresolved)
+            await asyncio.gather(*(turns.run(one.request, self._resolve(one)) for one in unresolved))
 
-    async def _find_earlier(self, submissions: Sequence[Submission]) -> None:
-        """Find the receipts of requests that were accepted before."""
+    async def _finish(self, submissions: Sequence[Submission]) -> list[Outcome]:
+        """Commit the requests that were resolved, and return the outcome of every request."""
+        await self.commit(submissions)
+        # A repeated request gets its first response, even if its template has changed or a limit is used up
+        # since. Requests that come too often are not worth a query.
+        await self.find_earlier([one for one in submissions if one.key and _may_repeat(one.error)])
+        return [await self.outcome(one) for one in submissions]
+
+    async def commit(self, submissions: Sequence[Submission], *, all_or_nothing: bool = False) -> None:
+        """Commit resolved requests. Their notifications are published, and all others are refunded."""
+        try:
+            await self._count(submissions)
+            ready = _open(submissions)
+            resolved = [one.resolved for one in ready if one.resolved]
+            with span("commit"):
+                if not all_or_nothing:
+                    await _add_receipts(ready, self._store.commit(resolved))
+                elif len(ready) == len(submissions):
+                    await self._commit_together(ready, resolved)
+        finally:
+            for one in submissions:
+                if one.resolved and one.receipt and one.receipt.made:
+                    self.hand_over(one.resolved.rows)
+                elif one.counted is not None:
+                    one.counted.refund()
+
+    async def _commit_together(
+        self, submissions: Sequence[Submission], resolved: Sequence[ResolvedRequest]
+    ) -> None:
+        try:
+            receipts = await self._store.commit_together(resolved)
+        except KeyTaken as taken:
+            next(one for one in submissions if one.key == taken.key).receipt = taken.receipt
+            return
+        for one, receipt in zip(submissions, receipts, strict=True):
+            one.receipt = receipt
+
+    async def _count(self, submissions: Sequence[Submission]) -> None:
+        """Count requests, and their notifications as soon as the recipient is known. Both count only once."""
+        uncounted = [one for one in submissions if one.counted is None and one.is_open]
+        if not uncounted:
+            return
+        counts = await count_together([(one.usage, one.user_id, one.request.channels) for one in uncounted])
+        for one, counted in zip(uncounted, counts, strict=True):
+            if isinstance(counted, TooManyRequests):
+                one.error = counted
+            elif one.resolved or one.request.user_id is not None:
+                one.counted = counted
+
+    async def find_earlier(self, submissions: Sequence[Submission]) -> None:
+        """Find the receipts of requests whose keys were used before."""
         await _add_receipts(
             submissions, [self._store.receipt(one.caller.owner, one.key) for one in submissions]
         )
 
-    async def _outcome(self, one: Submission) -> Outcome:
+    def error_of(self, one: Submission) -> Exception | None:
+        """The reason why a request is rejected, as far as its steps have found one."""
+        if one.receipt is None:
+            return one.error
+        stored = one.receipt.fingerprint
+        if stored == one.fingerprint or (one.body and stored == fingerprint_as_written(one.body, one.key)):
+            return None
+        hours = self._store.lifetime.total_seconds() / 3600
+        return Unprocessable(
+            f"The key {one.key!r} was used for another request within the last {hours:g} hours; it became "
+            f"notification {one.receipt.notification_id}. Use a new key for a new notification",
+            code=KEY_REUSED,
+        )
+
+    async def outcome(self, one: Submission) -> Outcome:
+        """The outcome of a request that has taken all steps."""
         if one.receipt is None:
             return one.error or AssertionError("A request has neither a receipt nor an error")
         one.log_ids["notification_id"] = str(one.receipt.notification_id)
-        if one.receipt.fingerprint != one.fingerprint and not (
-            one.body and one.receipt.fingerprint == fingerprint_as_written(one.body, one.key)
-        ):
-            return reused_key(one.key, one.receipt, self._store.lifetime)
-        return await self.response_to(one.request, one.receipt, one.resolved)
-
-    async def response_to(
-        self, request: NewNotification, receipt: AcceptReceipt, resolved: ResolvedRequest | None
-    ) -> tuple[Accepted, bool]:
-        """The response to a committed request, and whether an earlier request had committed it."""
-        if not receipt.fresh:
+        if error := self.error_of(one):
+            return error
+        if not one.receipt.fresh:
             REPLAYED.inc()
-        warnings = resolved.warnings if resolved else await self._resolver.warnings_again(request)
-        return _response(request, receipt, warnings), not receipt.fresh
+        warnings = one.resolved.warnings if one.resolved else await self._resolver.warnings_again(one.request)
+        return _response(one.request, one.receipt, warnings), not one.receipt.fresh
 
     def hand_over(self, rows: Sequence[NewRow]) -> None:
         """Publish committed notifications soon. Later ones are published when they are due."""
@@ -201,16 +303,17 @@ async def _add_receipts(
 
 
 def _open(submissions: Sequence[Submission]) -> list[Submission]:
-    """Those that have neither a receipt nor an error yet."""
-    return [one for one in submissions if one.receipt is None and one.error is None]
+    return [one for one in submissions if one.is_open]
 
 
 async def _identify(submissions: Sequence[Submission]) -> None:
     for one in submissions:
+        email = one.request.email
         try:
-            key = key_of(one.request, one.idempotency_key)
-            one.fingerprint = await _fingerprint(one.request, key)
-            one.key = key
+            if email and sum(len(file.content or b"") for file in email.attachments) > QUICK_BYTES:
+                await asyncio.to_thread(one.identify)
+            else:
+                one.identify()
         except Exception as error:  # noqa: BLE001 - it belongs to this request alone
             one.error = error
 
@@ -233,21 +336,6 @@ def key_of(request: NewNotification, idempotency_key: str | None) -> str:
         )
         raise invalid_field("$.request_id", message, code="missing_request_id")
     return key
-
-
-async def _fingerprint(request: NewNotification, key: str) -> bytes:
-    if request.email is not None and request.email.attachments:
-        return await asyncio.to_thread(fingerprint_of, request, key)
-    return fingerprint_of(request, key)
-
-
-def reused_key(key: str, receipt: AcceptReceipt, lifetime: timedelta) -> Unprocessable:
-    """The error for a request whose key belongs to another one."""
-    return Unprocessable(
-        f"The key {key!r} was used for another request within the last {lifetime.total_seconds() / 3600:g} "
-        f"hours; it became notification {receipt.notification_id}. Use a new key for a new notification",
-        code="idempotency_key_reused",
-    )
 
 
 def _response(

@@ -7,13 +7,13 @@ from litestar import Request, Response, post
 from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.exceptions.http_exceptions import RequestEntityTooLarge
-from litestar.params import HeaderParameter, JSONBody, QueryParameter
+from litestar.params import HeaderParameter, JSONBody, QueryParameter, SkipValidation
 from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.explaining import DryRun
 from tidings.contracts.notifications import Accepted, NewNotification
 from tidings.gateway.accept import examples
-from tidings.gateway.accept.acceptance import Acceptance
+from tidings.gateway.accept.acceptance import Acceptance, Submission
 from tidings.gateway.accept.dry_runs import DryRuns
 from tidings.gateway.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.explain.examples import DRY_RUN_ANSWER
@@ -22,7 +22,11 @@ from tidings.gateway.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.http.examples import example_of
+from tidings.kit.http.json_bodies import read_as
 from tidings.kit.http.problems import refusals, render_problem
+
+PATH = "/v1/notifications"
+SCOPE = "notifications:write"
 
 IdempotencyKey = Annotated[
     str | None,
@@ -76,8 +80,8 @@ class Sending:
 
 
 @post(
-    "/v1/notifications",
-    guards=[requires("notifications:write")],
+    PATH,
+    guards=[requires(SCOPE)],
     status_code=202,
     tags=["notifications"],
     summary="Send a notification",
@@ -92,7 +96,7 @@ class Sending:
     opt={COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
 )
 async def send_notification(
-    data: JSONBody[NewNotification],
+    data: SkipValidation[JSONBody[NewNotification]],
     request: Request[Principal, None, State],
     sending: NamedDependency[Sending],
     idempotency_key: IdempotencyKey = None,
@@ -106,15 +110,23 @@ async def send_notification(
     twice. Another request with the same key is rejected with 422. A dry run returns 200 and lists every
     decision, including those that would reject the request.
     """
+    notification = read_as(NewNotification, data)
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage = usage_of(request)
     if dry_run:
-        return Response(await sending.dry_runs.run(data, key, request.user, usage), status_code=200)
-    accepted, replayed = await sending.acceptance.accept(data, key, request.user, usage)
-    headers = {"Location": f"/v1/notifications/{accepted.id}"}
+        return Response(await sending.dry_runs.run(notification, key, request.user, usage), status_code=200)
+    accepted, replayed = await sending.acceptance.accept(
+        Submission(notification, key, request.user, usage, body=await request.body())
+    )
+    return Response(accepted, status_code=202, headers=accepted_headers(accepted, replayed=replayed))
+
+
+def accepted_headers(accepted: Accepted, *, replayed: bool) -> dict[str, str]:
+    """The headers of the response to an accepted request."""
+    headers = {"location": f"{PATH}/{accepted.id}"}
     if replayed:
-        headers["Idempotent-Replayed"] = "true"
-    return Response(accepted, status_code=202, headers=headers)
+        headers["idempotent-replayed"] = "true"
+    return headers
 
 
 ROUTES: list[ControllerRouterHandler] = [send_notification]

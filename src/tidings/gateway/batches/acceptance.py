@@ -7,7 +7,6 @@ from functools import partial
 from typing import Any
 
 from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem, NewBatch
-from tidings.contracts.notifications import Accepted
 from tidings.gateway.accept.acceptance import Acceptance, Outcome, Submission
 from tidings.gateway.batches.rules import key_within, keys_of, order_matters, read_item, shared_members
 from tidings.gateway.limits.usage import RateLimitUsage
@@ -23,11 +22,11 @@ IN_ORDER = 100
 PART_BYTES = 2 * 1024 * 1024
 """How much of a batch is committed together. Small requests share the transaction, so it has to be short."""
 
-Take = Callable[[int, Sequence[object]], Coroutine[Any, Any, list[Outcome]]]
+AcceptPart = Callable[[int, Sequence[object]], Coroutine[Any, Any, list[Outcome]]]
 """Accepts some notifications of a batch. The number is the index of the first one."""
 
 
-async def take_batch(
+async def accept_batch(
     acceptance: Acceptance,
     batch: NewBatch,
     idempotency_key: str | None,
@@ -50,11 +49,9 @@ async def take_batch(
     # Counted here, so that the limit on requests refuses the batch and not its first notification.
     await usage.count_request()
 
-    async def take(first: int, items: Sequence[object]) -> list[Outcome]:
+    async def accept(first: int, items: Sequence[object]) -> list[Outcome]:
         read = [_read(index, item) for index, item in enumerate(items, start=first)]
-        accepted = iter(
-            await acceptance.accept_together([one for one in read if isinstance(one, Submission)])
-        )
+        accepted = iter(await acceptance.accept_each([one for one in read if isinstance(one, Submission)]))
         return [next(accepted) if isinstance(one, Submission) else one for one in read]
 
     def _read(index: int, item: object) -> Submission | ProblemError:
@@ -70,52 +67,53 @@ async def take_batch(
     count = max(1, len(items) * PART_BYTES // size)
     async with acceptance.large_batch if size > PART_BYTES else nullcontext():
         if order_matters(items, shared):
-            outcomes = await _in_parts(take, items, min(count, IN_ORDER))
+            outcomes = await _in_parts(accept, items, min(count, IN_ORDER))
         else:
-            outcomes = await _in_parts(partial(_together, take), items, count)
-    _raise_if_away(outcomes)
-    results = [_answered(index, outcome) for index, outcome in enumerate(outcomes)]
+            outcomes = await _in_parts(partial(_together, accept), items, count)
+    _raise_outage(outcomes)
+    return response_to(outcomes)
+
+
+def response_to(outcomes: Sequence[Outcome]) -> BatchAnswer:
+    """The response to a batch whose notifications have these outcomes."""
+    results = [_result(index, outcome) for index, outcome in enumerate(outcomes)]
     accepted = sum(result.problem is None for result in results)
     return BatchAnswer(accepted=accepted, refused=len(results) - accepted, items=results)
 
 
-async def _together(take: Take, first: int, items: Sequence[object]) -> list[Outcome]:
+async def _together(accept: AcceptPart, first: int, items: Sequence[object]) -> list[Outcome]:
     """Accept notifications at the same time, so that they share look-ups and transactions."""
     tasks = []
     for start in range(0, len(items), WITHOUT_PAUSE):
-        tasks.append(asyncio.create_task(take(first + start, items[start : start + WITHOUT_PAUSE])))
+        tasks.append(asyncio.create_task(accept(first + start, items[start : start + WITHOUT_PAUSE])))
         await asyncio.sleep(0)
     return [outcome for part in await asyncio.gather(*tasks) for outcome in part]
 
 
-async def _in_parts(take: Take, items: Sequence[object], count: int) -> list[Outcome]:
+async def _in_parts(accept: AcceptPart, items: Sequence[object], count: int) -> list[Outcome]:
     """Accept `count` notifications at a time. If the database is not responding, the rest is not tried."""
     outcomes: list[Outcome] = []
     while len(outcomes) < len(items):
-        part = await take(len(outcomes), items[len(outcomes) : len(outcomes) + count])
+        part = await accept(len(outcomes), items[len(outcomes) : len(outcomes) + count])
         outcomes += part
         if all(isinstance(one, Unavailable) for one in part):
             outcomes += part[-1:] * (len(items) - len(outcomes))
     return outcomes
 
 
-def _raise_if_away(outcomes: Sequence[Outcome]) -> None:
-    """Answer the whole batch with an outage, unless a notification was accepted before it."""
-    away = next((one for one in outcomes if isinstance(one, Unavailable)), None)
-    if away is not None and all(isinstance(one, ProblemError) for one in outcomes):
-        raise away
+def _raise_outage(outcomes: Sequence[Outcome]) -> None:
+    """Reject the whole batch because of an outage, unless a notification was accepted before it."""
+    outage = next((one for one in outcomes if isinstance(one, Unavailable)), None)
+    if outage is not None and all(isinstance(one, ProblemError) for one in outcomes):
+        raise outage
 
 
-def _answered(index: int, outcome: Outcome) -> BatchItem:
+def _result(index: int, outcome: Outcome) -> BatchItem:
     if isinstance(outcome, ProblemError):
         return BatchItem(index=index, problem=_as_problem(outcome))
     if isinstance(outcome, Exception):
         raise outcome
-    return accepted_item(index, *outcome)
-
-
-def accepted_item(index: int, accepted: Accepted, replayed: bool) -> BatchItem:  # noqa: FBT001 - two results in one
-    """The result for a notification that was accepted, now or earlier."""
+    accepted, replayed = outcome
     return BatchItem(
         index=index,
         id=accepted.id,

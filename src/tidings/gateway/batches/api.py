@@ -14,9 +14,9 @@ from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
 from tidings.gateway.accept.acceptance import Acceptance
 from tidings.gateway.accept.api import MAX_BODY_BYTES, OnlyDry
 from tidings.gateway.batches import examples
-from tidings.gateway.batches.acceptance import take_batch
+from tidings.gateway.batches.acceptance import accept_batch
 from tidings.gateway.batches.dry_runs import DryBatches
-from tidings.gateway.batches.together import JointAcceptance
+from tidings.gateway.batches.together import accept_all_or_nothing
 from tidings.gateway.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
 from tidings.gateway.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.kit.auth import Principal, requires
@@ -50,7 +50,6 @@ class BatchSending:
     """The dependencies of batches in one object."""
 
     acceptance: Acceptance
-    joint_acceptance: JointAcceptance
     dry_batches: DryBatches
 
 
@@ -99,11 +98,9 @@ async def send_batch(
     if dry_run:
         return Response(await batches.dry_batches.run(data, key, request.user, usage), status_code=200)
     size = len(await request.body())
-    if data.all_or_nothing:
-        together = await batches.joint_acceptance.accept(data, key, request.user, usage, size=size)
-        return Response(together, status_code=202)
+    accept = accept_all_or_nothing if data.all_or_nothing else accept_batch
     return Response(
-        await take_batch(batches.acceptance, data, key, request.user, usage, size=size), status_code=202
+        await accept(batches.acceptance, data, key, request.user, usage, size=size), status_code=202
     )
 
 

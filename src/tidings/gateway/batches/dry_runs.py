@@ -27,7 +27,7 @@ class DryBatches:
     async def run(
         self, batch: NewBatch, idempotency_key: str | None, caller: Principal, usage: RateLimitUsage
     ) -> DryBatch:
-        """The outcome that each notification would have now. Its key is the same as in `take_batch`.
+        """The outcome that each notification would have now. Its key is the same as in `accept_batch`.
 
         Raises:
             Unprocessable: the batch as a whole is not valid.

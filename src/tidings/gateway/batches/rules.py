@@ -1,6 +1,5 @@
 """Reads the notifications of a batch one by one, so that a malformed one does not refuse the others."""
 
-import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
@@ -8,10 +7,8 @@ import msgspec
 
 from tidings.contracts.batches import BatchDefaults, NewBatch
 from tidings.contracts.notifications import CONTENT_OPTIONS, NewNotification
-from tidings.kit.errors import FieldFault, Unprocessable, invalid_field
-from tidings.kit.http.choices import with_choices
-from tidings.kit.http.patterns import in_words
-from tidings.kit.http.spellings import respelled
+from tidings.kit.errors import invalid_field
+from tidings.kit.http.json_bodies import read_as
 
 MAX_DEFAULTS_BYTES = 64 * 1024
 MERGED = ("variables", "metadata")
@@ -22,8 +19,6 @@ _INSTEAD = {
     "to": ("user_id",),
 }
 """The defaults that do not apply to a notification with one of these fields."""
-
-_NAMED_FIELD = re.compile(r"Object (?:missing required|contains unknown) field `(.+)`")
 
 
 def shared_members(batch: NewBatch) -> dict[str, Any]:
@@ -45,20 +40,12 @@ def shared_members(batch: NewBatch) -> dict[str, Any]:
 
 
 def read_item(item: object, shared: Mapping[str, Any]) -> NewNotification:
-    """One notification of a batch.
+    """One notification of a batch, with the defaults.
 
     Raises:
         Unprocessable: it is not valid. The error names fields of the notification.
     """
-    try:
-        return msgspec.convert(respelled(_merged(item, shared), NewNotification), NewNotification)
-    except msgspec.ValidationError as error:
-        fault = _shape_fault(error)
-        raise Unprocessable(
-            f"The notification is not valid: {fault.field}: {fault.message}",
-            code="invalid_request",
-            errors=[fault],
-        ) from error
+    return read_as(NewNotification, _merged(item, shared), subject="notification")
 
 
 def key_within(idempotency_key: str | None, index: int, request: NewNotification) -> str | None:
@@ -102,12 +89,3 @@ def _merged(item: object, shared: Mapping[str, Any]) -> object:
         if common and isinstance(own, dict):
             merged[name] = {**common, **own}
     return merged
-
-
-def _shape_fault(error: msgspec.ValidationError) -> FieldFault:
-    # msgspec's own words end in the path: "Expected `str`, got `int` - at `$.user_id`".
-    message, _, at = in_words(str(error)).partition(" - at `")
-    path = at.removesuffix("`") or "$"
-    named = _NAMED_FIELD.match(message)
-    message = with_choices(message, NewNotification, path.removeprefix("$"))
-    return FieldFault(field=f"{path}.{named[1]}" if named else path, message=message)

@@ -25,7 +25,7 @@ from tidings.contracts.broadcasts import (
 )
 from tidings.contracts.notifications import Accepted
 from tidings.contracts.scopes import Scope
-from tidings.gateway.accept.acceptance import Acceptance
+from tidings.gateway.accept.acceptance import Acceptance, Submission
 from tidings.gateway.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.broadcasts import examples
 from tidings.gateway.broadcasts.conditions import with_newer_template, with_outages
@@ -172,7 +172,7 @@ async def test_broadcast(
 ) -> Accepted:
     """Sends the notification of a broadcast to one recipient, immediately."""
     wanted, warnings = await broadcast_planner.test(data, request.user)
-    accepted, _ = await acceptance.accept(wanted, None, request.user, usage_of(request))
+    accepted, _ = await acceptance.accept(Submission(wanted, None, request.user, usage_of(request)))
     return msgspec.structs.replace(accepted, warnings=warnings)
 
 

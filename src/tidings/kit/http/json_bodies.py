@@ -6,7 +6,7 @@ meanwhile. Python reads each of them in less than a microsecond.
 
 from functools import lru_cache
 from math import isinf
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 from litestar import Request
@@ -15,7 +15,8 @@ from litestar.datastructures import State
 from litestar.exceptions import SerializationException
 from litestar.types import Receive, Scope, Send
 
-from tidings.kit.errors import UnsupportedMediaType
+from tidings.kit.errors import Unprocessable, UnsupportedMediaType
+from tidings.kit.http.problems import field_fault
 from tidings.kit.http.slashes import restore_slashes
 from tidings.kit.http.spellings import respelled
 
@@ -29,6 +30,8 @@ _SHORT = 1024
 """A body this short is always read quickly."""
 _MANY = 100
 _FORM = bytes.maketrans(b"123456789E", b"000000000e")
+
+T = TypeVar("T")
 
 _decode = msgspec.json.Decoder().decode
 
@@ -44,6 +47,23 @@ def decode_json(body: bytes) -> Any:  # noqa: ANN401 - any JSON
     if is_read_quickly(body):
         return _decode(body)
     return msgspec.json.Decoder(float_hook=_Fractions().read).decode(body)
+
+
+def read_as(kind: type[T], fields: object, *, subject: str = "request") -> T:
+    """Convert decoded JSON to a `kind`, as the framework does with bodies. `subject` names it in the error.
+
+    Raises:
+        Unprocessable: `invalid_request`, with the invalid field.
+    """
+    try:
+        return msgspec.convert(respelled(fields, kind), kind, strict=False)
+    except msgspec.ValidationError as error:
+        # The message ends with the path: "Expected `str`, got `int` - at `$.user_id`".
+        message, _, at = str(error).partition(" - at `")
+        path = at.removesuffix("`") or "$"
+        fault = field_fault(path, message, kind, path.removeprefix("$"))
+        detail = f"The {subject} is not valid: {fault.field}: {fault.message}"
+        raise Unprocessable(detail, code="invalid_request", errors=[fault]) from error
 
 
 def is_read_quickly(body: bytes) -> bool:

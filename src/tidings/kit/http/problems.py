@@ -141,15 +141,21 @@ def _invalid(error: ValidationException, request: Request[Any, Any, Any]) -> Pro
 
 
 def _fault(item: Any, request: Request[Any, Any, Any]) -> FieldFault:  # noqa: ANN401 - Litestar leaves the shape open
-    key, message = str(item.get("key", "")), in_words(str(item.get("message", "")))
-    named = _NAMED_FIELD.match(message)
-    message = with_choices(message, *_place(key, request, in_body=item.get("source") == "body"))
-    if message == MOMENT and item.get("source") == "query":
-        message += ". In a URL, + is written %2B"
+    key, message = str(item.get("key", "")), str(item.get("message", ""))
     if message == "'data'":  # Litestar's message for a missing body
         return FieldFault(field="$", message="A JSON body is required")
-    path = "$" if key in {"data", ""} else f"$.{key}"
-    return FieldFault(field=f"{path}.{named[1]}" if named else path, message=message)
+    field = "$" if key in {"data", ""} else f"$.{key}"
+    fault = field_fault(field, message, *_place(key, request, in_body=item.get("source") == "body"))
+    if fault.message == MOMENT and item.get("source") == "query":
+        return FieldFault(field=fault.field, message=f"{MOMENT}. In a URL, + is written %2B")
+    return fault
+
+
+def field_fault(field: str, message: str, kind: object, path: str) -> FieldFault:
+    """Msgspec's message about `field` as an error for callers. The value is at `path` in a `kind`."""
+    named = _NAMED_FIELD.match(message)
+    explained = with_choices(in_words(message), kind, path)
+    return FieldFault(field=f"{field}.{named[1]}" if named else field, message=explained)
 
 
 def _place(key: str, request: Request[Any, Any, Any], *, in_body: bool) -> tuple[object, str]:

@@ -6,8 +6,8 @@ takes the body from the connection.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from functools import partial
 from time import perf_counter
 from typing import Any, NamedTuple, Protocol, cast
@@ -16,7 +16,6 @@ import structlog
 from litestar import Litestar
 from litestar.types import HTTPScope
 from structlog.contextvars import get_contextvars
-from uvicorn._types import ASGI3Application
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, RequestResponseCycle
 
 from tidings.kit.batching import Batcher
@@ -30,6 +29,8 @@ BODY_SECONDS = 0.2
 AT_ONCE = 500
 """The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
 limit of each group before theirs."""
+
+Application = Callable[..., Any]
 
 log = structlog.get_logger(__name__)
 
@@ -46,7 +47,7 @@ class PlainRequest:
     """A complete request. It gets one response: from the shortcut, or from the application."""
 
     def __init__(
-        self, connection: "ShortcutConnection", cycle: RequestResponseCycle, app: ASGI3Application
+        self, connection: "ShortcutConnection", cycle: RequestResponseCycle, app: Application
     ) -> None:
         self.scope = cast("HTTPScope", cycle.scope)
         self.log_ids: dict[str, Any] = {}
@@ -107,10 +108,11 @@ class Shortcut(Protocol):
         """Respond to each request, or leave it to the application."""
 
 
-async def respond_surely(requests: Sequence[PlainRequest], responding: Awaitable[None]) -> None:
-    """Wait for `responding`. If it fails, the application responds to the requests that are left."""
+@contextmanager
+def falling_back(requests: Collection[PlainRequest]) -> Iterator[None]:
+    """If the block fails, the application responds to the requests that have no response yet."""
     try:
-        await responding
+        yield
     except Exception:
         log.exception("shortcut_failed", requests=len(requests))
         for one in requests:
@@ -139,7 +141,8 @@ class ShortcutGroups:
                 task.add_done_callback(self._waiting.discard)
         for one in whole:
             one.begin()
-        await respond_surely(whole, self._shortcut.respond(whole))
+        with falling_back(whole):
+            await self._shortcut.respond(whole)
         return [None] * len(requests)
 
     async def _wait_for_body(self, request: PlainRequest) -> None:
@@ -154,14 +157,14 @@ class ShortcutConnection(BoundedConnection):
     """A connection on which a service may have a shortcut.
 
     Uvicorn treats all requests in the same way, so pipelined requests, keep-alive and the shutdown also work
-    with a shortcut.
+    with a shortcut. It has no public hook before the task of a request, so pyproject.toml limits its version.
     """
 
     def __init__(self, *arguments: Any, shortcut: ShortcutGroups | None, **named: Any) -> None:  # noqa: ANN401 - uvicorn's own
         super().__init__(*arguments, **named)
         self._shortcut = shortcut
 
-    def _start_asgi_task(self, cycle: RequestResponseCycle, app: ASGI3Application) -> None:
+    def _start_asgi_task(self, cycle: RequestResponseCycle, app: Application) -> None:
         if (
             self._shortcut is not None
             and self._shortcut.accepts(cast("HTTPScope", cycle.scope))
@@ -171,7 +174,7 @@ class ShortcutConnection(BoundedConnection):
         else:
             self.start_application(cycle, app)
 
-    def start_application(self, cycle: RequestResponseCycle, app: ASGI3Application) -> None:
+    def start_application(self, cycle: RequestResponseCycle, app: Application) -> None:
         """Let the application respond to a request."""
         super()._start_asgi_task(cycle, app)
 
