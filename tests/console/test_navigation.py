@@ -1,6 +1,6 @@
 """The navigation on every page of the console."""
 
-from tidings.console.layout.pages import NAVIGATION
+from tidings.console.layout.navigation import NAVIGATION
 
 
 def test_navigation_has_unique_entries():

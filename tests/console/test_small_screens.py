@@ -3,7 +3,7 @@
 from uuid import uuid4
 
 from tidings.client.sdk import Tidings
-from tidings.console.layout.pages import NAVIGATION
+from tidings.console.layout.navigation import NAVIGATION
 from tidings.contracts.users import NewUser
 
 PHONE = {"width": 390, "height": 844}

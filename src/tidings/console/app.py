@@ -7,70 +7,88 @@ from typing import Any
 from litestar import Litestar, Request, Router
 from litestar.di import Provide
 from litestar.exceptions import NotFoundException
-from litestar.types import ControllerRouterHandler
 
 import tidings
 from tidings.client.http import open_session
-from tidings.console.access.api import ACCESS_ROUTES
-from tidings.console.audiences.api import AUDIENCE_ROUTES
-from tidings.console.audit.api import AUDIT_ROUTES
-from tidings.console.broadcasts.api import BROADCAST_ROUTES
-from tidings.console.callbacks.api import CALLBACK_PAGES
-from tidings.console.categories.api import CATEGORY_PAGES
-from tidings.console.dead_letters.api import DEAD_LETTER_ROUTES
-from tidings.console.domains.api import DOMAIN_PAGES
-from tidings.console.layout.api import ASSET_ROUTES
+from tidings.console.access import api as access
+from tidings.console.audiences import api as audiences
+from tidings.console.audit import api as audit
+from tidings.console.broadcasts import api as broadcasts
+from tidings.console.broadcasts import new as new_broadcast
+from tidings.console.callbacks import adding as new_callback
+from tidings.console.callbacks import api as callbacks
+from tidings.console.categories import api as categories
+from tidings.console.dead_letters import api as dead_letters
+from tidings.console.dead_letters import one as dead_letter
+from tidings.console.dead_letters import replays
+from tidings.console.domains import api as domains
+from tidings.console.layout import api as layout
 from tidings.console.layout.faults import find_person, show_fault
 from tidings.console.layout.form_bodies import read_form, same_origin
 from tidings.console.layout.pages import Pages
 from tidings.console.layout.request_context import RequestContexts, context_of
-from tidings.console.notifications.api import NOTIFICATION_ROUTES
-from tidings.console.overview.api import OVERVIEW_ROUTES
+from tidings.console.notifications import api as notifications
+from tidings.console.notifications import stopping
+from tidings.console.overview import api as overview
 from tidings.console.overview.findings import open_findings
-from tidings.console.people.api import PEOPLE_ROUTES
-from tidings.console.people.changes import CHANGE_ROUTES
-from tidings.console.people.inbox import INBOX_ROUTES
-from tidings.console.providers.api import PROVIDER_PAGES
-from tidings.console.replies.api import REPLY_ROUTES
-from tidings.console.schedules.api import SCHEDULE_PAGES
-from tidings.console.search.api import SEARCH_ROUTES
+from tidings.console.people import api as people
+from tidings.console.people import changes as person_changes
+from tidings.console.people import inbox as person_inbox
+from tidings.console.providers import api as providers
+from tidings.console.replies import api as replies
+from tidings.console.schedules import api as schedules
+from tidings.console.search import api as search
 from tidings.console.search.places import PlaceFinder
-from tidings.console.senders.api import SENDER_ROUTES
-from tidings.console.sending.api import SENDING_ROUTES
-from tidings.console.sessions.api import SESSION_ROUTES
-from tidings.console.sessions.openid_api import OPENID_ROUTES
+from tidings.console.senders import api as senders
+from tidings.console.sending import api as sending
+from tidings.console.sessions import api as sessions
+from tidings.console.sessions import openid_api
 from tidings.console.sessions.provider import SignInProvider
 from tidings.console.settings import ConsoleSettings
-from tidings.console.suppressions.api import SUPPRESSION_ROUTES
-from tidings.console.templates.api import TEMPLATE_ROUTES
-from tidings.console.variables.api import PREVIEW_ROUTES
+from tidings.console.suppressions import api as suppressions
+from tidings.console.templates import api as templates
+from tidings.console.templates import beginning as new_template
+from tidings.console.templates import editor, partial_publishing, partials, publishing
+from tidings.console.templates import previews as template_previews
+from tidings.console.variables import api as variables
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import build_app
 
-PAGES: list[ControllerRouterHandler] = [
-    *OVERVIEW_ROUTES,
-    *SEARCH_ROUTES,
-    *NOTIFICATION_ROUTES,
-    *PROVIDER_PAGES,
-    *PEOPLE_ROUTES,
-    *DEAD_LETTER_ROUTES,
-    *PREVIEW_ROUTES,
-    *DOMAIN_PAGES,
-    *CALLBACK_PAGES,
-    *CHANGE_ROUTES,
-    *INBOX_ROUTES,
-    *ACCESS_ROUTES,
-    *SUPPRESSION_ROUTES,
-    *REPLY_ROUTES,
-    *SENDER_ROUTES,
-    *AUDIENCE_ROUTES,
-    *SENDING_ROUTES,
-    *BROADCAST_ROUTES,
-    *SCHEDULE_PAGES,
-    *TEMPLATE_ROUTES,
-    *CATEGORY_PAGES,
-    *AUDIT_ROUTES,
+PAGES = [
+    *access.routes,
+    *audiences.routes,
+    *audit.routes,
+    *broadcasts.routes,
+    *new_broadcast.routes,
+    *new_callback.routes,
+    *callbacks.routes,
+    *categories.routes,
+    *dead_letters.routes,
+    *dead_letter.routes,
+    *replays.routes,
+    *domains.routes,
+    *notifications.routes,
+    *stopping.routes,
+    *overview.routes,
+    *people.routes,
+    *person_changes.routes,
+    *person_inbox.routes,
+    *providers.routes,
+    *replies.routes,
+    *schedules.routes,
+    *search.routes,
+    *senders.routes,
+    *sending.routes,
+    *suppressions.routes,
+    *templates.routes,
+    *new_template.routes,
+    *editor.routes,
+    *partial_publishing.routes,
+    *partials.routes,
+    *template_previews.routes,
+    *publishing.routes,
+    *variables.routes,
 ]
 """Pages for people who are signed in."""
 MAX_BODY_BYTES = 16 * 1024 * 1024
@@ -80,9 +98,9 @@ MAX_BODY_BYTES = 16 * 1024 * 1024
 @asynccontextmanager
 async def open_app(settings: ConsoleSettings) -> AsyncIterator[Litestar]:
     async with open_session() as session, open_findings() as findings:
-        contexts = RequestContexts(session, settings.gateway_url)
         openid = SignInProvider(session, settings) if settings.openid_issuer else None
-        pages = Pages(inbox_url=settings.inbox_url, openid=openid is not None, alerts=findings.alerts)
+        pages = Pages(inbox_url=settings.inbox_url, openid=openid is not None)
+        contexts = RequestContexts(session, settings, pages, findings.alerts)
         app = build_app(
             name="console",
             version=tidings.__version__,
@@ -109,7 +127,7 @@ def _pages() -> Router:
     signed_in = Router(path="/", route_handlers=PAGES, dependencies={"context": Provide(context_of)})
     return Router(
         path="/",
-        route_handlers=[*ASSET_ROUTES, *SESSION_ROUTES, *OPENID_ROUTES, signed_in],
+        route_handlers=[*layout.routes, *sessions.routes, *openid_api.routes, signed_in],
         before_request=_begin,
         exception_handlers={Exception: show_fault},
         include_in_schema=False,

@@ -6,27 +6,22 @@ from typing import Any, Final
 from uuid import UUID
 
 import msgspec
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
 from tidings.console.layout import datetimes
 from tidings.console.layout.choices import categories_of, senders_of
-from tidings.console.layout.forms import Form, form_of
-from tidings.console.layout.pages import Pages, address_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.forms import Form
+from tidings.console.layout.pages import address_of, redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.rights import ROLES, SCOPES
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.codes import Priority
 from tidings.contracts.keys import ApiKey, KeyRotation, NewApiKey
 from tidings.contracts.scopes import ROLE_SCOPES, Scope
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
-
-AnyRequest = Request[Any, Any, Any]
-Visitor = NamedDependency[RequestContext]
-Pager = NamedDependency[Pages]
 
 OVERLAPS: Final = {
     "86400": "works for another day, while you update your systems",
@@ -37,19 +32,20 @@ OVERLAPS: Final = {
 """How many seconds an old secret continues to work."""
 SMTP_FIELDS: Final = ("smtp_category", "smtp_priority")
 
+routes = Routes("/access")
 
-@get("/access")
+
+@routes.get()
 async def access(
-    context: Visitor, pages: Pager, keys_after: FromQuery[str] = "", sessions_after: FromQuery[str] = ""
+    context: SignedIn, keys_after: FromQuery[str] = "", sessions_after: FromQuery[str] = ""
 ) -> Response[str]:
     """The API keys with their permissions, and the sessions."""
     keys, sessions = await asyncio.gather(
         context.tidings.api_keys.find().page(cursor=keys_after or None),
         context.tidings.sessions.find().page(cursor=sessions_after or None),
     )
-    return pages.render(
+    return context.render(
         "access/access.html",
-        context,
         keys=keys.api_keys,
         older_keys=keys.next_cursor and address_of("/access", keys_after=keys.next_cursor),
         sessions=sessions.sessions,
@@ -58,80 +54,60 @@ async def access(
     )
 
 
-@get("/access/new")
-async def ask_for_key(context: Visitor, pages: Pager) -> Response[str]:
+@routes.get("/new")
+async def ask_for_key(context: SignedIn) -> Response[str]:
     """The form for a new key."""
     context.require(Scope.API_KEYS_WRITE)
     typed = Form({"may": ["viewer"], "mode": ["test" if context.session.sandbox else "live"]})
-    return await _form(context, pages, typed)
+    return await _form(context, typed)
 
 
-@post("/access/new")
-async def make_key(request: AnyRequest, context: Visitor, pages: Pager) -> Response[str]:
+@routes.post("/new")
+async def make_key(context: SignedIn) -> Response[str]:
     """Create a key, and show its secret once."""
-    form = form_of(request)
+    form = context.form
     try:
-        made = await context.tidings.api_keys.create(_new_key(form, context))
+        made = await submit(context.tidings.api_keys.create(_new_key(form, context)))
     except (msgspec.ValidationError, ValueError) as error:
-        return await _form(context, pages, form, fault=str(error))
-    except RemoteProblem as refused:
-        fault = ". ".join(one.message for one in refused.errors) or refused.problem.detail
-        return await _form(context, pages, form, fault=fault)
-    return pages.render("access/secret.html", context, status=HTTPStatus.CREATED, key=made, until=None)
+        return await _form(context, form, fault=str(error))
+    if isinstance(made, Rejection):
+        return await _form(context, form, fault=made.all_errors)
+    return context.render("access/secret.html", status=HTTPStatus.CREATED, key=made, until=None)
 
 
-@get("/access/{key_id:uuid}")
-async def show_key(key_id: FromPath[UUID], context: Visitor, pages: Pager) -> Response[str]:
+@routes.get("/{key_id:uuid}")
+async def show_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """One key: its permissions, and how to change or revoke it."""
-    return await _key(key_id, context, pages)
+    return await _key(key_id, context)
 
 
-@post("/access/{key_id:uuid}/rotate")
-async def rotate_key(
-    key_id: FromPath[UUID], request: AnyRequest, context: Visitor, pages: Pager
-) -> Response[str]:
+@routes.post("/{key_id:uuid}/rotate")
+async def rotate_key(key_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """Replace the secret of a key, and show the new one once."""
-    seconds = form_of(request).text("overlap")
+    seconds = context.form.text("overlap")
     rotation = KeyRotation(overlap_seconds=int(seconds)) if seconds in OVERLAPS else None
-    try:
-        rotated = await context.tidings.api_keys.rotate(key_id, rotation)
-    except RemoteProblem as refused:
-        return await _key(key_id, context, pages, fault=refused.problem.detail)
-    return pages.render(
-        "access/secret.html", context, key=rotated, until=OVERLAPS.get(seconds, OVERLAPS["86400"])
-    )
+    rotated = await submit(context.tidings.api_keys.rotate(key_id, rotation))
+    if isinstance(rotated, Rejection):
+        return await _key(key_id, context, fault=rotated.detail)
+    return context.render("access/secret.html", key=rotated, until=OVERLAPS.get(seconds, OVERLAPS["86400"]))
 
 
-@post("/access/{key_id:uuid}/revoke")
-async def revoke_key(
-    key_id: FromPath[UUID], request: AnyRequest, context: Visitor, pages: Pager
-) -> Response[Any]:
+@routes.post("/{key_id:uuid}/revoke")
+async def revoke_key(key_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Revoke a key. To revoke the last one that can create keys, the form must confirm it."""
-    try:
-        await context.tidings.api_keys.revoke(key_id, force=form_of(request).text("even_last") == "yes")
-    except RemoteProblem as refused:
-        return await _key(
-            key_id, context, pages, fault=refused.problem.detail, last=refused.code == "last_api_key"
-        )
-    return Redirect(f"/access/{key_id}", status_code=303)
+    revoked = await submit(
+        context.tidings.api_keys.revoke(key_id, force=context.form.text("even_last") == "yes")
+    )
+    if isinstance(revoked, Rejection):
+        return await _key(key_id, context, fault=revoked.detail, last=revoked.code == "last_api_key")
+    return redirect(f"/access/{key_id}")
 
 
-@post("/access/sessions/{session_id:uuid}/end")
-async def end_session(session_id: FromPath[UUID], context: Visitor) -> Redirect:
+@routes.post("/sessions/{session_id:uuid}/end")
+async def end_session(session_id: FromPath[UUID], context: SignedIn) -> Redirect:
     """End a person's session."""
     await context.tidings.sessions.end(session_id)
-    return Redirect("/access", status_code=303)
-
-
-ACCESS_ROUTES: list[ControllerRouterHandler] = [
-    access,
-    ask_for_key,
-    make_key,
-    show_key,
-    rotate_key,
-    revoke_key,
-    end_session,
-]
+    return redirect("/access")
 
 
 def _new_key(form: Form, context: RequestContext) -> NewApiKey:
@@ -152,13 +128,12 @@ def _new_key(form: Form, context: RequestContext) -> NewApiKey:
     return msgspec.convert(fields, NewApiKey)
 
 
-async def _form(context: RequestContext, pages: Pages, form: Form, *, fault: str = "") -> Response[str]:
+async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
     # Only offer scopes that the person has, because others cannot be granted.
-    roles = {role: message for role, message in ROLES.items() if all(map(context.may, ROLE_SCOPES[role]))}
-    scopes = {scope: message for scope, message in SCOPES.items() if context.may(scope)}
-    return pages.render(
+    roles = {role: text for role, text in ROLES.items() if all(map(context.may, ROLE_SCOPES[role]))}
+    scopes = {scope: text for scope, text in SCOPES.items() if context.may(scope)}
+    return context.render(
         "access/new.html",
-        context,
         status=422 if fault else 200,
         typed={name: form.text(name) for name in ("name", "may", "mode", "until", "sender", *SMTP_FIELDS)},
         chosen=form.texts("scope"),
@@ -178,12 +153,11 @@ async def _categories(context: RequestContext) -> dict[str, str]:
 
 
 async def _key(
-    key_id: UUID, context: RequestContext, pages: Pages, *, fault: str = "", last: bool = False
+    key_id: UUID, context: RequestContext, *, fault: str = "", last: bool = False
 ) -> Response[str]:
     key = await context.tidings.api_keys.read(key_id)
-    return pages.render(
+    return context.render(
         "access/key.html",
-        context,
         status=422 if fault else 200,
         key=key,
         over=_is_over(key),

@@ -3,77 +3,72 @@
 from http import HTTPStatus
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath, FromQuery
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
 from tidings.console.audiences.conditions import ATTRIBUTES, KINDS, in_words
 from tidings.console.audiences.draft import Draft, draft_of, typed_draft
 from tidings.console.audiences.members import change_list
-from tidings.console.layout.forms import Form, form_of, without_id
-from tidings.console.layout.pages import Pages, address_of
+from tidings.console.layout.forms import Form, without_id
+from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import people_known_as
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.contracts.audiences import MAX_CHANGES, Audience, CheckedCondition, FilterPreview, NewAudience
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
+from tidings.kit.http.routes import Routes
 
-AnyRequest = Request[Any, Any, Any]
-Visitor = NamedDependency[RequestContext]
-Pager = NamedDependency[Pages]
+INVALID: Final = {HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
 
-REFUSED: Final = {HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
+routes = Routes()
 
 
-@get("/audiences")
-async def audiences(context: Visitor, pages: Pager, cursor: FromQuery[str] = "") -> Response[str]:
+@routes.get("/audiences")
+async def audiences(context: SignedIn, cursor: FromQuery[str] = "") -> Response[str]:
     """The list of audiences."""
     page = await context.tidings.audiences.find().page(cursor=cursor or None)
     more = page.next_cursor and address_of("/audiences", cursor=page.next_cursor)
     shown = [{"id": one.id, "name": one.name, "words": _summary(one)} for one in page.audiences]
-    return pages.render("audiences/list.html", context, audiences=shown, more=more)
+    return context.render("audiences/list.html", audiences=shown, more=more)
 
 
-@get("/new-audience")
-async def ask_for_audience(context: Visitor, pages: Pager) -> Response[str]:
+@routes.get("/new-audience")
+async def ask_for_audience(context: SignedIn) -> Response[str]:
     """The form for a new audience."""
     context.require(Scope.USERS_WRITE)
-    return await _AudiencePage(context, pages).show(Draft())
+    return await _AudiencePage(context).show(Draft())
 
 
-@post("/new-audience", status_code=200)
-async def add_audience(request: AnyRequest, context: Visitor, pages: Pager) -> Response[Any]:
+@routes.post("/new-audience")
+async def add_audience(context: SignedIn) -> Response[Any]:
     """Add an audience, but never replace one. The other buttons of the form only show who matches."""
-    form, page = form_of(request), _AudiencePage(context, pages)
+    form, page = context.form, _AudiencePage(context)
     draft = typed_draft(form)
     if form.text("do") != "save":
         return await page.show(draft, matches=await page.matches(draft))
     audience_id = slug_of(draft.id or draft.name)
     if audience_id is None:
         return await page.show(draft, faults=without_id(draft.name))
-    if await _found(context, audience_id):
+    if await or_none(context.tidings.audiences.read(audience_id), only={"unknown_audience"}):
         return await page.show(
             draft, faults={"id": f"There is already an audience with the ID {audience_id}"}
         )
     return await page.save(audience_id, draft)
 
 
-@get("/audiences/{audience_id:str}")
+@routes.get("/audiences/{audience_id:str}")
 async def show_audience(
     *,
     audience_id: FromPath[str],
-    context: Visitor,
-    pages: Pager,
+    context: SignedIn,
     saved: FromQuery[str] = "",
     count: FromQuery[str] = "",
     person: FromQuery[str] = "",
 ) -> Response[str]:
     """An audience, with a form to change it. `count` also shows who is in it, which may take seconds."""
     audience = await context.tidings.audiences.read(audience_id)
-    page = _AudiencePage(context, pages, audience)
+    page = _AudiencePage(context, audience)
     return await page.show(
         draft_of(audience.name, audience.filter),
         matches=await page.members() if count else None,
@@ -83,27 +78,23 @@ async def show_audience(
     )
 
 
-@post("/audiences/{audience_id:str}", status_code=200)
-async def save_audience(
-    audience_id: FromPath[str], request: AnyRequest, context: Visitor, pages: Pager
-) -> Response[Any]:
+@routes.post("/audiences/{audience_id:str}")
+async def save_audience(audience_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Change an audience. The other buttons of the form only show who matches."""
-    form = form_of(request)
-    page = _AudiencePage(context, pages, await context.tidings.audiences.read(audience_id))
+    form = context.form
+    page = _AudiencePage(context, await context.tidings.audiences.read(audience_id))
     draft = typed_draft(form)
     if form.text("do") != "save":
         return await page.show(draft, matches=await page.matches(draft))
     return await page.save(audience_id, draft)
 
 
-@post("/audiences/{audience_id:str}/members", status_code=200)
-async def change_members(
-    audience_id: FromPath[str], request: AnyRequest, context: Visitor, pages: Pager
-) -> Response[Any]:
+@routes.post("/audiences/{audience_id:str}/members")
+async def change_members(audience_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Add people to a list, or remove them."""
-    form = form_of(request)
+    form = context.form
     audience = await context.tidings.audiences.read(audience_id)
-    page = _AudiencePage(context, pages, audience)
+    page = _AudiencePage(context, audience)
     named = form.text("people").split()
     removing = form.text("do") == "remove"
     fault = "" if named else "Enter at least one address or ID"
@@ -117,42 +108,25 @@ async def change_members(
         left = Form({"people": ["\n".join(done.unknown)]})
         fault = f"{words} No person has these addresses or IDs"
         return await page.show(draft_of(audience.name, None), people=left, faults={"people": fault})
-    return Redirect(f"/audiences/{audience_id}?saved=yes", status_code=303)
+    return redirect(f"/audiences/{audience_id}?saved=yes")
 
 
-@post("/audiences/{audience_id:str}/delete", status_code=200)
-async def delete_audience(audience_id: FromPath[str], context: Visitor, pages: Pager) -> Response[Any]:
+@routes.post("/audiences/{audience_id:str}/delete")
+async def delete_audience(audience_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Delete an audience, unless a broadcast or the filter of another audience uses it."""
-    try:
-        await context.tidings.audiences.delete(audience_id)
-    except RemoteProblem as refused:
-        if refused.problem.status != HTTPStatus.CONFLICT:
-            raise
+    deleted = await submit(context.tidings.audiences.delete(audience_id), only={HTTPStatus.CONFLICT})
+    if isinstance(deleted, Rejection):
         audience = await context.tidings.audiences.read(audience_id)
-        page = _AudiencePage(context, pages, audience)
-        return await page.show(
-            draft_of(audience.name, audience.filter), faults={"delete": refused.problem.detail}
-        )
-    return Redirect("/audiences", status_code=303)
-
-
-AUDIENCE_ROUTES: list[ControllerRouterHandler] = [
-    audiences,
-    ask_for_audience,
-    add_audience,
-    show_audience,
-    save_audience,
-    change_members,
-    delete_audience,
-]
+        page = _AudiencePage(context, audience)
+        return await page.show(draft_of(audience.name, audience.filter), faults={"delete": deleted.detail})
+    return redirect("/audiences")
 
 
 class _AudiencePage:
     """The page of an audience, or of a new one."""
 
-    def __init__(self, context: RequestContext, pages: Pages, audience: Audience | None = None) -> None:
+    def __init__(self, context: RequestContext, audience: Audience | None = None) -> None:
         self._context = context
-        self._pages = pages
         self._audience = audience
 
     async def show(
@@ -167,9 +141,8 @@ class _AudiencePage:
         saved: bool = False,
     ) -> Response[str]:
         """Render the page. `people` are the ids that were typed for a list."""
-        return self._pages.render(
+        return self._context.render(
             "audiences/one.html",
-            self._context,
             status=422 if faults else 200,
             audience=self._audience,
             draft=draft,
@@ -189,31 +162,25 @@ class _AudiencePage:
             return await self.show(draft, faults={"filter": "Complete each condition, or remove it"})
         try:
             new = NewAudience(name=draft.name, filter=draft.filter)
-            await self._context.tidings.audiences.put(audience_id, new)
+            saved = await submit(self._context.tidings.audiences.put(audience_id, new), only=INVALID)
         except ValueError as error:
             return await self.show(draft, faults={"filter": str(error)})
-        except RemoteProblem as refused:
-            if refused.problem.status not in REFUSED:
-                raise
-            faults = {_place(one.field): one.message for one in refused.errors}
-            return await self.show(draft, faults=faults or {"": refused.problem.detail})
-        return Redirect(f"/audiences/{audience_id}?saved=yes", status_code=303)
+        if isinstance(saved, Rejection):
+            return await self.show(draft, faults=saved.faults(_field))
+        return redirect(f"/audiences/{audience_id}?saved=yes")
 
     async def matches(self, draft: Draft) -> dict[str, Any] | None:
         """The people who match the conditions so far."""
         if draft.is_list:
             return None
         try:
-            said = draft.filter or {}
-            if said == {"any": []}:
+            conditions = draft.filter or {}
+            if conditions == {"any": []}:
                 return {"fault": "Add a condition"}
-            return _shown(await self._context.tidings.audiences.preview(said))
+            preview = await submit(self._context.tidings.audiences.preview(conditions), only=INVALID)
         except ValueError as error:
             return {"fault": str(error)}
-        except RemoteProblem as refused:
-            if refused.problem.status not in REFUSED:
-                raise
-            return {"fault": next((one.message for one in refused.errors), refused.problem.detail)}
+        return {"fault": preview.first_error} if isinstance(preview, Rejection) else _shown(preview)
 
     async def members(self) -> dict[str, Any] | None:
         """The people in the audience."""
@@ -252,9 +219,9 @@ def _explained(checked: CheckedCondition) -> dict[str, Any]:
     return {"words": in_words(said), "said": said, "fits": checked.met != negated}
 
 
-def _place(field: str) -> str:
+def _field(path: str) -> str:
     """The part of the form that an error is about."""
-    return "name" if field == "$.name" else "filter"
+    return "name" if path == "name" else "filter"
 
 
 def _summary(audience: Audience) -> str:
@@ -268,13 +235,3 @@ def _summary(audience: Audience) -> str:
     return (
         (" or " if group == "any" else " and ").join(words) if all(words) else "Several groups of conditions"
     )
-
-
-async def _found(context: RequestContext, audience_id: str) -> bool:
-    try:
-        await context.tidings.audiences.read(audience_id)
-    except RemoteProblem as refused:
-        if refused.code != "unknown_audience":
-            raise
-        return False
-    return True

@@ -6,9 +6,9 @@ from typing import Final
 
 import msgspec
 
-from tidings.client.http import RemoteProblem
 from tidings.console.layout.people import SEVERAL
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import or_none
 from tidings.contracts.audiences import MAX_CHANGES, ChangedMembers
 
 AT_ONCE: Final = 10
@@ -47,10 +47,7 @@ async def _people_at(context: RequestContext, addresses: Iterable[str]) -> dict[
 
     async def find(address: str) -> tuple[str, list[str]]:
         async with free:
-            try:
-                page = await context.tidings.users.find(email=address).page(limit=SEVERAL)
-            except RemoteProblem:  # not a valid address
-                return address, []
-        return address, [str(user.id) for user in page.users]
+            page = await or_none(context.tidings.users.find(email=address).page(limit=SEVERAL))
+        return address, [str(user.id) for user in page.users] if page else []  # none for an invalid address
 
     return dict(await asyncio.gather(*map(find, addresses)))

@@ -4,22 +4,21 @@ import asyncio
 from collections.abc import AsyncIterator, Callable, Mapping
 from typing import Any, Final
 
-from litestar import Response, get
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromQuery
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.http import RemoteUnavailable
 from tidings.client.paging import Listing
 from tidings.console.audit.words import ACTIONS, ACTORS, LogLine, line_of, missing_from, person_in, who
 from tidings.console.layout import datetimes
-from tidings.console.layout.pages import Pages, address_of
+from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import names_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import download
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.scopes import Scope
 from tidings.kit.audit.entries import AuditEntries, AuditEntry
+from tidings.kit.http.routes import Routes
 
 FILE_PAGE = 200
 COLUMNS: Final[Mapping[str, Callable[[LogLine], object]]] = {
@@ -34,12 +33,13 @@ COLUMNS: Final[Mapping[str, Callable[[LogLine], object]]] = {
 }
 """The columns of the file."""
 
+routes = Routes("/audit-log")
 
-@get("/audit-log")
+
+@routes.get()
 async def audit_log(
     *,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
+    context: SignedIn,
     actor: FromQuery[str] = "",
     action: FromQuery[str] = "",
     subject: FromQuery[str] = "",
@@ -52,18 +52,17 @@ async def audit_log(
     page, fault = AuditEntries(entries=[]), ""
     keys = asyncio.create_task(_keys(context))
     try:
-        page = await _find(context, asked, partial=True).page(cursor=cursor or None)
+        found = await submit(_find(context, asked, partial=True).page(cursor=cursor or None))
     except ValueError:
         fault = "Enter the day as 2026-05-03"
-    except RemoteProblem as refused:
-        fault = ". ".join(one.message for one in refused.errors) or refused.problem.detail
+    else:
+        page, fault = (page, found.all_errors) if isinstance(found, Rejection) else (found, "")
     names = {**page.names, **await names_of(context, _people_in(page))}
     actors = {**ACTORS, **await keys}
     if actor and actor not in actors:
         actors[actor] = who(actor, names)
-    return pages.render(
+    return context.render(
         "audit/log.html",
-        context,
         lines=[line_of(entry, names) for entry in page.entries],
         asked=asked,
         actors=actors,
@@ -76,10 +75,10 @@ async def audit_log(
     )
 
 
-@get("/audit-log.csv")
+@routes.get(".csv")
 async def download_audit_log(
     *,
-    context: NamedDependency[RequestContext],
+    context: SignedIn,
     actor: FromQuery[str] = "",
     action: FromQuery[str] = "",
     subject: FromQuery[str] = "",
@@ -90,10 +89,7 @@ async def download_audit_log(
     try:
         return await download("audit-log", _lines(context, _find(context, asked)), COLUMNS)
     except (ValueError, RemoteUnavailable):  # the page says so, and can be read without a service
-        return Redirect(address_of("/audit-log", **asked), status_code=303)
-
-
-AUDIT_ROUTES: list[ControllerRouterHandler] = [audit_log, download_audit_log]
+        return redirect(address_of("/audit-log", **asked))
 
 
 def _find(

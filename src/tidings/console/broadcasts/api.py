@@ -4,15 +4,11 @@ import asyncio
 from typing import Any, Final
 from uuid import UUID
 
-from litestar import Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
-from tidings.console.broadcasts.new import NEW_BROADCAST_ROUTES
 from tidings.console.broadcasts.words import (
     OUTCOMES,
     STATES,
@@ -23,39 +19,38 @@ from tidings.console.broadcasts.words import (
     wall_clock,
     why,
 )
-from tidings.console.layout.pages import Pages, address_of
+from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import names_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import SignedIn
+from tidings.console.layout.submitting import submit
 from tidings.contracts.broadcasts import Broadcast, BroadcastOutcome, BroadcastStatus
-
-Visitor = NamedDependency[RequestContext]
-Pager = NamedDependency[Pages]
+from tidings.kit.http.routes import Routes
 
 BROADCASTS: Final = 20
 RECIPIENTS: Final = 50
 ENDED: Final = "broadcast_ended"
 OVER: Final = {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}
 
+routes = Routes("/broadcasts")
 
-@get("/broadcasts")
-async def broadcasts(context: Visitor, pages: Pager, cursor: FromQuery[str] = "") -> Response[str]:
+
+@routes.get()
+async def broadcasts(context: SignedIn, cursor: FromQuery[str] = "") -> Response[str]:
     """All broadcasts, newest first."""
     page = await context.tidings.broadcasts.find().page(cursor=cursor or None, limit=BROADCASTS)
-    return pages.render(
+    return context.render(
         "broadcasts/list.html",
-        context,
         found=[_shown(one) for one in page.broadcasts],
         fresh=not cursor,
         older=page.next_cursor and address_of("/broadcasts", cursor=page.next_cursor),
     )
 
 
-@get("/broadcasts/{broadcast_id:uuid}")
+@routes.get("/{broadcast_id:uuid}")
 async def show_broadcast(
     *,
     broadcast_id: FromPath[UUID],
-    context: Visitor,
-    pages: Pager,
+    context: SignedIn,
     outcome: FromQuery[str] = "",
     reason: FromQuery[str] = "",
     cursor: FromQuery[str] = "",
@@ -69,9 +64,8 @@ async def show_broadcast(
     )
     path = f"/broadcasts/{broadcast_id}"
     more = address_of(path, outcome=wanted, reason=reason, cursor=page.next_cursor)
-    return pages.render(
+    return context.render(
         "broadcasts/one.html",
-        context,
         **_shown(broadcast),
         path_of=path,
         counts=counts_of(broadcast.progress),
@@ -89,27 +83,17 @@ async def show_broadcast(
     )
 
 
-@post("/broadcasts/{broadcast_id:uuid}/{action:str}")
-async def change_broadcast(broadcast_id: FromPath[UUID], action: FromPath[str], context: Visitor) -> Redirect:
+@routes.post("/{broadcast_id:uuid}/{action:str}")
+async def change_broadcast(
+    broadcast_id: FromPath[UUID], action: FromPath[str], context: SignedIn
+) -> Redirect:
     """Pause, resume or stop a broadcast. One that has ended does not change."""
     client = context.tidings.broadcasts
     actions = {"pause": client.pause, "resume": client.resume, "stop": client.stop}
     if action not in actions:
         raise NotFoundException
-    try:
-        await actions[action](broadcast_id)
-    except RemoteProblem as refused:
-        if refused.code != ENDED:
-            raise
-    return Redirect(f"/broadcasts/{broadcast_id}", status_code=303)
-
-
-BROADCAST_ROUTES: list[ControllerRouterHandler] = [
-    broadcasts,
-    show_broadcast,
-    change_broadcast,
-    *NEW_BROADCAST_ROUTES,
-]
+    await submit(actions[action](broadcast_id), only={ENDED})
+    return redirect(f"/broadcasts/{broadcast_id}")
 
 
 def _shown(broadcast: Broadcast) -> dict[str, Any]:

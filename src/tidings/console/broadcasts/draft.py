@@ -2,16 +2,15 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta, timezone, tzinfo
 from typing import Any, Final
 
-from tidings.client.http import RemoteProblem
 from tidings.console.broadcasts.words import LATE, LATE_EFFECTS
 from tidings.console.layout import datetimes
 from tidings.console.layout.forms import Form
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import or_none
 from tidings.console.sending.draft import NotificationDraft
 from tidings.console.sending.draft import draft_of as notification_draft
 from tidings.console.variables.typed import JSON, ROOT
@@ -189,7 +188,7 @@ def _filled_in(name: str) -> bool:
 async def _audiences(context: RequestContext) -> tuple[Sequence[Audience], bool]:
     """The audiences to choose from, and whether there are more."""
     if context.may(Scope.USERS_READ):
-        with suppress(RemoteProblem):
-            page = await context.tidings.audiences.find().page(limit=AUDIENCES)
+        page = await or_none(context.tidings.audiences.find().page(limit=AUDIENCES))
+        if page is not None:
             return page.audiences, page.next_cursor is not None
     return (), True

@@ -6,17 +6,15 @@ from http import HTTPStatus
 from typing import Any, Final
 
 import msgspec
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
+from litestar import Response
 
 from tidings.client.http import RemoteProblem
 from tidings.console.broadcasts.draft import STEPS, BroadcastDraft, belongs_to, draft_of, place_of
 from tidings.console.broadcasts.words import LATE, skipped_words, wall_clock
-from tidings.console.layout.forms import Form, form_of, kept_fields
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.forms import Form, kept_fields
+from tidings.console.layout.pages import redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.variables.fields import fields_of
 from tidings.console.variables.previews import Preview, preview_of, unreadable
 from tidings.console.variables.samples import with_examples
@@ -24,16 +22,15 @@ from tidings.contracts.audiences import AudienceCount
 from tidings.contracts.broadcasts import PERSON, BroadcastPlan, NewBroadcastTest
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User
-from tidings.kit.errors import Problem
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
-AnyRequest = Request[Any, Any, Any]
-Visitor = NamedDependency[RequestContext]
-Pager = NamedDependency[Pages]
-
 USED: Final = "idempotency_key_reused"
+NO_ACCESS: Final = (HTTPStatus.UNAUTHORIZED, "missing_scope")
 REQUIRED: Final = "required_category"
 """The error if recipients cannot turn off the category. The person then has to confirm the category."""
+
+routes = Routes("/broadcasts/new")
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,18 +44,18 @@ class Shown:
     tested: str = ""
 
 
-@get("/broadcasts/new")
-async def ask_for_broadcast(request: AnyRequest, context: Visitor, pages: Pager) -> Response[str]:
+@routes.get()
+async def ask_for_broadcast(context: SignedIn) -> Response[str]:
     """The first step, with the values from the address: `audience` and `template`."""
     context.require(Scope.NOTIFICATIONS_WRITE)
-    form = Form({name: [value] for name, value in request.query_params.items()})
-    return await _page(context, pages, await draft_of(context, form), Shown("who"))
+    form = Form.of(context.query)
+    return await _page(context, await draft_of(context, form), Shown("who"))
 
 
-@post("/broadcasts/new", status_code=200)
-async def write_broadcast(request: AnyRequest, context: Visitor, pages: Pager) -> Response[Any]:
+@routes.post()
+async def write_broadcast(context: SignedIn) -> Response[Any]:
     """Go to another step, send a test, or send the broadcast, once for each form."""
-    form = form_of(request)
+    form = context.form
     draft = await draft_of(context, form)
     step = form.text("step") if form.text("step") in STEPS else STEPS[0]
     action, _, wanted = form.text("do").partition(" ")
@@ -68,13 +65,10 @@ async def write_broadcast(request: AnyRequest, context: Visitor, pages: Pager) -
         case "test":
             shown = await _test(context, draft)
         case "send":
-            return await _send(context, pages, draft)
+            return await _send(context, draft)
         case _:
             shown = Shown(step)
-    return await _page(context, pages, draft, shown)
-
-
-NEW_BROADCAST_ROUTES: list[ControllerRouterHandler] = [ask_for_broadcast, write_broadcast]
+    return await _page(context, draft, shown)
 
 
 async def _go(context: RequestContext, draft: BroadcastDraft, wanted: str) -> Shown:
@@ -88,37 +82,34 @@ async def _go(context: RequestContext, draft: BroadcastDraft, wanted: str) -> Sh
 async def _planned(context: RequestContext, draft: BroadcastDraft) -> Shown:
     """The confirmation with the number of recipients, or the step with a value that the API rejects."""
     required = ""
-    try:
-        try:
-            plan = await context.tidings.broadcasts.plan(draft.request(confirm_required=False))
-        except RemoteProblem as refused:
-            if refused.code != REQUIRED:
-                raise
-            required = draft.content.template.category if draft.content.template else ""
-            plan = await context.tidings.broadcasts.plan(draft.request(confirm_required=True))
-    except RemoteProblem as refused:
-        return _refused(refused)
-    return Shown("check", plan=plan, required=required)
+    plan = await submit(
+        context.tidings.broadcasts.plan(draft.request(confirm_required=False)), unless=NO_ACCESS
+    )
+    if isinstance(plan, Rejection) and plan.code == REQUIRED:
+        required = draft.content.template.category if draft.content.template else ""
+        plan = await submit(
+            context.tidings.broadcasts.plan(draft.request(confirm_required=True)), unless=NO_ACCESS
+        )
+    return _rejected(plan) if isinstance(plan, Rejection) else Shown("check", plan=plan, required=required)
 
 
-async def _send(context: RequestContext, pages: Pages, draft: BroadcastDraft) -> Response[Any]:
+async def _send(context: RequestContext, draft: BroadcastDraft) -> Response[Any]:
     shown = await _go(context, draft, "check")
     if shown.plan is None:
-        return await _page(context, pages, draft, shown)
-    try:
-        wanted = draft.request(confirm_required=bool(draft.form.text("sure")))
-        sent = await context.tidings.broadcasts.send(wanted)
-    except RemoteProblem as refused:
-        if refused.code == USED:
-            draft = replace(draft, content=replace(draft.content, key=str(new_id())))
-            message = "This form has already sent a broadcast. If you send this one too, people get both."
-            shown = replace(shown, faults={"": message})
-        elif refused.code == REQUIRED:
-            shown = replace(shown, faults={"sure": "Confirm this first"})
-        else:
-            shown = _refused(refused)
-        return await _page(context, pages, draft, shown)
-    return Redirect(f"/broadcasts/{sent.id}", status_code=303)
+        return await _page(context, draft, shown)
+    wanted = draft.request(confirm_required=bool(draft.form.text("sure")))
+    sent = await submit(context.tidings.broadcasts.send(wanted), unless=NO_ACCESS)
+    if not isinstance(sent, Rejection):
+        return redirect(f"/broadcasts/{sent.id}")
+    if sent.code == USED:
+        draft = replace(draft, content=replace(draft.content, key=str(new_id())))
+        fault = "This form has already sent a broadcast. If you send this one too, people get both."
+        shown = replace(shown, faults={"": fault})
+    elif sent.code == REQUIRED:
+        shown = replace(shown, faults={"sure": "Confirm this first"})
+    else:
+        shown = _rejected(sent)
+    return await _page(context, draft, shown)
 
 
 async def _test(context: RequestContext, draft: BroadcastDraft) -> Shown:
@@ -133,38 +124,33 @@ async def _test(context: RequestContext, draft: BroadcastDraft) -> Shown:
     test = NewBroadcastTest(
         notification=draft.notification(), to=address, user_id=str(person.id) if person else None
     )
-    try:
-        accepted = await context.tidings.broadcasts.test(test)
-    except RemoteProblem as refused:
-        return Shown("what", {**_refused(refused).faults, "user": refused.problem.detail})
+    accepted = await submit(context.tidings.broadcasts.test(test), unless=NO_ACCESS)
+    if isinstance(accepted, Rejection):
+        return Shown("what", {**_rejected(accepted).faults, "user": accepted.detail})
     return Shown("what", tested=str(accepted.id))
 
 
-def _refused(refused: RemoteProblem) -> Shown:
+def _rejected(rejection: Rejection) -> Shown:
     """The first step that has an error, with the errors by field."""
-    problem: Problem = refused.problem
-    if problem.status == HTTPStatus.UNAUTHORIZED or refused.code == "missing_scope":
-        raise refused
-    found = [(*place_of(one.field), one.message) for one in problem.errors]
+    found = [(*place_of(one.field), one.message) for one in rejection.errors]
     step = min((one for one, _, _ in found), key=STEPS.index, default="check")
-    return Shown(step, {name: message for _, name, message in found} or {"": problem.detail})
+    return Shown(step, {name: message for _, name, message in found} or {"": rejection.detail})
 
 
-async def _page(context: RequestContext, pages: Pages, draft: BroadcastDraft, shown: Shown) -> Response[str]:
+async def _page(context: RequestContext, draft: BroadcastDraft, shown: Shown) -> Response[str]:
     content, form, step = draft.content, draft.form, shown.step
     hidden = [(name, value) for name, value in kept_fields(form) if not belongs_to(name, step)]
     seen = shown.faults or (content.faults if step == "what" else {})
     reader = await _reader(context, draft) if step in {"what", "check"} else None
     preview = await _preview(context, draft, reader) if step in {"what", "check"} else None
-    return pages.render(
+    return context.render(
         "broadcasts/new.html",
-        context,
         status=422 if shown.faults else 200,
         shown=shown,
         step=step,
         draft=draft,
         content=content,
-        typed={name: form.text(name) for name in form.fields},
+        typed=form.typed(),
         hidden=hidden,
         faults=seen,
         lates=[(late.value, words) for late, words in LATE.items()],
@@ -221,6 +207,5 @@ async def _people(context: RequestContext, form: Form) -> AudienceCount | None:
     """The number of people in the chosen audience."""
     audience = form.text("audience").strip()
     if audience and context.may(Scope.USERS_READ):
-        with suppress(RemoteProblem):
-            return await context.tidings.audiences.count(audience)
+        return await or_none(context.tidings.audiences.count(audience))
     return None

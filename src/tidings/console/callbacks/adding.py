@@ -1,52 +1,46 @@
 """Adds an endpoint, whose secret is shown once."""
 
-from typing import Any, Final
+from typing import Final
 
 import msgspec
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
+from litestar import Response
 
-from tidings.client.http import RemoteProblem
-from tidings.console.layout.forms import Form, form_of
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.forms import Form
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.callbacks import EventType, NewCallbackEndpoint
 from tidings.contracts.codes import Channel
 from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import Scope
-
-AnyRequest = Request[Any, Any, Any]
+from tidings.kit.http.routes import Routes
 
 EVENTS: Final = [event.value for event in EventType if event not in {EventType.EVERY, EventType.TEST}]
 MOST_KEYS: Final = 200
 
+routes = Routes("/callbacks/new")
 
-@get("/callbacks/new")
-async def ask(context: NamedDependency[RequestContext], pages: NamedDependency[Pages]) -> Response[str]:
+
+@routes.get()
+async def ask(context: SignedIn) -> Response[str]:
     """The form for a new endpoint."""
     context.require(Scope.CALLBACKS_WRITE)
-    return await _form(context, pages, Form({}))
+    return await _form(context, Form({}))
 
 
-@post("/callbacks/new")
-async def add(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[str]:
+@routes.post()
+async def add(context: SignedIn) -> Response[str]:
     """Add the endpoint, and show its secret. No other page shows the secret."""
-    form = form_of(request)
+    form = context.form
     try:
         asked = msgspec.convert(_asked(form), NewCallbackEndpoint)
     except msgspec.ValidationError:
-        message = "This is not a URL, such as https://shop.example.com/tidings."
-        return await _form(context, pages, form, fault=message)
-    try:
-        added = await context.tidings.callbacks.create(asked)
-    except RemoteProblem as refused:
-        if not refused.errors:
-            return await _form(context, pages, form, fault=refused.problem.detail)
-        return await _form(context, pages, form, fault=" ".join(one.message for one in refused.errors))
-    return pages.render("callbacks/added.html", context, endpoint=added)
+        fault = "This is not a URL, such as https://shop.example.com/tidings."
+        return await _form(context, form, fault=fault)
+    added = await submit(context.tidings.callbacks.create(asked))
+    if isinstance(added, Rejection):
+        fault = " ".join(one.message for one in added.errors) or added.detail
+        return await _form(context, form, fault=fault)
+    return context.render("callbacks/added.html", endpoint=added)
 
 
 def _asked(form: Form) -> dict[str, object]:
@@ -59,10 +53,9 @@ def _asked(form: Form) -> dict[str, object]:
     return asked | ({"owner": owner} if (owner := form.text("owner")) else {})
 
 
-async def _form(context: RequestContext, pages: Pages, form: Form, *, fault: str = "") -> Response[str]:
-    return pages.render(
+async def _form(context: RequestContext, form: Form, *, fault: str = "") -> Response[str]:
+    return context.render(
         "callbacks/new.html",
-        context,
         status=422 if fault else 200,
         typed={name: form.text(name) for name in ("url", "description", "owner")},
         chosen=[*form.texts("events"), *form.texts("channels")],
@@ -79,6 +72,3 @@ async def _keys(context: RequestContext) -> list[ApiKey]:
         return []
     page = await context.tidings.api_keys.find().page(limit=MOST_KEYS)
     return [key for key in page.api_keys if key.revoked_at is None]
-
-
-ADDING_ROUTES: list[ControllerRouterHandler] = [ask, add]

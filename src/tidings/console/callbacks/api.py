@@ -7,15 +7,12 @@ from typing import Any
 from uuid import UUID
 
 import msgspec
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.console.callbacks.adding import ADDING_ROUTES
 from tidings.console.callbacks.words import (
     DELIVERY_MARKS,
     answer,
@@ -27,78 +24,70 @@ from tidings.console.callbacks.words import (
     undone,
 )
 from tidings.console.layout import datetimes
-from tidings.console.layout.forms import form_of, whole_number
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.forms import whole_number
+from tidings.console.layout.pages import redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.contracts.callbacks import CallbackDelivery, CallbackEndpoint, CallbackTest, DeliveryStatus
 from tidings.contracts.scopes import Scope
+from tidings.kit.http.routes import Routes
 
-AnyRequest = Request[Any, Any, Any]
-Using = NamedDependency[Pages]
-Asking = NamedDependency[RequestContext]
+routes = Routes("/callbacks")
 
 
-@get("/callbacks")
-async def endpoints(request: AnyRequest, context: Asking, pages: Using) -> Response[str]:
+@routes.get()
+async def endpoints(context: SignedIn) -> Response[str]:
     """All endpoints that the person may see."""
-    page = await context.tidings.callbacks.find().page(cursor=request.query_params.get("cursor"))
-    return pages.render(
+    page = await context.tidings.callbacks.find().page(cursor=context.query.get("cursor"))
+    return context.render(
         "callbacks/endpoints.html",
-        context,
         answer=answer(page.endpoints),
         endpoints=[{"of": one, "mark": mark_of_endpoint(one)._asdict()} for one in page.endpoints],
         older=page.next_cursor and f"/callbacks?cursor={page.next_cursor}",
     )
 
 
-@get("/callbacks/{endpoint_id:str}")
-async def endpoint(
-    endpoint_id: FromPath[str], request: AnyRequest, context: Asking, pages: Using
-) -> Response[str]:
+@routes.get("/{endpoint_id:str}")
+async def endpoint(endpoint_id: FromPath[str], context: SignedIn) -> Response[str]:
     """One endpoint, with the events sent to it."""
-    return await _endpoint_page(_id(endpoint_id), request, context, pages)
+    return await _endpoint_page(_id(endpoint_id), context)
 
 
-@post("/callbacks/{endpoint_id:str}/test")
-async def post_test(
-    endpoint_id: FromPath[str], request: AnyRequest, context: Asking, pages: Using
-) -> Response[str]:
+@routes.post("/{endpoint_id:str}/test")
+async def post_test(endpoint_id: FromPath[str], context: SignedIn) -> Response[str]:
     """Send a test event, and show the response. The response is not stored, so this page contains it."""
     its_id = _id(endpoint_id)
     tested = await context.tidings.callbacks.test(its_id)
-    return await _endpoint_page(its_id, request, context, pages, tested=tested)
+    return await _endpoint_page(its_id, context, tested=tested)
 
 
-@post("/callbacks/{endpoint_id:str}/resume")
-async def resume(endpoint_id: FromPath[str], context: Asking) -> Redirect:
+@routes.post("/{endpoint_id:str}/resume")
+async def resume(endpoint_id: FromPath[str], context: SignedIn) -> Redirect:
     """End the suspension of an endpoint."""
     await context.tidings.callbacks.resume(_id(endpoint_id))
-    return Redirect(f"/callbacks/{endpoint_id}", status_code=303)
+    return redirect(f"/callbacks/{endpoint_id}")
 
 
-@post("/callbacks/{endpoint_id:str}/recover")
-async def recover(
-    endpoint_id: FromPath[str], request: AnyRequest, context: Asking, pages: Using
-) -> Response[Any]:
+@routes.post("/{endpoint_id:str}/recover")
+async def recover(endpoint_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Send failed and missed events again: 5,000 at a time, until the page has requested all of them."""
-    its_id, form = _id(endpoint_id), form_of(request)
+    its_id, form = _id(endpoint_id), context.form
     since = _since(form.text("since"), context)
     if isinstance(since, str):
-        return await _endpoint_page(its_id, request, context, pages, fault=since, status=422)
+        return await _endpoint_page(its_id, context, fault=since, status=422)
     if since is None:
         since = (await context.tidings.callbacks.read(its_id)).created_at
     recovered = await context.tidings.callbacks.recover(its_id, since=since)
     count = (form.number("count") or 0) + recovered.recovered
     if recovered.more:
-        return pages.render(
-            "callbacks/recovering.html", context, endpoint_id=its_id, since=since.isoformat(), count=count
+        return context.render(
+            "callbacks/recovering.html", endpoint_id=its_id, since=since.isoformat(), count=count
         )
-    return Redirect(f"/callbacks/{its_id}", query_params={"again": str(count)}, status_code=303)
+    return redirect(f"/callbacks/{its_id}?again={count}")
 
 
-@get("/callbacks/{endpoint_id:str}/{delivery_id:str}")
+@routes.get("/{endpoint_id:str}/{delivery_id:str}")
 async def delivery(
-    endpoint_id: FromPath[str], delivery_id: FromPath[str], context: Asking, pages: Using
+    endpoint_id: FromPath[str], delivery_id: FromPath[str], context: SignedIn
 ) -> Response[str]:
     """One event: its body, and the response to each attempt."""
     its_id, callbacks = _id(endpoint_id), context.tidings.callbacks
@@ -106,9 +95,8 @@ async def delivery(
         callbacks.delivery(its_id, _id(delivery_id)),
         callbacks.read(its_id),
     )
-    return pages.render(
+    return context.render(
         "callbacks/delivery.html",
-        context,
         one=found,
         body=msgspec.json.format(msgspec.json.encode(found.body), indent=2).decode(),
         mark=mark_of_delivery(found)._asdict(),
@@ -117,11 +105,11 @@ async def delivery(
     )
 
 
-@post("/callbacks/{endpoint_id:str}/{delivery_id:str}/resend")
-async def resend(endpoint_id: FromPath[str], delivery_id: FromPath[str], context: Asking) -> Redirect:
+@routes.post("/{endpoint_id:str}/{delivery_id:str}/resend")
+async def resend(endpoint_id: FromPath[str], delivery_id: FromPath[str], context: SignedIn) -> Redirect:
     """Send one event again."""
     await context.tidings.callbacks.resend(_id(endpoint_id), _id(delivery_id))
-    return Redirect(f"/callbacks/{endpoint_id}/{delivery_id}", status_code=303)
+    return redirect(f"/callbacks/{endpoint_id}/{delivery_id}")
 
 
 async def _name_of_key(context: RequestContext, key_id: str) -> str:
@@ -134,16 +122,14 @@ async def _name_of_key(context: RequestContext, key_id: str) -> str:
 
 async def _endpoint_page(
     its_id: UUID,
-    request: AnyRequest,
     context: RequestContext,
-    pages: Pages,
     *,
     tested: CallbackTest | None = None,
     fault: str = "",
     status: int = 200,
 ) -> Response[str]:
-    asked, callbacks = request.query_params, context.tidings.callbacks
-    typed = (form_of(request).text("since") or asked.get("since", "")).strip()
+    asked, callbacks = context.query, context.tidings.callbacks
+    typed = (context.form.text("since") or asked.get("since", "")).strip()
     since = _since(typed, context)
     state = asked.get("status", "")
     chosen = DeliveryStatus(state) if state in set(DeliveryStatus) else None
@@ -153,9 +139,8 @@ async def _endpoint_page(
         callbacks.deliveries(its_id, status=chosen).page(cursor=asked.get("cursor")),
     )
     again = whole_number(asked.get("again", ""))
-    return pages.render(
+    return context.render(
         "callbacks/endpoint.html",
-        context,
         owner=await _name_of_key(context, found.owner),
         status=status,
         endpoint=found,
@@ -202,15 +187,3 @@ def _id(text: str) -> UUID:
         return UUID(text)
     except ValueError as error:
         raise NotFoundException from error
-
-
-CALLBACK_PAGES: list[ControllerRouterHandler] = [
-    endpoints,
-    *ADDING_ROUTES,
-    endpoint,
-    post_test,
-    resume,
-    recover,
-    delivery,
-    resend,
-]

@@ -3,120 +3,91 @@
 from http import HTTPStatus
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath, FromQuery
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
 from tidings.console.layout.choices import senders_of
-from tidings.console.layout.forms import Form, form_of, is_outdated, state_of, without_id
-from tidings.console.layout.pages import Pages, address_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.forms import Form, is_outdated, state_of, without_id
+from tidings.console.layout.pages import address_of, redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.templates.languages import KNOWN, language_code, language_name
 from tidings.contracts.base import slug_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, CategoryWords, NewCategory
-
-AnyRequest = Request[Any, Any, Any]
-Visitor = NamedDependency[RequestContext]
-Pager = NamedDependency[Pages]
+from tidings.kit.http.routes import Routes
 
 TRANSLATED: Final = ("language", "translated_name", "translated_description")
-REFUSED: Final = {HTTPStatus.FORBIDDEN, HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY}
+INVALID: Final = {HTTPStatus.FORBIDDEN, HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY}
 OUTDATED: Final = (
     "A colleague changed this category after you opened it. Your text is still here. "
     "To replace the other changes, save again"
 )
 
+routes = Routes()
 
-@get("/categories")
-async def categories(context: Visitor, pages: Pager, cursor: FromQuery[str] = "") -> Response[str]:
+
+@routes.get("/categories")
+async def categories(context: SignedIn, cursor: FromQuery[str] = "") -> Response[str]:
     """The kinds of notification that people can turn off."""
     page = await context.tidings.categories.find().page(cursor=cursor or None)
     more = page.next_cursor and address_of("/categories", cursor=page.next_cursor)
     found = [{"category": one, "off": _off(one)} for one in page.categories]
-    return pages.render("categories/list.html", context, found=found, more=more)
+    return context.render("categories/list.html", found=found, more=more)
 
 
-@get("/new-category")
-async def ask_for_category(context: Visitor, pages: Pager) -> Response[str]:
+@routes.get("/new-category")
+async def ask_for_category(context: SignedIn) -> Response[str]:
     """The form for a new category."""
     context.require(Scope.USERS_WRITE)
-    return await _form(context, pages, Form({"on": [*Channel]}))
+    return await _form(context, Form({"on": [*Channel]}))
 
 
-@post("/new-category", status_code=200)
-async def add_category(request: AnyRequest, context: Visitor, pages: Pager) -> Response[Any]:
+@routes.post("/new-category")
+async def add_category(context: SignedIn) -> Response[Any]:
     """Add a category, but never replace one."""
-    form = form_of(request)
+    form = context.form
     category_id = slug_of(form.text("id") or form.text("name"))
     if category_id is None:
-        return await _form(context, pages, form, faults=without_id(form.text("name")))
-    if await _found(context, category_id):
-        message = f"There is already a category with the ID {category_id}"
-        return await _form(context, pages, form, faults={"id": message})
-    return await _saved(category_id, form, context, pages)
+        return await _form(context, form, faults=without_id(form.text("name")))
+    if await or_none(context.tidings.categories.read(category_id), only={"unknown_category"}):
+        fault = f"There is already a category with the ID {category_id}"
+        return await _form(context, form, faults={"id": fault})
+    return await _saved(category_id, form, context)
 
 
-@get("/categories/{category_id:str}")
+@routes.get("/categories/{category_id:str}")
 async def show_category(
-    category_id: FromPath[str], context: Visitor, pages: Pager, saved: FromQuery[str] = ""
+    category_id: FromPath[str], context: SignedIn, saved: FromQuery[str] = ""
 ) -> Response[str]:
     """A category, with a form to change it."""
     category = await context.tidings.categories.read(category_id)
-    return await _form(context, pages, _typed(category), category=category, saved=bool(saved))
+    return await _form(context, _typed(category), category=category, saved=bool(saved))
 
 
-@post("/categories/{category_id:str}", status_code=200)
-async def save_category(
-    category_id: FromPath[str], request: AnyRequest, context: Visitor, pages: Pager
-) -> Response[Any]:
+@routes.post("/categories/{category_id:str}")
+async def save_category(category_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Change a category."""
-    category, form = await context.tidings.categories.read(category_id), form_of(request)
+    category, form = await context.tidings.categories.read(category_id), context.form
     if is_outdated(form, category):
-        return await _form(context, pages, form, category=category, faults={"": OUTDATED})
-    return await _saved(category_id, form, context, pages, category=category)
+        return await _form(context, form, category=category, faults={"": OUTDATED})
+    return await _saved(category_id, form, context, category=category)
 
 
-@post("/categories/{category_id:str}/delete", status_code=200)
-async def delete_category(category_id: FromPath[str], context: Visitor, pages: Pager) -> Response[Any]:
+@routes.post("/categories/{category_id:str}/delete")
+async def delete_category(category_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Delete a category, unless it is built in or an API key uses it."""
-    try:
-        await context.tidings.categories.delete(category_id)
-    except RemoteProblem as refused:
-        if refused.problem.status != HTTPStatus.CONFLICT:
-            raise
+    deleted = await submit(context.tidings.categories.delete(category_id), only={HTTPStatus.CONFLICT})
+    if isinstance(deleted, Rejection):
         category = await context.tidings.categories.read(category_id)
-        faults = {"delete": refused.problem.detail}
-        return await _form(context, pages, _typed(category), category=category, faults=faults)
-    return Redirect("/categories", status_code=303)
-
-
-CATEGORY_PAGES: list[ControllerRouterHandler] = [
-    categories,
-    ask_for_category,
-    add_category,
-    show_category,
-    save_category,
-    delete_category,
-]
-
-
-async def _found(context: RequestContext, category_id: str) -> bool:
-    try:
-        await context.tidings.categories.read(category_id)
-    except RemoteProblem as refused:
-        if refused.code != "unknown_category":
-            raise
-        return False
-    return True
+        faults = {"delete": deleted.detail}
+        return await _form(context, _typed(category), category=category, faults=faults)
+    return redirect("/categories")
 
 
 async def _saved(
-    category_id: str, form: Form, context: RequestContext, pages: Pages, *, category: Category | None = None
+    category_id: str, form: Form, context: RequestContext, *, category: Category | None = None
 ) -> Response[Any]:
     faults = {}
     translations = {}
@@ -129,7 +100,7 @@ async def _saved(
         else:
             translations[code] = {"name": name, "description": description}
     if faults:
-        return await _form(context, pages, form, category=category, faults=faults)
+        return await _form(context, form, category=category, faults=faults)
     typed: dict[str, Any] = {
         "name": form.text("name").strip(),
         "description": form.text("description").strip(),
@@ -138,16 +109,11 @@ async def _saved(
         "sender": form.text("sender") or None,
         **{channel: channel in form.texts("on") for channel in Channel},
     }
-    try:
-        # The API checks the values, so that a form that was not filled in gets the same messages.
-        await context.tidings.categories.put(category_id, _unchecked(typed))
-    except RemoteProblem as refused:
-        if refused.problem.status not in REFUSED:
-            raise
-        faults = {_field(one.field): one.message for one in refused.errors}
-        faults = faults or {"": refused.problem.detail}
-        return await _form(context, pages, form, category=category, faults=faults)
-    return Redirect(f"/categories/{category_id}?saved=yes", status_code=303)
+    # The API checks the values, so that a form that was not filled in gets the same messages.
+    saved = await submit(context.tidings.categories.put(category_id, _unchecked(typed)), only=INVALID)
+    if isinstance(saved, Rejection):
+        return await _form(context, form, category=category, faults=saved.faults(_field))
+    return redirect(f"/categories/{category_id}?saved=yes")
 
 
 def _unchecked(typed: dict[str, Any]) -> NewCategory:
@@ -157,7 +123,7 @@ def _unchecked(typed: dict[str, Any]) -> NewCategory:
 
 def _field(path: str) -> str:
     """The field of the form for a field of the request."""
-    name = path.removeprefix("$.").partition(".")[0].partition("[")[0]
+    name = path.partition(".")[0].partition("[")[0]
     return "on" if name in set(Channel) else name
 
 
@@ -191,16 +157,14 @@ def _off(category: Category) -> list[Channel]:
 
 async def _form(
     context: RequestContext,
-    pages: Pages,
     typed: Form,
     *,
     category: Category | None = None,
     faults: dict[str, str] | None = None,
     saved: bool = False,
 ) -> Response[str]:
-    return pages.render(
+    return context.render(
         "categories/one.html",
-        context,
         status=422 if faults else 200,
         category=category,
         seen=state_of(category) if category else "",

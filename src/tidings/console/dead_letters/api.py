@@ -3,24 +3,18 @@
 import asyncio
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
+from litestar import Response
 
 from tidings.console.dead_letters.causes import causes_of
 from tidings.console.dead_letters.filters import Chosen, chosen_by
-from tidings.console.dead_letters.one import LETTER_ROUTES
-from tidings.console.dead_letters.replays import REPLAY_ROUTES, Terms, plan_of
+from tidings.console.dead_letters.replays import Terms, plan_of
 from tidings.console.dead_letters.words import CAUSES, cause_of
-from tidings.console.layout.forms import form_of
-from tidings.console.layout.pages import Pages, address_of
+from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import names_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.contracts.codes import Channel
 from tidings.contracts.dead_letters import NewReplayJob, ReplayState
-
-AnyRequest = Request[Any, Any, Any]
+from tidings.kit.http.routes import Routes
 
 GROUPS: Final = 50
 LETTERS: Final = 50
@@ -28,16 +22,16 @@ WRITE: Final = "dead-letters:write"
 WORD: Final = "discard"
 """The word to type before anything is deleted."""
 
+routes = Routes("/dead-letters")
 
-@get("/dead-letters")
-async def dead_letters(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[str]:
+
+@routes.get()
+async def dead_letters(context: SignedIn) -> Response[str]:
     """The dead letters that match the address, and what a replay of all of them would do."""
-    asked = request.query_params
+    asked = context.query
     chosen = await chosen_by(context, asked)
     if chosen.fault:
-        return _page(pages, context, chosen, status=422)
+        return _page(context, chosen, status=422)
     each = asked.get("view", "each" if chosen.wanted.group else "causes") == "each"
     letters = context.tidings.dead_letters
     groups, page, plan, jobs = await asyncio.gather(
@@ -49,7 +43,6 @@ async def dead_letters(
     shown = [letter.user_id for letter in page.dead_letters if letter.user_id] if page else []
     running = [job for job in jobs.replays if job.state is ReplayState.RUNNING]
     return _page(
-        pages,
         context,
         chosen,
         groups=groups,
@@ -63,47 +56,38 @@ async def dead_letters(
     )
 
 
-@post("/dead-letters", status_code=200)
-async def filter_dead_letters(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.post()
+async def filter_dead_letters(context: SignedIn) -> Response[Any]:
     """Open the list with the filter of a form. The address then names a person by their id."""
-    form = form_of(request)
-    chosen = await chosen_by(context, {name: form.text(name) for name in form.fields})
+    form = context.form
+    chosen = await chosen_by(context, form.typed())
     if chosen.fault:
-        return _page(pages, context, chosen, status=422)
-    return Redirect(address_of("/dead-letters", **chosen.typed, view=form.text("view")), status_code=303)
+        return _page(context, chosen, status=422)
+    return redirect(address_of("/dead-letters", **chosen.typed, view=form.text("view")))
 
 
-@get("/dead-letters/discard")
-async def ask_before_discarding(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[str]:
+@routes.get("/discard")
+async def ask_before_discarding(context: SignedIn) -> Response[str]:
     """Ask for confirmation, with the number of dead letters that would be deleted."""
-    chosen = (await chosen_by(context, request.query_params)).frozen
-    return await _discard_page(pages, context, chosen)
+    chosen = (await chosen_by(context, context.query)).frozen
+    return await _discard_page(context, chosen)
 
 
-@post("/dead-letters/discard")
-async def discard(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.post("/discard")
+async def discard(context: SignedIn) -> Response[Any]:
     """Delete all matching dead letters, if the word was typed."""
-    form = form_of(request)
-    chosen = (await chosen_by(context, {name: form.text(name) for name in form.fields})).frozen
+    form = context.form
+    chosen = (await chosen_by(context, form.typed())).frozen
     if chosen.fault or form.text("word").strip().lower() != WORD:
-        return await _discard_page(pages, context, chosen, fault=chosen.fault or f"Type “{WORD}” to confirm.")
+        return await _discard_page(context, chosen, fault=chosen.fault or f"Type “{WORD}” to confirm.")
     gone = await context.tidings.dead_letters.discard(chosen.wanted)
-    return Redirect("/dead-letters", query_params={"discarded": str(gone.discarded)}, status_code=303)
+    return redirect(f"/dead-letters?discarded={gone.discarded}")
 
 
-async def _discard_page(
-    pages: Pages, context: RequestContext, chosen: Chosen, fault: str = ""
-) -> Response[str]:
+async def _discard_page(context: RequestContext, chosen: Chosen, fault: str = "") -> Response[str]:
     plan = await context.tidings.dead_letters.plan(NewReplayJob(filter=chosen.wanted))
-    return pages.render(
+    return context.render(
         "dead_letters/discard.html",
-        context,
         status=422 if fault else 200,
         chosen=chosen,
         count=plan.matched,
@@ -113,16 +97,14 @@ async def _discard_page(
 
 
 def _page(
-    pages: Pages,
     context: RequestContext,
     chosen: Chosen,
     *,
     status: int = 200,
     **values: Any,  # noqa: ANN401 - what a template shows
 ) -> Response[str]:
-    return pages.render(
+    return context.render(
         "dead_letters/dead_letters.html",
-        context,
         status=status,
         chosen=chosen,
         reasons=[str(reason) for reason in CAUSES],
@@ -134,13 +116,3 @@ def _page(
 
 async def _nothing() -> None:
     """Takes the place of a request whose result the page does not show."""
-
-
-DEAD_LETTER_ROUTES: list[ControllerRouterHandler] = [
-    dead_letters,
-    filter_dead_letters,
-    ask_before_discarding,
-    discard,
-    *REPLAY_ROUTES,
-    *LETTER_ROUTES,
-]

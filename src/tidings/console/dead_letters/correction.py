@@ -104,7 +104,7 @@ async def typed_into(
     if made_of is None or chosen is None:
         return before
     channel = before.message.channel
-    typed = turned({field: form.text(field) for field in form.fields}, form.text("do"))
+    typed = turned(form.typed(), form.text("do"))
     shape = shape_of(made_of.value, channel, before.variables)
     variables, faults = values_of(shape, typed)
     declared = (made_of.value.schema or {}).get("properties", {})

@@ -6,13 +6,10 @@ from dataclasses import replace
 from typing import Any, Final
 from uuid import UUID
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
 from tidings.console.dead_letters.correction import (
     DeadLetterCorrection,
     differences,
@@ -22,59 +19,52 @@ from tidings.console.dead_letters.correction import (
 )
 from tidings.console.dead_letters.inline import rewritten, written
 from tidings.console.dead_letters.words import cause_of
-from tidings.console.layout.forms import Form, form_of
-from tidings.console.layout.pages import Pages
+from tidings.console.layout.forms import Form
+from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import people_with
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.variables.fields import by_field, fields_of
 from tidings.console.variables.previews import Preview, preview_of, unreadable
 from tidings.console.variables.typed import as_json
 from tidings.contracts.dead_letters import DeadLetterDetail, DeadLetterPatch
 from tidings.contracts.secrets import HIDDEN, hidden
 from tidings.contracts.users import ADDRESS_FIELDS, User
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
-
-AnyRequest = Request[Any, Any, Any]
 
 CHANGED: Final = "dead_letter_changed"
 REPLAYED: Final = "already_replayed"
 
+routes = Routes("/dead-letters/{letter_id:uuid}")
 
-@get("/dead-letters/{letter_id:uuid}")
-async def dead_letter(
-    letter_id: FromPath[UUID],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[str]:
+
+@routes.get()
+async def dead_letter(letter_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """The failure and its reason, beside a preview of the replay."""
     letter = await context.tidings.dead_letters.read(letter_id)
     correction = await opened(context, letter)
-    return await _page(pages, context, letter, correction, saved="saved" in request.query_params)
+    return await _page(context, letter, correction, saved="saved" in context.query)
 
 
-@post("/dead-letters/{letter_id:uuid}")
-async def correct(
-    letter_id: FromPath[UUID],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[Any]:
+@routes.post()
+async def correct(letter_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Show a preview of the typed values; or save them; or save them and replay the dead letter."""
-    form, letter = form_of(request), await context.tidings.dead_letters.read(letter_id)
+    form, letter = context.form, await context.tidings.dead_letters.read(letter_id)
     if written(letter, context.zone) is not None:
-        return await _rewrite(pages, context, letter, form)
+        return await _rewrite(context, letter, form)
     correction, do = await typed_into(context, letter, form), form.text("do")
     if correction is None or do not in {"save", "replay"}:
-        return await _page(pages, context, letter, correction, form=form)
+        return await _page(context, letter, correction, form=form)
     if correction.faults:
-        return await _page(pages, context, letter, correction, form=form, faults=correction.faults)
+        return await _page(context, letter, correction, form=form, faults=correction.faults)
     try:
-        return await _carried_out(context, letter_id, form, patch_of(letter, correction, context.zone))
+        done = await submit(
+            _carried_out(context, letter_id, form, patch_of(letter, correction, context.zone))
+        )
     except ValueError as error:
-        return await _page(pages, context, letter, correction, form=form, faults={"expires": str(error)})
-    except RemoteProblem as refused:
-        return await _refused(pages, context, letter, correction, form=form, refused=refused)
+        return await _page(context, letter, correction, form=form, faults={"expires": str(error)})
+    return await _rejected(context, letter_id, correction, done) if isinstance(done, Rejection) else done
 
 
 async def _carried_out(
@@ -84,53 +74,44 @@ async def _carried_out(
     if patch is not None:
         await context.tidings.dead_letters.edit(letter_id, patch)
     if form.text("do") == "save":
-        return Redirect(f"/dead-letters/{letter_id}?saved=yes", status_code=303)
+        return redirect(f"/dead-letters/{letter_id}?saved=yes")
     again, key = bool(form.text("again")), form.text("key") or None
     moved = bool(form.text("to_current_address"))
     made = await context.tidings.dead_letters.replay(
         letter_id, again=again, to_current_address=moved, key=key
     )
-    return Redirect(f"/notifications/{made.notification_id}", status_code=303)
+    return redirect(f"/notifications/{made.notification_id}")
 
 
-async def _rewrite(
-    pages: Pages, context: RequestContext, letter: DeadLetterDetail, form: Form
-) -> Response[Any]:
+async def _rewrite(context: RequestContext, letter: DeadLetterDetail, form: Form) -> Response[Any]:
     """Do the same as `correct` for a dead letter without a template."""
     try:
-        return await _carried_out(context, letter.id, form, rewritten(letter, form, context.zone))
+        done = await submit(_carried_out(context, letter.id, form, rewritten(letter, form, context.zone)))
     except ValueError as error:
-        return await _page(pages, context, letter, None, form=form, faults={"expires": str(error)})
-    except RemoteProblem as refused:
-        letter = await context.tidings.dead_letters.read(letter.id)
-        if refused.code == CHANGED:
-            return await _page(pages, context, letter, None, form=form, changed=True)
-        return await _page(pages, context, letter, None, form=form, fault=refused.problem.detail)
+        return await _page(context, letter, None, form=form, faults={"expires": str(error)})
+    if not isinstance(done, Rejection):
+        return done
+    letter = await context.tidings.dead_letters.read(letter.id)
+    if done.code == CHANGED:
+        return await _page(context, letter, None, form=form, changed=True)
+    return await _page(context, letter, None, form=form, fault=done.detail)
 
 
-async def _refused(
-    pages: Pages,
-    context: RequestContext,
-    letter: DeadLetterDetail,
-    correction: DeadLetterCorrection,
-    *,
-    form: Form,
-    refused: RemoteProblem,
+async def _rejected(
+    context: RequestContext, letter_id: UUID, correction: DeadLetterCorrection, rejection: Rejection
 ) -> Response[str]:
     """The form with its errors. If someone else has saved changes meanwhile, it shows them too."""
-    letter = await context.tidings.dead_letters.read(letter.id)
-    if refused.code == CHANGED:
-        theirs = differences(letter, correction)
-        correction = replace(correction, revision=letter.revision)
-        return await _page(pages, context, letter, correction, form=form, theirs=theirs, changed=True)
-    faults = by_field(refused.errors)
-    fault = "" if any(name in faults for name in correction.typed) else refused.problem.detail
+    letter, form = await context.tidings.dead_letters.read(letter_id), context.form
     correction = replace(correction, revision=letter.revision)
-    return await _page(pages, context, letter, correction, form=form, faults=faults, fault=fault)
+    if rejection.code == CHANGED:
+        theirs = differences(letter, correction)
+        return await _page(context, letter, correction, form=form, theirs=theirs, changed=True)
+    faults = by_field(rejection.errors)
+    fault = "" if any(name in faults for name in correction.typed) else rejection.detail
+    return await _page(context, letter, correction, form=form, faults=faults, fault=fault)
 
 
 async def _page(
-    pages: Pages,
     context: RequestContext,
     letter: DeadLetterDetail,
     correction: DeadLetterCorrection | None,
@@ -148,9 +129,8 @@ async def _page(
     used = next((step.address for step in reversed(letter.attempts) if step.address), None)
     known = faults or (correction.faults if correction and form else {})
     wrong = faults or values.get("fault") or values.get("changed")
-    return pages.render(
+    return context.render(
         "dead_letters/dead_letter.html",
-        context,
         status=422 if wrong else 200,
         letter=letter,
         recipient=(person and person.name) or used or (person and person.external_id),
@@ -217,6 +197,3 @@ async def _original(context: RequestContext, letter: DeadLetterDetail, form: For
         version=message.template_version,
         locale=message.locale,
     )
-
-
-LETTER_ROUTES: list[ControllerRouterHandler] = [dead_letter, correct]

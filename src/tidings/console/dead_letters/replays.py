@@ -1,29 +1,26 @@
 """Replays all matching dead letters: the preview, the start, and the page of the replay job."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 from uuid import UUID
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
 from tidings.console.dead_letters.filters import Chosen, chosen_by
 from tidings.console.dead_letters.words import lasting, why_skipped
-from tidings.console.layout.forms import Form, form_of
-from tidings.console.layout.pages import Pages
+from tidings.console.layout.forms import Form
+from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import names_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import DEFAULT_RATE, NewReplayJob, ReplayItem, ReplayPlan
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
-
-AnyRequest = Request[Any, Any, Any]
 
 RATES: Final = (1, 10, 50, 200, 1_000)
 """Dead letters a second: from a rate for slow providers to the highest that a job can have."""
@@ -33,6 +30,8 @@ FAILED: Final = frozenset({Status.FAILED, Status.DEAD_LETTERED, Status.BOUNCED})
 AGAIN: Final = ("already_replayed", "already_sent", "already_cancelled")
 OVER: Final = "replay_over"
 USED: Final = "idempotency_key_reused"
+
+routes = Routes("/dead-letters/replays")
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,53 +91,40 @@ async def plan_of(context: RequestContext, chosen: Chosen, terms: Terms) -> Plan
     return Plan(frozen, terms, counts, str(new_id()))
 
 
-@post("/dead-letters/replays")
-async def start(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.post()
+async def start(context: SignedIn) -> Response[Any]:
     """Start a job, or preview it with other options. A form starts one job, however often it is sent."""
-    form = form_of(request)
-    chosen, terms = await chosen_by(context, _said(form)), Terms.typed(form)
+    form = context.form
+    chosen, terms = await chosen_by(context, form.typed()), Terms.typed(form)
     if chosen.fault or form.text("do") != "replay":
-        return await _plan_page(pages, context, chosen, terms, chosen.fault)
-    try:
-        job = await context.tidings.dead_letters.start(terms.job(chosen), key=form.text("key") or None)
-    except RemoteProblem as refused:
-        if refused.code != USED:
-            raise
-        message = "This form has already started a replay. Submit it again to replay what is left."
-        return await _plan_page(pages, context, chosen, terms, message)
-    return Redirect(f"/dead-letters/replays/{job.id}", status_code=303)
-
-
-@get("/dead-letters/replays")
-async def replays(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[str]:
-    """All replay jobs, newest first."""
-    page = await context.tidings.dead_letters.jobs().page(
-        cursor=request.query_params.get("cursor"), limit=JOBS
+        return await _plan_page(context, chosen, terms, chosen.fault)
+    job = await submit(
+        context.tidings.dead_letters.start(terms.job(chosen), key=form.text("key") or None), only={USED}
     )
-    return pages.render("dead_letters/replays.html", context, page=page)
+    if isinstance(job, Rejection):
+        fault = "This form has already started a replay. Submit it again to replay what is left."
+        return await _plan_page(context, chosen, terms, fault)
+    return redirect(f"/dead-letters/replays/{job.id}")
 
 
-@get("/dead-letters/replays/{job_id:uuid}")
-async def replay(
-    job_id: FromPath[UUID],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[str]:
+@routes.get()
+async def replays(context: SignedIn) -> Response[str]:
+    """All replay jobs, newest first."""
+    page = await context.tidings.dead_letters.jobs().page(cursor=context.query.get("cursor"), limit=JOBS)
+    return context.render("dead_letters/replays.html", page=page)
+
+
+@routes.get("/{job_id:uuid}")
+async def replay(job_id: FromPath[UUID], context: SignedIn) -> Response[str]:
     """The progress of a job, and the result for each dead letter."""
-    letters, asked = context.tidings.dead_letters, request.query_params
+    letters, asked = context.tidings.dead_letters, context.query
     outcome = asked.get("outcome") or None
     job, page = await asyncio.gather(
         letters.job(job_id),
         letters.items(job_id, outcome=outcome).page(cursor=asked.get("cursor"), limit=ITEMS),
     )
-    return pages.render(
+    return context.render(
         "dead_letters/replay.html",
-        context,
         job=job,
         items=page.items,
         names=await names_of(context, (one.user_id for one in page.items if one.user_id)),
@@ -151,15 +137,11 @@ async def replay(
     )
 
 
-@post("/dead-letters/replays/{job_id:uuid}/stop")
-async def stop(job_id: FromPath[UUID], context: NamedDependency[RequestContext]) -> Redirect:
+@routes.post("/{job_id:uuid}/stop")
+async def stop(job_id: FromPath[UUID], context: SignedIn) -> Redirect:
     """Stop a job permanently. A finished job does not change."""
-    try:
-        await context.tidings.dead_letters.cancel(job_id)
-    except RemoteProblem as refused:
-        if refused.code != OVER:
-            raise
-    return Redirect(f"/dead-letters/replays/{job_id}", status_code=303)
+    await submit(context.tidings.dead_letters.cancel(job_id), only={OVER})
+    return redirect(f"/dead-letters/replays/{job_id}")
 
 
 def _fail_again(items: Sequence[ReplayItem]) -> bool:
@@ -168,16 +150,7 @@ def _fail_again(items: Sequence[ReplayItem]) -> bool:
     return 2 * sum(status in FAILED for status in over) > len(over)
 
 
-def _said(form: Form) -> Mapping[str, str]:
-    return {name: form.text(name) for name in form.fields}
-
-
-async def _plan_page(
-    pages: Pages, context: RequestContext, chosen: Chosen, terms: Terms, fault: str
-) -> Response[str]:
+async def _plan_page(context: RequestContext, chosen: Chosen, terms: Terms, fault: str) -> Response[str]:
     plan = await plan_of(context, chosen, terms)
     status = 422 if fault else 200
-    return pages.render("dead_letters/plan.html", context, status=status, plan=plan, fault=fault)
-
-
-REPLAY_ROUTES: list[ControllerRouterHandler] = [start, replays, replay, stop]
+    return context.render("dead_letters/plan.html", status=status, plan=plan, fault=fault)

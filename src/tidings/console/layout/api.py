@@ -1,13 +1,14 @@
-"""Static files, and the page for unknown addresses."""
+"""Static files, the empty frame for previews, and the page for unknown addresses."""
 
 from typing import Final
 
-from litestar import Response, get
+from litestar import Response
 from litestar.exceptions import NotFoundException
-from litestar.params import FromPath
-from litestar.types import ControllerRouterHandler
+from litestar.params import FromPath, FromQuery
 
+from tidings.console.layout.letters import letter
 from tidings.console.layout.pages import source
+from tidings.kit.http.routes import Routes
 
 ASSETS: Final = {
     "console.css": "text/css; charset=utf-8",
@@ -24,8 +25,10 @@ _FOR_GOOD: Final = {
     "X-Content-Type-Options": "nosniff",
 }
 
+routes = Routes()
 
-@get("/assets/{version:str}/{name:str}")
+
+@routes.get("/assets/{version:str}/{name:str}")
 async def asset(version: FromPath[str], name: FromPath[str]) -> Response[str]:  # noqa: ARG001 - it is in the address for caches
     """A style sheet, a script or the icon."""
     if name not in ASSETS:
@@ -33,10 +36,13 @@ async def asset(version: FromPath[str], name: FromPath[str]) -> Response[str]:  
     return Response(source(f"layout/{name}"), headers=_FOR_GOOD, media_type=ASSETS[name])
 
 
-@get("/{rest:path}")
+@routes.get("/preview-frame")
+async def empty_frame(images: FromQuery[str] = "") -> Response[str]:
+    """An empty page, which the script fills with the typed email."""
+    return letter("<!doctype html><title>Appearance</title>", images=bool(images), readable=True)
+
+
+@routes.get("/{rest:path}")
 async def nowhere(rest: FromPath[str]) -> None:  # noqa: ARG001 - any path without another route
     """Show the error page for unknown addresses."""
     raise NotFoundException
-
-
-ASSET_ROUTES: list[ControllerRouterHandler] = [asset, nowhere]

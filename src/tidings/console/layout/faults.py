@@ -12,13 +12,17 @@ from litestar.types import Scope as RequestScope
 from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
 from tidings.console.layout.forms import form_of, kept_fields
 from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import NotPermitted, NotSignedIn, context_of
+from tidings.console.layout.request_context import (
+    AnyRequest,
+    NotPermitted,
+    NotSignedIn,
+    RequestContext,
+    context_of,
+)
 from tidings.console.layout.rights import refusal
 from tidings.contracts.scopes import Scope
 from tidings.kit.errors import ContentTooLarge, Forbidden, Malformed
 from tidings.kit.http.problems import render_problem
-
-AnyRequest = Request[Any, Any, Any]
 
 AWAY = {
     "users_unavailable": "The user service is not responding.",
@@ -42,7 +46,7 @@ async def find_person(error: Exception, scope: RequestScope) -> None:
     request: AnyRequest = Request(scope)
     if isinstance(error, NotFoundException) and "context" not in request.state:
         with suppress(NotSignedIn, RemoteUnavailable):
-            await context_of(request, request.app.state.contexts, request.app.state.console)
+            await context_of(request, request.app.state.contexts)
 
 
 def show_fault(request: AnyRequest, error: Exception) -> Response[Any]:
@@ -51,9 +55,9 @@ def show_fault(request: AnyRequest, error: Exception) -> Response[Any]:
         case NotSignedIn():
             return _sign_in(request, pages)
         case RemoteUnavailable(problem=problem):
-            message = AWAY.get(problem.code if problem else "", "The gateway is not responding.")
+            heading = AWAY.get(problem.code if problem else "", "The gateway is not responding.")
             return _page(
-                request, pages, 503, message, "This page tries again automatically every few seconds."
+                request, pages, 503, heading, "This page tries again automatically every few seconds."
             )
         case NotPermitted() | RemoteProblem():
             return _refusal(request, pages, error)
@@ -118,17 +122,17 @@ def _sign_in(request: AnyRequest, pages: Pages) -> Response[Any]:
 
 
 def _page(
-    request: AnyRequest, pages: Pages, status: int, heading: str, *message: str, offers_again: bool = True
+    request: AnyRequest, pages: Pages, status: int, heading: str, *texts: str, offers_again: bool = True
 ) -> Response[Any]:
     away = status == HTTPStatus.SERVICE_UNAVAILABLE
     changes = request.method not in {"GET", "HEAD"}
-    return pages.render(
+    context: RequestContext | None = None if away else request.state.get("context")
+    return (context or pages).render(
         "layout/fault.html",
-        None if away else request.state.get("context"),
         status=status,
         headers={"Retry-After": AGAIN_SECONDS} if away else None,
         heading=heading,
-        words=[word for word in message if word],
+        words=[text for text in texts if text],
         away=away and not changes,
         again=request.url.path if changes and offers_again else None,
         kept=kept_fields(form_of(request)),

@@ -1,15 +1,17 @@
 """Reads forms that come from our own pages. Limits their size, and lets other requests continue meanwhile."""
 
 import asyncio
-from typing import Any, Final
+from typing import Final
 from urllib.parse import unquote_to_bytes, urlsplit
 
-from litestar import Request
 from litestar.enums import RequestEncodingType
 
-from tidings.console.layout.cookies import session_in
 from tidings.console.layout.forms import Form
-from tidings.console.layout.request_context import NotSignedIn, RequestContexts, is_secure, zone_of
+from tidings.console.layout.request_context import (
+    AnyRequest,
+    NotSignedIn,
+    RequestContexts,
+)
 from tidings.console.settings import ConsoleSettings
 from tidings.kit.errors import ContentTooLarge, Forbidden
 
@@ -22,7 +24,7 @@ AT_ONCE_BYTES: Final = 64 * 1024
 """Decoding this much takes a few milliseconds. Then other requests have their turn."""
 
 
-async def read_form(request: Request[Any, Any, Any]) -> None:
+async def read_form(request: AnyRequest) -> None:
     """Read the form in a request, so that an error page can offer it again.
 
     Raises:
@@ -43,13 +45,10 @@ async def read_form(request: Request[Any, Any, Any]) -> None:
     request.state.form = Form(fields)
 
 
-async def _is_signed_in(request: Request[Any, Any, Any]) -> bool:
+async def _is_signed_in(request: AnyRequest) -> bool:
     contexts: RequestContexts = request.app.state.contexts
-    token = session_in(request.cookies, secure=is_secure(request.app.state.console))
-    if token is None:
-        return False
     try:
-        await contexts.open(token, zone=zone_of(request), path=request.url.path)
+        await contexts.open(request)
     except NotSignedIn:
         return False
     return True
@@ -81,7 +80,7 @@ async def _text(encoded: bytes) -> str:
     return decoded.decode(errors="replace")
 
 
-async def same_origin(request: Request[Any, Any, Any]) -> None:
+async def same_origin(request: AnyRequest) -> None:
     """Reject requests that another site makes a browser send.
 
     Browsers name the page that a form came from, and send the session's cookie only with requests from our

@@ -2,7 +2,7 @@
 
 from collections.abc import Collection, Mapping, Sequence
 from hashlib import sha256
-from typing import Any, Final
+from typing import Any, Final, Self
 
 import msgspec
 from litestar import Request
@@ -17,6 +17,11 @@ class Form:
     def __init__(self, fields: Mapping[str, Sequence[str]]) -> None:
         self.fields = fields
 
+    @classmethod
+    def of(cls, values: Mapping[str, str]) -> Self:
+        """A form with one value in each field."""
+        return cls({name: [value] for name, value in values.items()})
+
     def text(self, name: str) -> str:
         """The last value of a field; empty if the field is missing."""
         return (self.fields.get(name) or [""])[-1]
@@ -27,6 +32,10 @@ class Form:
 
     def texts(self, name: str) -> list[str]:
         return [*self.fields.get(name, ())]
+
+    def typed(self) -> dict[str, str]:
+        """The last value of each field."""
+        return {name: self.text(name) for name in self.fields}
 
     def query(self) -> MultiDict[Any]:
         """The same fields as the query of an address."""

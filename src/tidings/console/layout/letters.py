@@ -24,4 +24,4 @@ def letter(html: str | None, *, images: bool = False, readable: bool = False) ->
         allowed=" allow-same-origin" if readable else "", sources=" https: http:" if images else ""
     )
     headers = {**HEADERS, "Content-Security-Policy": policy}
-    return Response(html or "", media_type=MediaType.HTML, headers=headers)
+    return Response(html or "", status_code=200, media_type=MediaType.HTML, headers=headers)

@@ -1,7 +1,6 @@
 """Renders pages from templates, which escape all values."""
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Mapping
 from datetime import datetime
 from functools import cache
 from hashlib import sha256
@@ -12,10 +11,10 @@ from zoneinfo import ZoneInfo
 
 import minijinja
 from litestar import MediaType, Response
+from litestar.response import Redirect
 
 from tidings.console.layout import datetimes
 from tidings.console.layout.addresses import address_or_note
-from tidings.console.layout.request_context import UTC, RequestContext
 from tidings.console.layout.rights import roles_with
 from tidings.console.layout.words import (
     CHANNELS,
@@ -40,79 +39,14 @@ HEADERS: Final = {
     "Referrer-Policy": "same-origin",
     "Cache-Control": "no-store",
 }
-GROUPS: Final = (
-    ("", (("/", "Overview", "notifications:read"),)),
-    (
-        "Messages",
-        (
-            ("/notifications", "Notifications", "notifications:read"),
-            ("/send", "Send", "notifications:write"),
-            ("/broadcasts", "Broadcasts", "notifications:read"),
-            ("/schedules", "Schedules", "notifications:read"),
-            ("/dead-letters", "Dead letters", "dead-letters:read"),
-        ),
-    ),
-    (
-        "People",
-        (
-            ("/people", "People", "users:read"),
-            ("/audiences", "Audiences", "users:read"),
-            ("/suppressions", "Suppression list", "users:read"),
-            ("/replies", "Replies", "users:read"),
-        ),
-    ),
-    (
-        "Content",
-        (
-            ("/templates", "Templates", "templates:read"),
-            ("/categories", "Categories", "users:read"),
-            ("/senders", "Senders", "users:read"),
-        ),
-    ),
-    (
-        "Delivery",
-        (
-            ("/providers", "Providers", "metrics:read"),
-            ("/callbacks", "Callbacks", "callbacks:read"),
-            ("/domains", "Email domain", "metrics:read"),
-        ),
-    ),
-    ("Settings", (("/access", "Access", "api-keys:read"), ("/audit-log", "Audit log", "audit-log:read"))),
-)
-"""The navigation in groups, with the scope that each page needs."""
-PARTS: Final = {
-    "/partials": "/templates",
-    "/new-template": "/templates",
-    "/new-audience": "/audiences",
-    "/new-category": "/categories",
-    "/new-sender": "/senders",
-}
-"""Beginnings of addresses that belong to another page of the navigation."""
-NAVIGATION: Final = tuple(entry for _, entries in GROUPS for entry in entries)
-
-
-@dataclass(frozen=True, slots=True)
-class NavigationAlert:
-    """The mark of a page with problems in the navigation. `bad`: one is urgent. `count` is 0 if unknown."""
-
-    bad: bool = False
-    count: int = 0
+UTC: Final = ZoneInfo("UTC")
+_SIGNED_OUT: Final[dict[str, object]] = {"zone": UTC, "navigation": (), "person": None, "path": "/"}
 
 
 class Pages:
-    """Renders the templates of all parts of the console: `<part>/<page>.html`.
+    """Renders the templates of all parts of the console: `<part>/<page>.html`."""
 
-    `alerts` returns the paths of pages with a problem.
-    """
-
-    def __init__(
-        self,
-        *,
-        inbox_url: str | None = None,
-        openid: bool = False,
-        alerts: Callable[[RequestContext], Mapping[str, NavigationAlert]] = lambda _: {},
-    ) -> None:
-        self._alerts = alerts
+    def __init__(self, *, inbox_url: str | None = None, openid: bool = False) -> None:
         self._environment = minijinja.Environment(
             loader=source,
             filters={
@@ -140,55 +74,14 @@ class Pages:
             },
         )
 
-    def _navigation(self, context: RequestContext) -> list[dict[str, Any]]:
-        """The groups with the pages that the person can open."""
-        alerts = self._alerts(context)
-        groups: list[dict[str, Any]] = [
-            {
-                "name": name,
-                "pages": [
-                    {
-                        "path": path,
-                        "words": message,
-                        "here": _leads_to(path, context.path),
-                        "alert": alerts.get(path),
-                    }
-                    for path, message, scope in entries
-                    if context.may(scope)
-                ],
-            }
-            for name, entries in GROUPS
-        ]
-        return [group for group in groups if group["pages"]]
-
     def render(
-        self,
-        name: str,
-        context: RequestContext | None = None,
-        *,
-        status: int = 200,
-        headers: Mapping[str, str] | None = None,
-        **values: object,
+        self, name: str, *, status: int = 200, headers: Mapping[str, str] | None = None, **values: object
     ) -> Response[str]:
-        """Render a page, for a signed-in person or for anyone."""
-        frame: dict[str, object] = {"zone": UTC, "navigation": (), "person": None, "path": "/"}
-        if context is not None:
-            frame = {
-                "zone": context.zone,
-                "navigation": self._navigation(context),
-                "person": context.session,
-                "path": context.path,
-                "may": context.may,
-            }
-        html = self._environment.render_template(name, **frame, **values)
+        """Render a page for anyone. `RequestContext.render` adds the parts for a signed-in person."""
+        html = self._environment.render_template(name, **(_SIGNED_OUT | values))
         return Response(
             html, status_code=status, media_type=MediaType.HTML, headers={**HEADERS, **(headers or {})}
         )
-
-
-def _leads_to(path: str, here: str) -> bool:
-    here = next((page for start, page in PARTS.items() if here.startswith(start)), here)
-    return here == path if path == "/" else here == path or here.startswith(f"{path}/")
 
 
 @minijinja.pass_state
@@ -240,6 +133,11 @@ def _mark(status: str, reason: str | None = None) -> dict[str, str]:
 def _label(channel: str) -> dict[str, Any]:
     label = CHANNELS[Channel(channel)]
     return {**label._asdict(), "plural": label.plural, "address": ADDRESS_FIELDS[Channel(channel)].address}
+
+
+def redirect(address: str) -> Redirect:
+    """Let the browser open an address with GET, so that reloading the page does not send a form again."""
+    return Redirect(address, status_code=303)
 
 
 def address_of(path: str, **asked: object) -> str:

@@ -5,10 +5,10 @@ from collections.abc import Iterable
 from http import HTTPStatus
 from uuid import UUID
 
-from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
 from tidings.console.layout.optional import optional
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import or_none
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User, Users
 from tidings.kit.phone_numbers import is_phone
@@ -50,24 +50,15 @@ def is_id(text: str) -> bool:
 
 async def people_like(tidings: Tidings, text: str, *, limit: int) -> list[User]:
     """The people whose name, address or phone number begins like this, or who have this external id."""
-    try:
-        return await tidings.users.search(text, limit=limit)
-    except RemoteProblem as refused:
-        if refused.problem.status not in UNKNOWN_ROUTE:
-            raise
-        return await people_known_as(tidings, text)
+    found = await or_none(tidings.users.search(text, limit=limit), only=UNKNOWN_ROUTE)
+    return await people_known_as(tidings, text) if found is None else found
 
 
 async def people_known_as(tidings: Tidings, text: str) -> list[User]:
     """The people with this id, external id, address or phone number; none for an empty text."""
     if not text:
         return []
-    try:
-        return await _find(tidings, text)
-    except RemoteProblem as refused:
-        if refused.problem.status in NOT_FOUND:
-            return []
-        raise
+    return await or_none(_find(tidings, text), only=NOT_FOUND) or []
 
 
 async def _find(tidings: Tidings, text: str) -> list[User]:

@@ -1,5 +1,6 @@
 """The signed-in person behind a request, and the gateway's API with that person's permissions."""
 
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -7,12 +8,16 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 import aiohttp
 from cachetools import TTLCache
-from litestar import Request
+from litestar import Request, Response
+from litestar.datastructures import MultiDict
 from litestar.di import NamedDependency
 
-from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
 from tidings.console.layout.cookies import TIME_ZONE, session_in
+from tidings.console.layout.forms import Form, form_of
+from tidings.console.layout.navigation import NavigationAlert, navigation_of
+from tidings.console.layout.pages import UTC, Pages
+from tidings.console.layout.submitting import or_none
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.scopes import Scope
 from tidings.contracts.sessions import Session
@@ -20,7 +25,10 @@ from tidings.contracts.sessions import Session
 REMEMBERED_SECONDS = 10
 """How long a person's name and permissions are cached. The gateway checks the session itself in each call."""
 CALL_SECONDS = 15.0
-UTC = ZoneInfo("UTC")
+
+AnyRequest = Request[Any, Any, Any]
+Alerts = Callable[["RequestContext"], Mapping[str, NavigationAlert]]
+"""Returns the pages with a problem that a person can see, by path."""
 
 
 class NotSignedIn(Exception):
@@ -37,12 +45,36 @@ class NotPermitted(Exception):
 
 @dataclass(frozen=True, slots=True)
 class RequestContext:
-    """The context of a request: `tidings` is the API with the person's permissions, `zone` the time zone."""
+    """A request of a signed-in person. `tidings` is the API with the person's permissions.
+
+    If the script loads only a part of the page, `region` is the id of that part.
+    """
 
     session: Session
     tidings: Tidings
     zone: ZoneInfo
     path: str
+    query: MultiDict[Any]
+    form: Form
+    region: str
+    pages: Pages
+    alerts: Alerts
+
+    def render(
+        self, name: str, *, status: int = 200, headers: Mapping[str, str] | None = None, **values: object
+    ) -> Response[str]:
+        """Render a page with the person's navigation and time zone."""
+        return self.pages.render(
+            name,
+            status=status,
+            headers=headers,
+            zone=self.zone,
+            navigation=navigation_of(self.path, self.may, self.alerts(self)),
+            person=self.session,
+            path=self.path,
+            may=self.may,
+            **values,
+        )
 
     def may(self, scope: str) -> bool:
         """Whether the person has this permission. Pages do not offer what the gateway would reject."""
@@ -58,34 +90,54 @@ class RequestContext:
             raise NotPermitted(scope)
 
 
+SignedIn = NamedDependency[RequestContext]
+"""The parameter `context` of a route handler."""
+
+
 class RequestContexts:
     """Creates request contexts, and keeps the connections to the gateway open."""
 
-    def __init__(self, session: aiohttp.ClientSession, gateway_url: str) -> None:
+    def __init__(
+        self, session: aiohttp.ClientSession, settings: ConsoleSettings, pages: Pages, alerts: Alerts
+    ) -> None:
         self._session = session
-        self._url = gateway_url
+        self._url = settings.gateway_url
+        self._secure = is_secure(settings)
+        self._pages = pages
+        self._alerts = alerts
         self._known: TTLCache[str, Session] = TTLCache(10_000, REMEMBERED_SECONDS)
 
     def api(self, credential: str) -> Tidings:
         """The public API with the permissions of a credential."""
         return Tidings(self._url, credential, seconds=CALL_SECONDS).over(self._session)
 
-    async def open(self, token: str, *, zone: ZoneInfo, path: str) -> RequestContext:
-        """The context of a session.
+    async def open(self, request: AnyRequest) -> RequestContext:
+        """The context of a request.
 
         Raises:
-            NotSignedIn: the session has ended.
-            RemoteUnavailable: the gateway is not responding.
+            NotSignedIn: the request has no session, or an expired one.
         """
+        token = session_in(request.cookies, secure=self._secure)
+        if token is None:
+            raise NotSignedIn
         tidings = self.api(token)
         session = self._known.get(token)
         if session is None:
-            try:
-                session = await tidings.sessions.current()
-            except RemoteProblem as refused:
-                raise NotSignedIn from refused
+            session = await or_none(tidings.sessions.current())
+            if session is None:
+                raise NotSignedIn
             self._known[token] = session
-        return RequestContext(session=session, tidings=tidings, zone=zone, path=path)
+        return RequestContext(
+            session=session,
+            tidings=tidings,
+            zone=_zone_of(request),
+            path=request.url.path,
+            query=request.query_params,
+            form=form_of(request),
+            region=request.headers.get("x-region", ""),
+            pages=self._pages,
+            alerts=self._alerts,
+        )
 
     def forget(self, token: str) -> None:
         self._known.pop(token, None)
@@ -96,20 +148,8 @@ class RequestContexts:
             answer.raise_for_status()
 
 
-async def context_of(
-    request: Request[Any, Any, Any],
-    contexts: NamedDependency[RequestContexts],
-    console: NamedDependency[ConsoleSettings],
-) -> RequestContext:
-    """The context of a request.
-
-    Raises:
-        NotSignedIn: the request has no session, or an expired one.
-    """
-    token = session_in(request.cookies, secure=is_secure(console))
-    if token is None:
-        raise NotSignedIn
-    context = await contexts.open(token, zone=zone_of(request), path=request.url.path)
+async def context_of(request: AnyRequest, contexts: NamedDependency[RequestContexts]) -> RequestContext:
+    context = await contexts.open(request)
     request.state["context"] = context  # an error page shows the navigation, too
     return context
 
@@ -119,7 +159,7 @@ def is_secure(settings: ConsoleSettings) -> bool:
     return bool(settings.url and settings.url.startswith("https:"))
 
 
-def zone_of(request: Request[Any, Any, Any]) -> ZoneInfo:
+def _zone_of(request: AnyRequest) -> ZoneInfo:
     """The time zone of the browser; UTC until the script has set it."""
     with suppress(ZoneInfoNotFoundError, ValueError, OSError):
         return ZoneInfo(request.cookies.get(TIME_ZONE, "UTC"))

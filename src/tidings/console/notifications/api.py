@@ -7,36 +7,30 @@ from dataclasses import replace
 from typing import Any, Final
 from uuid import UUID
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath, FromQuery
-from litestar.response import Redirect, Stream
-from litestar.types import ControllerRouterHandler
+from litestar.response import Stream
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.addresses import address_or_note
-from tidings.console.layout.forms import form_of
 from tidings.console.layout.letters import letter
-from tidings.console.layout.pages import Pages
+from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import is_id, people_with
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import ROWS_AT_ONCE, download, some
+from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
 from tidings.console.notifications.filters import LINKED, ListFilter, asked_in
 from tidings.console.notifications.live import told
 from tidings.console.notifications.one import RefusedForm, show_one
 from tidings.console.notifications.secrets import deleted_secrets
-from tidings.console.notifications.stopping import STOPPING_ROUTES
 from tidings.console.variables.fields import by_field
 from tidings.console.variables.reading import values_of
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.notifications import Notification, Notifications
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import ADDRESS_FIELDS, User
+from tidings.kit.http.routes import Routes
 
-AnyRequest = Request[Any, Any, Any]
-
-REGION: Final = "X-Region"
-"""With this header, the script names the part of the page that it loads."""
 COLUMNS: Final = (
     "accepted_at",
     "updated_at",
@@ -60,43 +54,35 @@ COLUMNS: Final = (
     "subject",
 )
 
+routes = Routes("/notifications")
 
-@get("/notifications")
-async def list_notifications(
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-    cursor: FromQuery[str | None] = None,
-) -> Response[str]:
+
+@routes.get()
+async def list_notifications(context: SignedIn, cursor: FromQuery[str | None] = None) -> Response[str]:
     """The notifications that match the filter in the address, newest first."""
-    wanted = await asked_in(request.query_params, context)
-    return await _list(request, context, pages, wanted, cursor)
+    wanted = await asked_in(context.query, context)
+    return await _list(context, wanted, cursor)
 
 
-@post("/notifications", status_code=200)
-async def filter_notifications(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.post()
+async def filter_notifications(context: SignedIn) -> Response[Any]:
     """Open the list with the filter of a form.
 
     A person can be named by their address, which does not become part of the page's address.
     """
-    wanted = await asked_in(form_of(request).query(), context)
+    wanted = await asked_in(context.form.query(), context)
     person = wanted.given.get("user_id")
     if wanted.faults or (person and not is_id(person)):
-        return await _list(request, context, pages, wanted)
-    return Redirect(wanted.address("/notifications"), status_code=303)
+        return await _list(context, wanted)
+    return redirect(wanted.address("/notifications"))
 
 
-async def _list(
-    request: AnyRequest, context: RequestContext, pages: Pages, wanted: ListFilter, cursor: str | None = None
-) -> Response[str]:
+async def _list(context: RequestContext, wanted: ListFilter, cursor: str | None = None) -> Response[str]:
     (page, faults), templates = await asyncio.gather(
-        _page(context, wanted, cursor), _template_ids(context, wanted=REGION not in request.headers)
+        _page(context, wanted, cursor), _template_ids(context, wanted=not context.region)
     )
-    return pages.render(
+    return context.render(
         "notifications/list.html",
-        context,
         filter=replace(wanted, faults=faults),
         linked=LINKED,
         channels=list(Channel),
@@ -109,14 +95,12 @@ async def _list(
     )
 
 
-@get("/notifications.csv")
-async def download_notifications(
-    request: AnyRequest, context: NamedDependency[RequestContext]
-) -> Response[Any]:
+@routes.get(".csv")
+async def download_notifications(context: SignedIn) -> Response[Any]:
     """All notifications that match the filter, as a file."""
-    wanted = await asked_in(request.query_params, context)
+    wanted = await asked_in(context.query, context)
     if wanted.faults:
-        return Redirect(wanted.address("/notifications"), status_code=303)
+        return redirect(wanted.address("/notifications"))
     columns = {name: _column(name) for name in COLUMNS}
     if context.may(Scope.USERS_READ):
         columns |= {
@@ -129,77 +113,60 @@ async def download_notifications(
     return await download("notifications", rows, columns)
 
 
-@get("/notifications/{notification_id:uuid}")
+@routes.get("/{notification_id:uuid}")
 async def show_notification(
     notification_id: FromPath[UUID],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
+    context: SignedIn,
     view: FromQuery[str] = "",
     *,
     images: FromQuery[bool] = False,
     again: FromQuery[bool] = False,
 ) -> Response[str]:
     """One notification: its timeline, the reason for its state, and its content."""
-    return await show_one(notification_id, context, pages, view=view, images=images, again=again)
+    return await show_one(notification_id, context, view=view, images=images, again=again)
 
 
-@get("/notifications/{notification_id:uuid}/letter")
+@routes.get("/{notification_id:uuid}/letter")
 async def show_letter(
-    notification_id: FromPath[UUID],
-    context: NamedDependency[RequestContext],
-    *,
-    images: FromQuery[bool] = False,
+    notification_id: FromPath[UUID], context: SignedIn, *, images: FromQuery[bool] = False
 ) -> Response[str]:
     """The HTML of an email, for a frame. It runs no scripts, and loads images only on request."""
     content = await context.tidings.notifications.content(notification_id)
     return letter(content.email.html if content.email else None, images=images)
 
 
-@get("/notifications/{notification_id:uuid}/events")
-async def follow_notification(
-    notification_id: FromPath[UUID], context: NamedDependency[RequestContext]
-) -> Stream:
+@routes.get("/{notification_id:uuid}/events")
+async def follow_notification(notification_id: FromPath[UUID], context: SignedIn) -> Stream:
     """Tell the page of a notification about new steps."""
     steps = context.tidings.notifications.events(notification_id, follow=True)
     headers = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
     return Stream(told(steps), media_type="text/event-stream", headers=headers)
 
 
-@post("/notifications/{notification_id:uuid}/stop")
-async def stop_notification(
-    notification_id: FromPath[UUID],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[Any]:
+@routes.post("/{notification_id:uuid}/stop")
+async def stop_notification(notification_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Cancel a notification that no worker has begun to send."""
-    reason = form_of(request).text("reason").strip()
-    try:
-        await context.tidings.notifications.cancel(notification_id, reason=reason[:200] or None)
-    except RemoteProblem as error:
-        refused = RefusedForm("stop", error.problem.detail, reason)
-        return await show_one(notification_id, context, pages, refused=refused)
-    return Redirect(f"/notifications/{notification_id}", status_code=303)
+    reason = context.form.text("reason").strip()
+    stopped = await submit(context.tidings.notifications.cancel(notification_id, reason=reason[:200] or None))
+    if isinstance(stopped, Rejection):
+        refused = RefusedForm("stop", stopped.detail, reason)
+        return await show_one(notification_id, context, refused=refused)
+    return redirect(f"/notifications/{notification_id}")
 
 
-@post("/notifications/{notification_id:uuid}/repeat")
-async def repeat_notification(
-    notification_id: FromPath[UUID],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[Any]:
+@routes.post("/{notification_id:uuid}/repeat")
+async def repeat_notification(notification_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     """Send a notification again. The form has a key, so two clicks send only one."""
-    form = form_of(request)
+    form = context.form
     reason = form.text("note").strip()
     secrets = await deleted_secrets(context, await context.tidings.notifications.read(notification_id))
-    typed = {name: form.text(name) for name in form.fields}
+    typed = form.typed()
     variables, faults = values_of(secrets.shape, {**typed, **secrets.typed})
     if faults:
         refused = RefusedForm("again", "Secret values are missing", reason, typed, faults)
-        return await show_one(notification_id, context, pages, refused=refused)
-    try:
-        made = await context.tidings.notifications.repeat(
+        return await show_one(notification_id, context, refused=refused)
+    made = await submit(
+        context.tidings.notifications.repeat(
             notification_id,
             reason=reason[:200] or None,
             ignore_expiry=bool(form.text("ignore_expiry")),
@@ -207,23 +174,11 @@ async def repeat_notification(
             to_current_address=bool(form.text("to_current_address")),
             key=form.text("key") or None,
         )
-    except RemoteProblem as error:
-        refused = RefusedForm("again", error.problem.detail, reason, typed, by_field(error.errors))
-        return await show_one(notification_id, context, pages, refused=refused)
-    return Redirect(f"/notifications/{made.id}", status_code=303)
-
-
-NOTIFICATION_ROUTES: list[ControllerRouterHandler] = [
-    list_notifications,
-    filter_notifications,
-    download_notifications,
-    show_notification,
-    show_letter,
-    follow_notification,
-    stop_notification,
-    repeat_notification,
-    *STOPPING_ROUTES,
-]
+    )
+    if isinstance(made, Rejection):
+        refused = RefusedForm("again", made.detail, reason, typed, by_field(made.errors))
+        return await show_one(notification_id, context, refused=refused)
+    return redirect(f"/notifications/{made.id}")
 
 
 async def _page(
@@ -233,12 +188,9 @@ async def _page(
     nothing = Notifications(notifications=[])
     if wanted.faults:
         return nothing, wanted.faults
-    try:
-        return await context.tidings.notifications.find(**wanted.asked).page(cursor=cursor), {}
-    except RemoteProblem as refused:
-        if not refused.errors:
-            raise
-        return nothing, {one.field.removeprefix("$."): one.message for one in refused.errors}
+    found = context.tidings.notifications.find(**wanted.asked)
+    page = await submit(found.page(cursor=cursor), only={INVALID_FIELDS})
+    return (nothing, page.faults()) if isinstance(page, Rejection) else (page, {})
 
 
 async def _template_ids(context: RequestContext, *, wanted: bool) -> list[str]:

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Final
@@ -11,11 +10,11 @@ from uuid import UUID
 import msgspec
 from litestar import Response
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.http import RemoteUnavailable
 from tidings.console.layout.addresses import changed_address
-from tidings.console.layout.pages import Pages
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.notifications.remedies import remedy
 from tidings.console.notifications.secrets import DeletedSecrets, deleted_secrets
 from tidings.console.notifications.timeline import REMARKS, story, without_codes
@@ -59,7 +58,6 @@ class RefusedForm:
 async def show_one(
     notification_id: UUID,
     context: RequestContext,
-    pages: Pages,
     *,
     view: str = "",
     images: bool = False,
@@ -83,9 +81,8 @@ async def show_one(
     views = {
         name: message for name, message in VIEWS.items() if name != "headers" or one.channel is Channel.EMAIL
     }
-    return pages.render(
+    return context.render(
         "notifications/one.html",
-        context,
         status=422 if refused else 200,
         one=one,
         explained=explained,
@@ -132,22 +129,19 @@ async def _content(
         return None, None
     try:
         async with asyncio.timeout(None if view else BESIDE_SECONDS):
-            return await context.tidings.notifications.content(notification_id), None
+            content = await submit(context.tidings.notifications.content(notification_id))
     except TimeoutError:
         return None, None
-    except RemoteProblem as refused:
-        return None, refused.problem.detail
     except RemoteUnavailable as error:
         return None, error.problem.detail if error.problem else "The gateway is not responding"
+    return (None, content.detail) if isinstance(content, Rejection) else (content, None)
 
 
 async def _newer(context: RequestContext, found: Explanation) -> Notification | None:
     """The last notification that repeats this one. Its state is what support needs to know."""
     if not found.replays:
         return None
-    with suppress(RemoteProblem):
-        return await context.tidings.notifications.read(max(found.replays))
-    return None
+    return await or_none(context.tidings.notifications.read(max(found.replays)))
 
 
 def _sender(found: Explanation) -> str:

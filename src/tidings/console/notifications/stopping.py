@@ -5,20 +5,19 @@ from dataclasses import dataclass
 from typing import Any, Self
 from uuid import UUID
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.console.layout.forms import Form, form_of
-from tidings.console.layout.pages import Pages
+from tidings.console.layout.forms import Form
+from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import is_id
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import SignedIn
 from tidings.console.notifications.filters import GROUPS, ListFilter, asked_in
 from tidings.contracts.cancels import MAX_LEFT, CancelAnswer, NewCancels
 from tidings.contracts.notifications import NotificationFilter
+from tidings.kit.http.routes import Routes
 
-AnyRequest = Request[Any, Any, Any]
+routes = Routes("/notifications/stop")
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,28 +42,24 @@ class StopProgress:
         return StopProgress(self.stopped + answer.cancelled, [*self.refused, *refused], before)
 
 
-@get("/notifications/stop")
-async def ask_first(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.get()
+async def ask_first(context: SignedIn) -> Response[Any]:
     """Ask for confirmation, with the number of notifications that would be cancelled."""
-    wanted = await asked_in(request.query_params, context)
+    wanted = await asked_in(context.query, context)
     if wanted.faults:
         return _back(wanted)
     planned = await context.tidings.notifications.cancel_many(
         NewCancels(filter=_waiting(wanted), dry_run=True)
     )
-    return pages.render(
-        "notifications/stop.html", context, filter=wanted, waiting=planned.left, most=MAX_LEFT, progress=None
+    return context.render(
+        "notifications/stop.html", filter=wanted, waiting=planned.left, most=MAX_LEFT, progress=None
     )
 
 
-@post("/notifications/stop")
-async def stop_some(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.post()
+async def stop_some(context: SignedIn) -> Response[Any]:
     """Cancel the next thousand. The page continues automatically while there are any."""
-    form = form_of(request)
+    form = context.form
     wanted, progress, reason = (
         await asked_in(form.query(), context),
         StopProgress.of(form),
@@ -75,9 +70,8 @@ async def stop_some(
     answer = await context.tidings.notifications.cancel_many(
         NewCancels(filter=_waiting(wanted), before=progress.before, reason=reason[:200] or None)
     )
-    return pages.render(
+    return context.render(
         "notifications/stop.html",
-        context,
         filter=wanted,
         waiting=answer.left,
         most=MAX_LEFT,
@@ -86,12 +80,9 @@ async def stop_some(
     )
 
 
-STOPPING_ROUTES: list[ControllerRouterHandler] = [ask_first, stop_some]
-
-
 def _back(wanted: ListFilter) -> Redirect:
     """Back to the list, which shows the error. Without a part of its filter, more would be cancelled."""
-    return Redirect(wanted.address("/notifications"), status_code=303)
+    return redirect(wanted.address("/notifications"))
 
 
 def _waiting(wanted: ListFilter) -> NotificationFilter:

@@ -6,14 +6,12 @@ from typing import Final
 from urllib.parse import urlencode
 
 import msgspec
-from litestar import Response, get
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromQuery
-from litestar.types import ControllerRouterHandler
 
 from tidings.console.layout.delays import waiting_in
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.overview.chart import Bar, draw, failed_share
 from tidings.console.overview.findings import Findings
 from tidings.console.overview.outcomes import OUTCOMES, compared
@@ -23,15 +21,17 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.statistics import Split
 from tidings.kit.datetimes import written
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
 MOST_TEMPLATES: Final = 6
 
+routes = Routes()
 
-@get("/")
+
+@routes.get("/")
 async def overview(
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
+    context: SignedIn,
     findings: NamedDependency[Findings],
     console: NamedDependency[ConsoleSettings],
     period: FromQuery[str] = "day",
@@ -47,15 +47,12 @@ async def overview(
         _earlier_than(context, span.earlier),
     )
     if not counted.counts and not (await context.tidings.notifications.find().page(limit=1)).notifications:
-        return pages.render(
-            "overview/welcome.html", context, needs=needs, request=await _request(context, console)
-        )
+        return context.render("overview/welcome.html", needs=needs, request=await _request(context, console))
     chart = draw(counted.periods, choice, context.zone)
     total = sum(bar.total for bar in chart.bars)
     sums = [sum(bar.counts[place] for bar in chart.bars) for place in range(len(OUTCOMES))]
-    return pages.render(
+    return context.render(
         "overview/overview.html",
-        context,
         choices=CHOICES,
         choice=choice,
         total=total,
@@ -86,9 +83,6 @@ async def _earlier_than(context: RequestContext, at: datetime) -> bool:
     """Whether notifications were counted in the week before a time. A period that begins then is whole."""
     before = await context.tidings.statistics.read(since=at - timedelta(days=7), until=at)
     return bool(before.counts)
-
-
-OVERVIEW_ROUTES: list[ControllerRouterHandler] = [overview]
 
 
 def _listed(context: RequestContext, time: ChartSpan | Bar, **more: str) -> str:

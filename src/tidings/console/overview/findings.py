@@ -14,7 +14,7 @@ from cachetools import TTLCache
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
-from tidings.console.layout.pages import NavigationAlert
+from tidings.console.layout.navigation import NavigationAlert
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.overview.attention import (
     AttentionItem,

@@ -3,31 +3,26 @@
 from typing import Final, cast
 from uuid import UUID
 
-from litestar import Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.console.layout.pages import Pages, address_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.pages import address_of, redirect
+from tidings.console.layout.request_context import SignedIn
+from tidings.console.layout.submitting import submit
 from tidings.console.people.person import read_person
 from tidings.contracts.inboxes import InboxPage, Selection
+from tidings.kit.http.routes import Routes
 
 SELECTIONS: Final = ("unread", "read", "archived")
 
-Visitor = NamedDependency[RequestContext]
+routes = Routes("/people/{user_id:uuid}/inbox")
 
 
-@get("/people/{user_id:uuid}/inbox")
+@routes.get()
 async def show_inbox(
-    user_id: FromPath[UUID],
-    context: Visitor,
-    pages: NamedDependency[Pages],
-    *,
-    status: FromQuery[str] = "",
-    before: FromQuery[str] = "",
+    user_id: FromPath[UUID], context: SignedIn, *, status: FromQuery[str] = "", before: FromQuery[str] = ""
 ) -> Response[str]:
     """The messages in a person's inbox, and whether they have been read."""
     known = await read_person(context, user_id)
@@ -41,9 +36,8 @@ async def show_inbox(
     except (RemoteProblem, RemoteUnavailable) as error:
         fault = error.problem.detail if isinstance(error, RemoteProblem) else "The inbox is not responding"
     path = f"{known.path}/inbox"
-    return pages.render(
+    return context.render(
         "people/inbox.html",
-        context,
         status=503 if fault else 200,
         known=known,
         found=found,
@@ -55,15 +49,9 @@ async def show_inbox(
     )
 
 
-@post("/people/{user_id:uuid}/inbox/{item_id:uuid}/withdraw")
-async def withdraw(user_id: FromPath[UUID], item_id: FromPath[UUID], context: Visitor) -> Redirect:
+@routes.post("/{item_id:uuid}/withdraw")
+async def withdraw(user_id: FromPath[UUID], item_id: FromPath[UUID], context: SignedIn) -> Redirect:
     """Remove a message from a person's inbox."""
-    try:
-        await context.tidings.inboxes.withdraw(user_id, item_id)
-    except RemoteProblem as refused:
-        if refused.code != "unknown_message":  # a colleague has already withdrawn it
-            raise
-    return Redirect(f"/people/{user_id}/inbox", status_code=303)
-
-
-INBOX_ROUTES: list[ControllerRouterHandler] = [show_inbox, withdraw]
+    # A colleague may have withdrawn it already.
+    await submit(context.tidings.inboxes.withdraw(user_id, item_id), only={"unknown_message"})
+    return redirect(f"/people/{user_id}/inbox")

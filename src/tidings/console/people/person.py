@@ -10,6 +10,7 @@ from uuid import UUID
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.delays import delays_in
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import or_none
 from tidings.console.people.reach import Reach, reach_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
@@ -66,7 +67,7 @@ async def read_person(context: RequestContext, user_id: UUID, *, all_categories:
     """
     tidings = context.tidings
     user, contact, backlog = await asyncio.gather(
-        tidings.users.read(user_id), _contact(context, user_id), _backlog(context)
+        tidings.users.read(user_id), or_none(context.tidings.users.contact(user_id)), _backlog(context)
     )
     known = _senders(user)
     if all_categories or user.preferences.categories:
@@ -95,16 +96,8 @@ def _senders(user: User) -> list[Category]:
     return [Category(id=key, name=f"Everything from “{key.partition(':')[2]}”") for key in keys]
 
 
-async def _contact(context: RequestContext, user_id: UUID) -> Contact | None:
-    """None for who is erased."""
-    try:
-        return await context.tidings.users.contact(user_id)
-    except RemoteProblem:
-        return None
-
-
 async def _backlog(context: RequestContext) -> Backlog | None:
-    """The waiting notifications of all people. None if the visitor may not know them, or on an error."""
+    """The waiting notifications of all people. None if the reader lacks the permission, or on an error."""
     if not context.may(Scope.NOTIFICATIONS_READ):
         return None
     with suppress(RemoteProblem, RemoteUnavailable):

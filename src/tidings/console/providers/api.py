@@ -1,23 +1,22 @@
 """The page of providers."""
 
-from litestar import Response, get
-from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
+from litestar import Response
 
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import SignedIn
 from tidings.console.layout.words import percent
 from tidings.console.providers.rules import answer, standing_of
 from tidings.contracts.providers import ProviderState
+from tidings.kit.http.routes import Routes
+
+routes = Routes("/providers")
 
 
-@get("/providers")
-async def providers(context: NamedDependency[RequestContext], pages: NamedDependency[Pages]) -> Response[str]:
+@routes.get()
+async def providers(context: SignedIn) -> Response[str]:
     """Every provider with its current state."""
     states = await context.tidings.providers.read()
-    return pages.render(
+    return context.render(
         "providers/providers.html",
-        context,
         answer=answer(states.channels),
         checked_at=states.checked_at,
         channels=[
@@ -41,6 +40,3 @@ def _row(provider: ProviderState) -> dict[str, object]:
             for place in provider.lanes
         ],
     }
-
-
-PROVIDER_PAGES: list[ControllerRouterHandler] = [providers]

@@ -7,71 +7,53 @@ of proxies. Links can use the query, for ids.
 import asyncio
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromQuery
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.console.layout.forms import form_of
 from tidings.console.layout.optional import optional
-from tidings.console.layout.pages import Pages
+from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import people_with
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.search.lookups import Found, ids_in, is_correlation_id, look_up
 from tidings.console.search.places import Place, PlaceFinder
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User
+from tidings.kit.http.routes import Routes
 
 MOST_CHARACTERS: Final = 254
 MOST_PEOPLE: Final = 6
 MOST_PLACES: Final = 5
 
+routes = Routes("/search")
 
-@get("/search")
+
+@routes.get()
 async def search(
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-    place_finder: NamedDependency[PlaceFinder],
-    q: FromQuery[str] = "",
+    context: SignedIn, place_finder: NamedDependency[PlaceFinder], q: FromQuery[str] = ""
 ) -> Response[Any]:
     """Open the page of the only result, or list all results."""
-    return await _results(context, pages, place_finder, q)
+    return await _results(context, place_finder, q)
 
 
-@post("/search", status_code=200)
-async def search_for(
-    request: Request[Any, Any, Any],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-    place_finder: NamedDependency[PlaceFinder],
-) -> Response[Any]:
+@routes.post()
+async def search_for(context: SignedIn, place_finder: NamedDependency[PlaceFinder]) -> Response[Any]:
     """Open the page of the only result, or list all results."""
-    return await _results(context, pages, place_finder, form_of(request).text("q"))
+    return await _results(context, place_finder, context.form.text("q"))
 
 
-@post("/search/suggestions", status_code=200)
-async def suggest(
-    request: Request[Any, Any, Any],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-    place_finder: NamedDependency[PlaceFinder],
-) -> Response[str]:
+@routes.post("/suggestions")
+async def suggest(context: SignedIn, place_finder: NamedDependency[PlaceFinder]) -> Response[str]:
     """The best results for a text that is still being typed."""
-    text = form_of(request).text("q").strip()[:MOST_CHARACTERS]
+    text = context.form.text("q").strip()[:MOST_CHARACTERS]
     people, places = await asyncio.gather(_people(context, text), place_finder.find(context, text))
     ids = [Place("ID", str(one), f"/search?q={one}") for one in ids_in(text)]
-    return pages.render(
-        "search/suggestions.html", context, people=people, places=[*ids, *places[:MOST_PLACES]], text=text
+    return context.render(
+        "search/suggestions.html", people=people, places=[*ids, *places[:MOST_PLACES]], text=text
     )
 
 
-SEARCH_ROUTES: list[ControllerRouterHandler] = [search, search_for, suggest]
-
-
-async def _results(
-    context: RequestContext, pages: Pages, place_finder: PlaceFinder, typed: str
-) -> Response[Any]:
+async def _results(context: RequestContext, place_finder: PlaceFinder, typed: str) -> Response[Any]:
     text = typed.strip()[:MOST_CHARACTERS]
     found, places = Found(), list[Place]()
     if text:
@@ -82,10 +64,9 @@ async def _results(
     named = [one for one in places if one.name.casefold() == text.casefold()] or places
     only = found.only if not places else named[0].path if len(named) == 1 and not found else None
     if only:
-        return Redirect(only, status_code=303)
-    return pages.render(
+        return redirect(only)
+    return context.render(
         "search/search.html",
-        context,
         search=text,
         found=found,
         places=places,

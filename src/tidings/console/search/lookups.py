@@ -8,10 +8,11 @@ from email.utils import parseaddr
 from typing import Final, Protocol, TypeVar
 from uuid import UUID
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.http import RemoteUnavailable
 from tidings.console.layout.optional import OPTIONAL_SECONDS
 from tidings.console.layout.people import people_like
 from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.submitting import or_none
 from tidings.contracts.dead_letters import DeadLetterDetail
 from tidings.contracts.notifications import Notification
 from tidings.contracts.users import Suppression, User
@@ -166,11 +167,4 @@ async def _changes(context: RequestContext, text: str) -> Sequence[AuditEntry]:
 
 async def _known(asked: Iterable[Awaitable[A]]) -> list[A]:
     """The responses without rejected ones: no record has or can have such an id."""
-
-    async def answer(one: Awaitable[A]) -> list[A]:
-        try:
-            return [await one]
-        except RemoteProblem:
-            return []
-
-    return [found for some in await asyncio.gather(*map(answer, asked)) for found in some]
+    return [one for one in await asyncio.gather(*map(or_none, asked)) if one is not None]

@@ -6,15 +6,12 @@ from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
+from litestar import Response
 
-from tidings.client.http import RemoteProblem
-from tidings.console.layout.forms import Form, form_of
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.forms import Form
+from tidings.console.layout.pages import redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
 from tidings.console.layout.words import in_words
 from tidings.console.sending.draft import NotificationDraft, draft_of
 from tidings.console.variables.fields import by_field, fields_of
@@ -24,11 +21,12 @@ from tidings.console.variables.typed import JSON
 from tidings.contracts.codes import Reason, Step, Verdict
 from tidings.contracts.explaining import DryRun, ExplainedStep, Would
 from tidings.contracts.scopes import Scope
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
-AnyRequest = Request[Any, Any, Any]
-
 USED: Final = "idempotency_key_reused"
+
+routes = Routes("/send")
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,41 +69,33 @@ def _provider(steps: Iterable[ExplainedStep]) -> str:
     return ""
 
 
-@get("/send")
-async def write(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[str]:
+@routes.get()
+async def write(context: SignedIn) -> Response[str]:
     """The form with the values from the address: `user`, `template` and `channel`."""
     context.require(Scope.NOTIFICATIONS_WRITE)
-    asked = Form({name: [value] for name, value in request.query_params.items()})
-    return await _page(pages, context, await draft_of(context, asked))
+    asked = Form.of(context.query)
+    return await _page(context, await draft_of(context, asked))
 
 
-@post("/send")
-async def send(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.post()
+async def send(context: SignedIn) -> Response[Any]:
     """Show the dry run; or send the notification, once for each form."""
-    form = form_of(request)
+    form = context.form
     draft = await draft_of(context, form)
     if form.text("do") != "send":
-        return await _page(pages, context, draft)
+        return await _page(context, draft)
     wanted = draft.request()
     if wanted is None or draft.missing:
-        return await _page(pages, context, draft, faults={**_missing(draft), **draft.faults})
-    try:
-        accepted = await context.tidings.notifications.send(wanted)
-    except RemoteProblem as refused:
-        if refused.code == USED:
-            draft = replace(draft, key=str(new_id()))
-            message = (
-                "This form has already sent a notification. If you click Send again, it sends another one."
-            )
-            return await _page(pages, context, draft, fault=message)
-        faults = by_field(refused.errors)
-        fault = "" if any(name in draft.typed for name in faults) else refused.problem.detail
-        return await _page(pages, context, draft, faults=faults, fault=fault)
-    return Redirect(f"/notifications/{accepted.id}", status_code=303)
+        return await _page(context, draft, faults={**_missing(draft), **draft.faults})
+    sent = await submit(context.tidings.notifications.send(wanted))
+    if not isinstance(sent, Rejection):
+        return redirect(f"/notifications/{sent.id}")
+    if sent.code == USED:
+        fault = "This form has already sent a notification. If you click Send again, it sends another one."
+        return await _page(context, replace(draft, key=str(new_id())), fault=fault)
+    faults = by_field(sent.errors)
+    fault = "" if any(name in draft.typed for name in faults) else sent.detail
+    return await _page(context, draft, faults=faults, fault=fault)
 
 
 def _missing(draft: NotificationDraft) -> dict[str, str]:
@@ -117,7 +107,6 @@ def _missing(draft: NotificationDraft) -> dict[str, str]:
 
 
 async def _page(
-    pages: Pages,
     context: RequestContext,
     draft: NotificationDraft,
     *,
@@ -126,9 +115,8 @@ async def _page(
 ) -> Response[str]:
     outlook, preview = await asyncio.gather(_outlook(context, draft), _preview(context, draft))
     known = faults if faults is not None else draft.faults
-    return pages.render(
+    return context.render(
         "sending/send.html",
-        context,
         status=422 if faults or fault else 200,
         draft=draft,
         fields=with_examples(fields_of(draft.shape, draft.typed, known), draft.samples),
@@ -143,12 +131,10 @@ async def _outlook(context: RequestContext, draft: NotificationDraft) -> SendPre
     wanted = draft.request()
     if wanted is None:
         return None
-    try:
-        return outlook_of(await context.tidings.notifications.dry_run(wanted))
-    except RemoteProblem as refused:
-        if not refused.errors:
-            raise
-        return SendPreview("fault", "It would not be sent.", detail=refused.problem.detail)
+    dry = await submit(context.tidings.notifications.dry_run(wanted), only={INVALID_FIELDS})
+    if isinstance(dry, Rejection):
+        return SendPreview("fault", "It would not be sent.", detail=dry.detail)
+    return outlook_of(dry)
 
 
 async def _preview(context: RequestContext, draft: NotificationDraft) -> Preview | None:
@@ -159,6 +145,3 @@ async def _preview(context: RequestContext, draft: NotificationDraft) -> Preview
         return unreadable(draft.channel, wrong)
     locale = draft.person.locale if draft.person else None
     return await preview_of(context.tidings, draft.template.id, draft.channel, draft.variables, locale=locale)
-
-
-SENDING_ROUTES: list[ControllerRouterHandler] = [write, send]

@@ -130,7 +130,7 @@ def _filled(draft: NotificationDraft, template: Template, form: Form) -> Notific
     shape = shape_of(template, draft.channel, template.sample)
     samples = dict(typed_of(shape, template.sample))
     if form.text("made_for") == template.id:
-        typed = turned({name: form.text(name) for name in form.fields}, form.text("do"))
+        typed = turned(form.typed(), form.text("do"))
     else:
         typed = emptied(samples)
     missing = unfilled(shape, typed, samples)

@@ -1,35 +1,35 @@
 """Signing in and out."""
 
-from contextlib import suppress
 from typing import Any, Final
 from urllib.parse import unquote, urlencode
 
-from litestar import Request, Response, get, post
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromQuery
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
 from tidings.console.layout.cookies import session_cookie, session_in
 from tidings.console.layout.forms import Form, form_of, kept_fields
 from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContexts, is_secure
+from tidings.console.layout.request_context import AnyRequest, RequestContexts, is_secure
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.sessions import IssuedSession
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
-AnyRequest = Request[Any, Any, Any]
 MOST_DECODINGS: Final = 5
 
+routes = Routes()
 
-@get("/sign-in")
+
+@routes.get("/sign-in")
 async def ask(pages: NamedDependency[Pages], next: FromQuery[str] = "/") -> Response[str]:  # noqa: A002 - its name in the address
     """The sign-in page."""
     return pages.render("sessions/sign_in.html", next=own_path(next))
 
 
-@post("/sign-in")
+@routes.post("/sign-in")
 async def sign_in(
     request: AnyRequest,
     pages: NamedDependency[Pages],
@@ -39,12 +39,11 @@ async def sign_in(
     """Exchange an API key for a session. After an expired session, offer the form that was lost again."""
     form = form_of(request)
     after = own_path(form.text("next") or "/")
-    try:
-        issued = await contexts.api(form.text("key").strip()).sessions.start()
-    except RemoteProblem as refused:
+    issued = await submit(contexts.api(form.text("key").strip()).sessions.start())
+    if isinstance(issued, Rejection):
         fault = "This key is unknown, was revoked, or has expired."
-        if refused.code not in {"unknown_api_key", "invalid_token", "missing_credential"}:
-            fault = refused.problem.detail
+        if issued.code not in {"unknown_api_key", "invalid_token", "missing_credential"}:
+            fault = issued.detail
         return pages.render(
             "sessions/sign_in.html",
             status=422,
@@ -63,7 +62,7 @@ async def sign_in(
     return Redirect(after, status_code=303, cookies=[cookie])
 
 
-@post("/sign-out")
+@routes.post("/sign-out")
 async def sign_out(
     request: AnyRequest, contexts: NamedDependency[RequestContexts], console: NamedDependency[ConsoleSettings]
 ) -> Redirect:
@@ -71,8 +70,7 @@ async def sign_out(
     secure = is_secure(console)
     if token := session_in(request.cookies, secure=secure):
         contexts.forget(token)
-        with suppress(RemoteProblem):  # the session has already ended
-            await contexts.api(token).sessions.end()
+        await submit(contexts.api(token).sessions.end())  # the session may have ended already
     return Redirect("/sign-in", status_code=303, cookies=[session_cookie(None, secure=secure)])
 
 
@@ -103,6 +101,3 @@ def sign_in_path(after: str) -> str:
 
 def _kept(form: Form) -> list[tuple[str, str]]:
     return kept_fields(form, without={"key", "next", "again"})
-
-
-SESSION_ROUTES: list[ControllerRouterHandler] = [ask, sign_in, sign_out]

@@ -3,29 +3,31 @@
 from typing import Any
 
 import msgspec
-from litestar import Request, Response, get
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.exceptions import NotFoundException
 from litestar.params import FromQuery
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.http import RemoteUnavailable
 from tidings.console.layout.cookies import begun_cookie, begun_in, session_cookie
 from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContexts, is_secure
+from tidings.console.layout.request_context import AnyRequest, RequestContexts, is_secure
+from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.sessions.api import own_path, seconds_of
 from tidings.console.sessions.provider import RETURN_PATH, PendingSignIn, ProviderTokens, SignInProvider
 from tidings.console.settings import ConsoleSettings
 from tidings.contracts.sessions import IssuedSession
 from tidings.kit.errors import Unavailable
+from tidings.kit.http.routes import Routes
 
-AnyRequest = Request[Any, Any, Any]
 Provider = NamedDependency[SignInProvider | None]
 Console = NamedDependency[ConsoleSettings]
 
+routes = Routes()
 
-@get("/sign-in/openid")
+
+@routes.get("/sign-in/openid")
 async def begin(
     request: AnyRequest,
     provider: Provider,
@@ -45,7 +47,7 @@ async def begin(
     return Redirect(address, status_code=303, cookies=[cookie])
 
 
-@get(RETURN_PATH)
+@routes.get(RETURN_PATH)
 async def finish(
     *,
     request: AnyRequest,
@@ -69,11 +71,11 @@ async def finish(
         return _again(pages, "This sign-in was started in another browser or too long ago. Start again.")
     try:
         tokens = await provider.tokens(code, begun, _back_to(request, console))
-        issued = await _session(contexts, tokens, begun.nonce_secret)
+        issued = await submit(_session(contexts, tokens, begun.nonce_secret))
     except (Unavailable, RemoteUnavailable) as away:
         return _again(pages, f"{_why(away)}. Try again in a moment.", status=503)
-    except RemoteProblem as refused:
-        return _again(pages, f"{refused.problem.detail}.")
+    if isinstance(issued, Rejection):
+        return _again(pages, f"{issued.detail}.")
     # After a redirect from another site, browsers send no strict cookie. So our own page opens the next one.
     answer = pages.render("sessions/signed_in.html", after=own_path(begun.after))
     answer.set_cookie(session_cookie(issued.token, secure=secure, seconds=seconds_of(issued)))
@@ -81,20 +83,14 @@ async def finish(
     return answer
 
 
-OPENID_ROUTES: list[ControllerRouterHandler] = [begin, finish]
-
-
 async def _session(contexts: RequestContexts, tokens: ProviderTokens, nonce_secret: str) -> IssuedSession:
     sessions = contexts.api("").sessions
-    try:
-        return await sessions.start_with_openid(
-            tokens.id_token, nonce_secret=nonce_secret, access_token=tokens.access_token
-        )
-    except RemoteProblem as refused:
-        if refused.code != "invalid_request":
-            raise
-        # A gateway of the previous release does not accept an access token.
-        return await sessions.start_with_openid(tokens.id_token, nonce_secret=nonce_secret)
+    call = sessions.start_with_openid(
+        tokens.id_token, nonce_secret=nonce_secret, access_token=tokens.access_token
+    )
+    issued = await or_none(call, only={"invalid_request"})
+    # A gateway of the previous release does not accept an access token.
+    return issued or await sessions.start_with_openid(tokens.id_token, nonce_secret=nonce_secret)
 
 
 def _back_to(request: AnyRequest, console: ConsoleSettings) -> str:

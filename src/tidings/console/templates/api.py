@@ -6,36 +6,30 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
 from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
 from tidings.client.api.authoring import WithEtag
-from tidings.client.http import RemoteProblem
-from tidings.console.layout.forms import form_of
-from tidings.console.layout.pages import Pages, address_of
-from tidings.console.layout.request_context import RequestContext
-from tidings.console.templates.beginning import BEGINNING_ROUTES
+from tidings.console.layout.pages import address_of, redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.templates.changes import changes_in
-from tidings.console.templates.editor import EDITOR_ROUTES
 from tidings.console.templates.languages import language_name
-from tidings.console.templates.partial_publishing import PARTIAL_PUBLISHING_ROUTES
-from tidings.console.templates.partials import PARTIAL_ROUTES
-from tidings.console.templates.previews import PREVIEW_ROUTES, Appearance, listed, look, person_of
-from tidings.console.templates.publishing import PUBLISHING_ROUTES
+from tidings.console.templates.previews import Appearance, listed, look, person_of
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.schedules import Schedule, ScheduleStatus
 from tidings.contracts.templates import RenderRequest, Template
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
-AnyRequest = Request[Any, Any, Any]
 DAYS: Final = 7
 LOST: Final = (Status.FAILED, Status.BOUNCED, Status.DEAD_LETTERED)
 SHOWN_SCHEDULES: Final = 5
+
+routes = Routes("/templates")
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,10 +42,9 @@ class TemplateUse:
     more_schedules: bool
 
 
-@get("/templates")
+@routes.get()
 async def list_templates(
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
+    context: SignedIn,
     *,
     search: FromQuery[str] = "",
     channel: FromQuery[str] = "",
@@ -67,9 +60,8 @@ async def list_templates(
         partial=partial if is_slug(partial) else None,
         archived=bool(archived),
     ).page(cursor=cursor)
-    return pages.render(
+    return context.render(
         "templates/list.html",
-        context,
         templates=found.templates,
         search=search,
         channel=channel,
@@ -83,25 +75,23 @@ async def list_templates(
     )
 
 
-@get("/templates/{template_id:str}")
+@routes.get("/{template_id:str}")
 async def read_template(
     template_id: FromPath[str],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
+    context: SignedIn,
     *,
     version: FromQuery[int | None] = None,
     locale: FromQuery[str] = "",
     cursor: FromQuery[str | None] = None,
 ) -> Response[str]:
     """The published version, or an older one, with the history."""
-    return await _page(pages, context, template_id, version=version, locale=locale, cursor=cursor)
+    return await _page(context, template_id, version=version, locale=locale, cursor=cursor)
 
 
-@get("/templates/{template_id:str}/compare")
+@routes.get("/{template_id:str}/compare")
 async def compare(
     template_id: FromPath[str],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
+    context: SignedIn,
     older: FromQuery[int | None] = None,
     newer: FromQuery[int] = 0,
 ) -> Response[str]:
@@ -113,9 +103,8 @@ async def compare(
         authoring.versions(template_id).page(limit=200),
         authoring.compare(template_id, older=older, newer=newer),
     )
-    return pages.render(
+    return context.render(
         "templates/compare.html",
-        context,
         template_id=template_id,
         versions=[one.version for one in history.versions],
         difference=difference,
@@ -123,48 +112,42 @@ async def compare(
     )
 
 
-@post("/templates/{template_id:str}/rollback", status_code=200)
-async def roll_back(
-    template_id: FromPath[str],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[Any]:
+@routes.post("/{template_id:str}/rollback")
+async def roll_back(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Publish an older version again."""
-    form = form_of(request)
+    form = context.form
     version = form.number("version") or 0
-    try:
-        await context.tidings.authoring.roll_back(
+    restored = await submit(
+        context.tidings.authoring.roll_back(
             template_id,
             version,
             note=f"Restored version {version}",
             published_by=context.session.person,
             if_match=form.text("tag") or None,
-        )
-    except RemoteProblem as refused:
-        if refused.code != "changed_meanwhile":
-            raise
-        message = "Another version was published after you opened this page. Check it before you go back."
-        return await _page(pages, context, template_id, fault=message)
-    return Redirect(f"/templates/{template_id}", status_code=303)
+        ),
+        only={"changed_meanwhile"},
+    )
+    if isinstance(restored, Rejection):
+        fault = "Another version was published after you opened this page. Check it before you go back."
+        return await _page(context, template_id, fault=fault)
+    return redirect(f"/templates/{template_id}")
 
 
-@post("/templates/{template_id:str}/archive")
-async def archive(template_id: FromPath[str], context: NamedDependency[RequestContext]) -> Redirect:
+@routes.post("/{template_id:str}/archive")
+async def archive(template_id: FromPath[str], context: SignedIn) -> Redirect:
     """Archive a template, so that new notifications with it are rejected."""
     await context.tidings.authoring.archive(template_id)
-    return Redirect(f"/templates/{template_id}", status_code=303)
+    return redirect(f"/templates/{template_id}")
 
 
-@post("/templates/{template_id:str}/restore")
-async def restore(template_id: FromPath[str], context: NamedDependency[RequestContext]) -> Redirect:
+@routes.post("/{template_id:str}/restore")
+async def restore(template_id: FromPath[str], context: SignedIn) -> Redirect:
     """Restore a template from the archive."""
     await context.tidings.authoring.restore(template_id)
-    return Redirect(f"/templates/{template_id}", status_code=303)
+    return redirect(f"/templates/{template_id}")
 
 
 async def _page(
-    pages: Pages,
     context: RequestContext,
     template_id: str,
     *,
@@ -189,9 +172,8 @@ async def _page(
     template = shown.value
     locale = locale if locale in template.content else template.default_locale
     found = await _look(context, template, locale)
-    return pages.render(
+    return context.render(
         "templates/one.html",
-        context,
         status=409 if fault else 200,
         template=template,
         live=newest.value.version if newest else 0,
@@ -236,19 +218,3 @@ async def _look(context: RequestContext, template: Template, locale: str) -> App
     version = None if template.state == "draft" else template.version
     request = RenderRequest(version=version, draft=version is None, locale=locale)
     return await look(context, template.id, request)
-
-
-TEMPLATE_ROUTES: list[ControllerRouterHandler] = [
-    list_templates,
-    read_template,
-    compare,
-    roll_back,
-    archive,
-    restore,
-    *BEGINNING_ROUTES,
-    *EDITOR_ROUTES,
-    *PARTIAL_ROUTES,
-    *PARTIAL_PUBLISHING_ROUTES,
-    *PREVIEW_ROUTES,
-    *PUBLISHING_ROUTES,
-]

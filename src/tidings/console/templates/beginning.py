@@ -3,17 +3,13 @@
 from collections.abc import Mapping
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromQuery
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
-from tidings.console.layout.forms import form_of
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.pages import redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.layout.words import OTHERS
 from tidings.contracts.base import is_slug, slug_of
 from tidings.contracts.codes import Channel
@@ -21,8 +17,7 @@ from tidings.contracts.contents import SOURCE, LocalContent
 from tidings.contracts.email import EmailContent
 from tidings.contracts.scopes import Scope
 from tidings.contracts.templates import NewTemplate, Template
-
-AnyRequest = Request[Any, Any, Any]
+from tidings.kit.http.routes import Routes
 
 READY_MADE: Final[Mapping[str, str]] = {
     "welcome": "Greets a new person, with a button",
@@ -39,39 +34,34 @@ COPY: Final = "copy"
 NO_NAME: Final = "Enter a name with letters from a to z or digits, such as order-shipped"
 FIRST_WORDS: Final = '<!doctype html>\n<html lang="en">\n<p>Hello {{ name }},</p>\n<p>…</p>\n</html>\n'
 
+routes = Routes("/new-template")
 
-@get("/new-template")
-async def ask(
-    context: NamedDependency[RequestContext], pages: NamedDependency[Pages], copy: FromQuery[str] = ""
-) -> Response[str]:
+
+@routes.get()
+async def ask(context: SignedIn, copy: FromQuery[str] = "") -> Response[str]:
     """The choice between a ready-made template, a copy and an empty one."""
     context.require(Scope.TEMPLATES_WRITE)
-    return await _ask(context, pages, source=COPY if copy else EMPTY, copied=copy)
+    return await _ask(context, source=COPY if copy else EMPTY, copied=copy)
 
 
-@post("/new-template", status_code=200)
-async def begin(
-    request: AnyRequest, context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[Any]:
+@routes.post()
+async def begin(context: SignedIn) -> Response[Any]:
     """Store the new template as a draft, and open the editor."""
-    form = form_of(request)
+    form = context.form
     typed = {name: form.text(name).strip() for name in ("source", "copied")}
     if typed["source"] == EMPTY and typed["copied"] != form.text("offered"):
         typed["source"] = COPY  # a typed name counts, even if the first choice is still selected
     new_id = slug_of(form.text("id"))
     if typed["source"] == COPY and not is_slug(typed["copied"]):
-        return await _ask(context, pages, new_id=form.text("id"), fault="Enter the template to copy", **typed)
+        return await _ask(context, new_id=form.text("id"), fault="Enter the template to copy", **typed)
     if new_id is None:
-        return await _ask(context, pages, new_id=form.text("id"), name_fault=NO_NAME, **typed)
+        return await _ask(context, new_id=form.text("id"), name_fault=NO_NAME, **typed)
     new = NewTemplate(id=new_id, published_by=context.session.person, **await _content(context, **typed))
-    try:
-        await context.tidings.authoring.create(new, draft=True)
-    except RemoteProblem as refused:
-        if refused.code != "template_exists":
-            raise
-        message = "A template with this name already exists, perhaps in the archive"
-        return await _ask(context, pages, new_id=new_id, name_fault=message, **typed)
-    return Redirect(f"/templates/{new_id}/edit", status_code=303)
+    created = await submit(context.tidings.authoring.create(new, draft=True), only={"template_exists"})
+    if isinstance(created, Rejection):
+        fault = "A template with this name already exists, perhaps in the archive"
+        return await _ask(context, new_id=new_id, name_fault=fault, **typed)
+    return redirect(f"/templates/{new_id}/edit")
 
 
 async def _content(context: RequestContext, source: str, copied: str) -> dict[str, Any]:
@@ -111,7 +101,6 @@ def words_of(template: Template) -> dict[str, Any]:
 
 async def _ask(
     context: RequestContext,
-    pages: Pages,
     *,
     new_id: str = "",
     source: str = EMPTY,
@@ -121,18 +110,14 @@ async def _ask(
 ) -> Response[str]:
     known = (await context.tidings.authoring.find().page(limit=200)).templates
     ids = [one.id for one in known]
-    return pages.render(
+    return context.render(
         "templates/new.html",
-        context,
         status=422 if fault or name_fault else 200,
         ids=ids,
-        ready_made={name: message for name, message in READY_MADE.items() if name in ids},
+        ready_made={name: text for name, text in READY_MADE.items() if name in ids},
         new_id=new_id,
         source=source,
         copied=copied,
         fault=fault,
         name_fault=name_fault,
     )
-
-
-BEGINNING_ROUTES: list[ControllerRouterHandler] = [ask, begin]

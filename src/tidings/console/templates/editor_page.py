@@ -3,11 +3,10 @@
 from collections.abc import Sequence
 from typing import Any, Final
 
-from litestar import Request, Response
+from litestar import Response
 
 from tidings.console.layout.choices import categories_of
 from tidings.console.layout.forms import Form
-from tidings.console.layout.pages import Pages
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.templates.fields import (
     Fields,
@@ -26,7 +25,6 @@ from tidings.contracts.base import LONGEST_HTML
 from tidings.contracts.codes import WhenAmbiguous
 from tidings.contracts.email import CLIPPED_HTML_BYTES
 
-AnyRequest = Request[Any, Any, Any]
 MORE: Final = "+"
 """The name of the tab that adds a language."""
 SAMPLES: Final = "samples"
@@ -35,7 +33,6 @@ AS_JSON: Final = "json"
 
 
 async def editor_page(
-    pages: Pages,
     context: RequestContext,
     template_id: str,
     fields: Fields,
@@ -46,9 +43,8 @@ async def editor_page(
     """The editor with these `fields`."""
     categories, fields = await _categories(context), with_all_fields(fields)
     told.setdefault("samples", sample_fields(fields.get("sample", "")))
-    return pages.render(
+    return context.render(
         "templates/edit.html",
-        context,
         status=status,
         template_id=template_id,
         fields=fields,
@@ -74,7 +70,7 @@ async def _categories(context: RequestContext) -> dict[str, str]:
     }
 
 
-async def add_language(pages: Pages, context: RequestContext, template_id: str, form: Form) -> Response[str]:
+async def add_language(context: RequestContext, template_id: str, form: Form) -> Response[str]:
     """The editor with another language, which starts with the texts of the default one."""
     fields, code = typed_fields(form), language_code(form.text("new_locale"))
     faults: list[SourceFault] = []
@@ -91,24 +87,20 @@ async def add_language(pages: Pages, context: RequestContext, template_id: str, 
             if is_of_language(name) and name.startswith(f"{first}.")
         }
     told = {"chosen": MORE, "new_locale": form.text("new_locale")} if faults else {"chosen": code}
-    return await _changed_page(pages, context, template_id, form, fields, faults=faults, **told)
+    return await _changed_page(context, template_id, form, fields, faults=faults, **told)
 
 
-async def show_samples(
-    pages: Pages, context: RequestContext, template_id: str, request: AnyRequest, form: Form
-) -> Response[str]:
+async def show_samples(context: RequestContext, template_id: str, form: Form) -> Response[str]:
     """The sample with a row more or less, as fields or as JSON."""
     fields = typed_fields(form)
     samples = None if form.text("do") == AS_JSON else sample_fields(fields.get("sample", ""))
-    if request.headers.get("x-region") == SAMPLES:
-        return pages.render(
-            "templates/samples.html", context, fields=with_all_fields(fields), samples=samples
-        )
-    return await _changed_page(pages, context, template_id, form, fields, samples=samples)
+    if context.region == SAMPLES:
+        return context.render("templates/samples.html", fields=with_all_fields(fields), samples=samples)
+    return await _changed_page(context, template_id, form, fields, samples=samples)
 
 
 async def complete(
-    pages: Pages, context: RequestContext, template_id: str, form: Form, *, translate: bool
+    context: RequestContext, template_id: str, form: Form, *, translate: bool
 ) -> Response[str]:
     """The editor with sample values for variables that have none.
 
@@ -126,12 +118,11 @@ async def complete(
     except UnreadableFields as error:
         faults = error.faults
     return await _changed_page(
-        pages, context, template_id, form, fields, faults=faults, filled=not faults, chosen=locale
+        context, template_id, form, fields, faults=faults, filled=not faults, chosen=locale
     )
 
 
 async def _changed_page(
-    pages: Pages,
     context: RequestContext,
     template_id: str,
     form: Form,
@@ -142,7 +133,6 @@ async def _changed_page(
 ) -> Response[str]:
     """The editor with typed values that were changed and are not saved yet."""
     return await editor_page(
-        pages,
         context,
         template_id,
         fields,

@@ -8,7 +8,7 @@ from typing import Any, Final, cast
 
 import msgspec
 
-from tidings.client.http import RemoteProblem
+from tidings.console.layout.submitting import Rejection
 from tidings.console.layout.words import OTHERS
 from tidings.contracts.base import LONGEST_HTML, Incoming, given
 from tidings.contracts.codes import Channel, WhenAmbiguous
@@ -141,11 +141,11 @@ def content_of(fields: Fields) -> TemplateContent:
     return whole
 
 
-def faults_in(refused: RemoteProblem) -> list[SourceFault]:
+def faults_in(rejection: Rejection) -> list[SourceFault]:
     """Errors from the template service, by form field."""
-    if not refused.errors:
-        return [SourceFault("", refused.problem.detail)]
-    return [_at_field(error.field, error.message) for error in refused.errors]
+    if not rejection.errors:
+        return [SourceFault("", rejection.detail)]
+    return [_at_field(error.field, error.message) for error in rejection.errors]
 
 
 def _at_field(path: str, message: str) -> SourceFault:

@@ -4,26 +4,26 @@ from asyncio import gather
 from collections.abc import Sequence
 from dataclasses import dataclass
 from hashlib import sha256
-from typing import Any, Final
+from typing import Final
 
 import msgspec
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
-from tidings.console.layout.forms import form_of
-from tidings.console.layout.pages import Pages, address_of
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.pages import address_of
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.templates.beginning import words_of
 from tidings.console.templates.changes import FieldChange, changes_in
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import BreakingChange, TemplateContent, TemplateDifference, TemplateSummary
+from tidings.kit.http.routes import Routes
 
 MOST: Final = 50
 """How many templates are on a page, and published together."""
+
+routes = Routes("/partials/{name:str}/publish")
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,47 +34,32 @@ class SharedChange:
     templates: Sequence[str]
 
 
-@get("/partials/{name:str}/publish")
-async def review_all(
-    name: FromPath[str],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-    cursor: FromQuery[str] = "",
-) -> Response[str]:
+@routes.get()
+async def review_all(name: FromPath[str], context: SignedIn, cursor: FromQuery[str] = "") -> Response[str]:
     """The differences that publishing all templates with a partial would make."""
-    return await _page(context, pages, name, cursor)
+    return await _page(context, name, cursor)
 
 
-@post("/partials/{name:str}/publish", status_code=200)
-async def publish_all(
-    name: FromPath[str],
-    request: Request[Any, Any, Any],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[str]:
+@routes.post()
+async def publish_all(name: FromPath[str], context: SignedIn) -> Response[str]:
     """Publish the chosen templates again, with the newest partials.
 
     A template is left out if its differences are no longer those that the person has seen. This also protects
     drafts.
     """
-    form = form_of(request)
+    form = context.form
     note = form.text("note").strip() or f"With the newest version of {name}"
     failed, published = dict[str, str](), list[str]()
     for chosen in form.texts("template")[:MOST]:
         template_id, _, seen = chosen.partition(" ")
-        try:
-            if await _publish(context, template_id, seen, note):
-                published.append(template_id)
-            else:
-                failed[template_id] = "It was changed after you opened this page. Check it again"
-        except RemoteProblem as refused:
-            if refused.problem.status == 403:  # noqa: PLR2004 - Forbidden
-                raise
-            failed[template_id] = refused.problem.detail
-    return await _page(context, pages, name, form.text("cursor"), published=published, failed=failed)
-
-
-PARTIAL_PUBLISHING_ROUTES: list[ControllerRouterHandler] = [review_all, publish_all]
+        done = await submit(_publish(context, template_id, seen, note), unless=NOT_ALLOWED)
+        if isinstance(done, Rejection):
+            failed[template_id] = done.detail
+        elif done:
+            published.append(template_id)
+        else:
+            failed[template_id] = "It was changed after you opened this page. Check it again"
+    return await _page(context, name, form.text("cursor"), published=published, failed=failed)
 
 
 async def _publish(context: RequestContext, template_id: str, seen: str, note: str) -> bool:
@@ -99,7 +84,6 @@ def _digest(difference: TemplateDifference) -> str:
 
 async def _page(
     context: RequestContext,
-    pages: Pages,
     name: str,
     cursor: str,
     *,
@@ -112,9 +96,8 @@ async def _page(
     live = [one for one in found.templates if one.version and not one.draft]
     differences = await gather(*(_difference(context, one) for one in live))
     changed = [one for one in differences if one.fields]
-    return pages.render(
+    return context.render(
         "templates/publish_all.html",
-        context,
         status=422 if failed else 200,
         partial_name=name,
         templates=[{"id": one.id, "seen": _digest(one)} for one in changed],

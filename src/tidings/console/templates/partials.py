@@ -3,46 +3,39 @@
 from asyncio import gather
 from typing import Any
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
 from tidings.client.api.authoring import WithEtag
-from tidings.client.http import RemoteProblem
-from tidings.console.layout.forms import form_of
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.pages import redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.templates.beginning import NO_NAME
 from tidings.console.templates.changes import changes_between
 from tidings.console.templates.fields import faults_in
 from tidings.console.templates.previews import listed
 from tidings.contracts.base import is_slug, slug_of
 from tidings.contracts.templates import Partial
+from tidings.kit.http.routes import Routes
 
-AnyRequest = Request[Any, Any, Any]
+routes = Routes("/partials")
 
 
-@get("/partials")
+@routes.get()
 async def list_partials(
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-    cursor: FromQuery[str | None] = None,
-    name: FromQuery[str] = "",
+    context: SignedIn, cursor: FromQuery[str | None] = None, name: FromQuery[str] = ""
 ) -> Response[Any]:
     """All partials; or, if a new name was typed, the page to write it."""
     fault = ""
     if name:
         slug = slug_of(name)
         if slug:
-            return Redirect(f"/partials/{slug}", status_code=303)
+            return redirect(f"/partials/{slug}")
         fault = NO_NAME
     found = await context.tidings.authoring.find_partials().page(cursor=cursor)
-    return pages.render(
+    return context.render(
         "templates/partials.html",
-        context,
         partials=found.partials,
         next_cursor=found.next_cursor,
         new_name=name,
@@ -50,45 +43,40 @@ async def list_partials(
     )
 
 
-@get("/partials/{name:str}")
-async def edit_partial(
-    name: FromPath[str], context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[str]:
+@routes.get("/{name:str}")
+async def edit_partial(name: FromPath[str], context: SignedIn) -> Response[str]:
     """A partial with the templates that use it."""
     if not is_slug(name):
         raise NotFoundException
-    return await _page(context, pages, name)
+    return await _page(context, name)
 
 
-@post("/partials/{name:str}", status_code=200)
-async def save_partial(
-    name: FromPath[str],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[Any]:
+@routes.post("/{name:str}")
+async def save_partial(name: FromPath[str], context: SignedIn) -> Response[Any]:
     """Save a partial; or delete it if no template uses it."""
-    form = form_of(request)
+    done = await submit(_save(context, name), unless=NOT_ALLOWED)
+    if not isinstance(done, Rejection):
+        return done
+    met = done.code == "changed_meanwhile"
+    faults = [] if met else [fault | {"place": "Source"} for fault in listed(faults_in(done))]
+    typed, tag = context.form.text("source"), context.form.text("tag")
+    return await _page(context, name, typed=typed, tag=tag, met=met, faults=faults)
+
+
+async def _save(context: RequestContext, name: str) -> Response[Any]:
+    form = context.form
     authoring, tag, typed = context.tidings.authoring, form.text("tag"), form.text("source")
-    try:
-        if form.text("step") == "delete":
-            await authoring.delete_partial(name, if_match=tag or None)
-            return Redirect("/partials", status_code=303)
-        if not tag and await authoring.partial(name):
-            return await _page(context, pages, name, typed=typed, met=True)
-        await authoring.put_partial(name, typed, if_match=tag or None)
-    except RemoteProblem as refused:
-        if refused.problem.status == 403:  # noqa: PLR2004 - Forbidden
-            raise
-        met = refused.code == "changed_meanwhile"
-        faults = [] if met else [fault | {"place": "Source"} for fault in listed(faults_in(refused))]
-        return await _page(context, pages, name, typed=typed, tag=tag, met=met, faults=faults)
-    return Redirect(f"/partials/{name}", status_code=303)
+    if form.text("step") == "delete":
+        await authoring.delete_partial(name, if_match=tag or None)
+        return redirect("/partials")
+    if not tag and await authoring.partial(name):
+        return await _page(context, name, typed=typed, met=True)
+    await authoring.put_partial(name, typed, if_match=tag or None)
+    return redirect(f"/partials/{name}")
 
 
 async def _page(
     context: RequestContext,
-    pages: Pages,
     name: str,
     *,
     typed: str | None = None,
@@ -101,9 +89,8 @@ async def _page(
     stored, users = await gather(authoring.partial(name), authoring.find(partial=name).page())
     source = stored.value.source if stored else ""
     changes = changes_between([name], {name: source}, {name: typed or ""}) if met else []
-    return pages.render(
+    return context.render(
         "templates/partial.html",
-        context,
         status=200 if typed is None else 422,
         partial_name=name,
         partial=stored.value if stored else None,
@@ -119,6 +106,3 @@ async def _page(
 
 def _tag(stored: WithEtag[Partial] | None) -> str:
     return (stored.etag if stored else None) or ""
-
-
-PARTIAL_ROUTES: list[ControllerRouterHandler] = [list_partials, edit_partial, save_partial]

@@ -7,16 +7,12 @@ from typing import Any, Final
 from uuid import UUID
 
 import msgspec
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.params import FromPath, FromQuery
-from litestar.types import ControllerRouterHandler
 
-from tidings.client.http import RemoteProblem
-from tidings.console.layout.forms import form_of
 from tidings.console.layout.letters import letter
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.templates.changes import name_of
 from tidings.console.templates.fields import (
     SourceFault,
@@ -31,9 +27,8 @@ from tidings.console.templates.unshown import unshown_in
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Rendered
 from tidings.contracts.templates import RenderRequest, TemplateContent, TestRequest
+from tidings.kit.http.routes import Routes
 from tidings.rendering import TemplateReader
-
-AnyRequest = Request[Any, Any, Any]
 
 MOST_LOOKS: Final = 5
 QUIET: Final = frozenset({"missing_text"})
@@ -42,6 +37,8 @@ FEWEST_WORDS: Final = 5
 """A text needs this many different words to be compared with its HTML."""
 _LONG_WORD: Final = re.compile(r"[^\W\d_]{4,}")
 _WHERE: Final = re.compile(r"the \w+ \([\w-]+\) ")
+
+routes = Routes("/templates/{template_id:str}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,10 +93,8 @@ def _says_else(text: str, html: str) -> bool:
 
 async def look(context: RequestContext, template_id: str, request: RenderRequest) -> Appearance:
     """A template as the API renders it."""
-    try:
-        return Appearance(rendered=await context.tidings.authoring.render(template_id, request))
-    except RemoteProblem as refused:
-        return Appearance(faults=faults_in(refused))
+    rendered = await submit(context.tidings.authoring.render(template_id, request))
+    return Appearance(faults=faults_in(rendered)) if isinstance(rendered, Rejection) else Appearance(rendered)
 
 
 async def sampled(
@@ -149,15 +144,10 @@ def as_typed(content: TemplateContent, locale: str) -> RenderRequest:
     return RenderRequest(source=msgspec.structs.replace(content, content=local), locale=locale or None)
 
 
-@post("/templates/{template_id:str}/preview", status_code=200)
-async def preview(
-    template_id: FromPath[str],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[str]:
+@routes.post("/preview")
+async def preview(template_id: FromPath[str], context: SignedIn) -> Response[str]:
     """Render the typed template without storing it."""
-    typed = form_of(request)
+    typed = context.form
     locale = typed.text("preview_locale")
     try:
         content = content_of(typed_fields(typed))
@@ -166,7 +156,7 @@ async def preview(
     else:
         found = await look(context, template_id, as_typed(content, locale))
         found = replace(found, unshown=[*unshown_in(content.content)])
-    return pages.render(
+    return context.pages.render(
         "templates/shown.html",
         look=found,
         faults=listed(found.faults),
@@ -177,12 +167,10 @@ async def preview(
     )
 
 
-@post("/templates/{template_id:str}/email", status_code=200)
-async def show_typed(
-    template_id: FromPath[str], request: AnyRequest, context: NamedDependency[RequestContext]
-) -> Response[str]:
+@routes.post("/email")
+async def show_typed(template_id: FromPath[str], context: SignedIn) -> Response[str]:
     """The typed email, in a frame for browsers without scripts."""
-    typed = form_of(request)
+    typed = context.form
     try:
         content = content_of(typed_fields(typed))
     except UnreadableFields as error:
@@ -190,10 +178,10 @@ async def show_typed(
     return email_page(await look(context, template_id, as_typed(content, typed.text("preview_locale"))))
 
 
-@get("/templates/{template_id:str}/email")
+@routes.get("/email")
 async def show_stored(
     template_id: FromPath[str],
-    context: NamedDependency[RequestContext],
+    context: SignedIn,
     version: FromQuery[int | None] = None,
     locale: FromQuery[str | None] = None,
     images: FromQuery[str] = "",
@@ -203,21 +191,10 @@ async def show_stored(
     return email_page(await look(context, template_id, request), images=bool(images))
 
 
-@get("/preview-frame")
-async def empty_frame(images: FromQuery[str] = "") -> Response[str]:
-    """An empty page, which the script fills with the typed email."""
-    return letter("<!doctype html><title>Appearance</title>", images=bool(images), readable=True)
-
-
-@post("/templates/{template_id:str}/test", status_code=200)
-async def send_test(
-    template_id: FromPath[str],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[str]:
+@routes.post("/test")
+async def send_test(template_id: FromPath[str], context: SignedIn) -> Response[str]:
     """Send the typed template to one address."""
-    typed = form_of(request)
+    typed = context.form
     to, locale = typed.text("to").strip(), typed.text("preview_locale")
     sent, faults = None, list[SourceFault]()
     if "@" not in to:
@@ -227,13 +204,13 @@ async def send_test(
     else:
         try:
             asked = as_typed(content_of(typed_fields(typed)), locale)
-            test = TestRequest(to=to, source=asked.source, locale=asked.locale)
-            sent = await context.tidings.authoring.send_test(template_id, test)
         except UnreadableFields as error:
             faults = [*error.faults]
-        except RemoteProblem as refused:
-            faults = faults_in(refused)
-    return pages.render("templates/tested.html", context, to=to, sent=sent, faults=listed(faults))
+        else:
+            test = TestRequest(to=to, source=asked.source, locale=asked.locale)
+            result = await submit(context.tidings.authoring.send_test(template_id, test))
+            sent, faults = (None, faults_in(result)) if isinstance(result, Rejection) else (result, [])
+    return context.render("templates/tested.html", to=to, sent=sent, faults=listed(faults))
 
 
 def email_page(found: Appearance, *, images: bool = False) -> Response[str]:
@@ -258,12 +235,3 @@ def _with_parents(locale: str) -> Iterator[str]:
     while locale:
         yield locale
         locale = locale.rpartition("-")[0]
-
-
-PREVIEW_ROUTES: list[ControllerRouterHandler] = [
-    preview,
-    show_typed,
-    show_stored,
-    empty_frame,
-    send_test,
-]

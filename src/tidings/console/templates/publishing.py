@@ -5,18 +5,16 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, Final
 
-from litestar import Request, Response, get, post
-from litestar.di import NamedDependency
+from litestar import Response
 from litestar.exceptions import NotFoundException
 from litestar.params import FromPath, FromQuery
-from litestar.response import Redirect
-from litestar.types import ControllerRouterHandler
 
+from tidings.client.api.authoring import WithEtag
 from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.console.layout.forms import form_of
 from tidings.console.layout.optional import optional
-from tidings.console.layout.pages import Pages
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.pages import redirect
+from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, or_none, submit
 from tidings.console.templates.beginning import words_of
 from tidings.console.templates.changes import changes_in
 from tidings.console.templates.languages import language_name
@@ -30,29 +28,23 @@ from tidings.contracts.contents import LocalContent
 from tidings.contracts.scopes import Scope
 from tidings.contracts.statistics import RejectedRequests
 from tidings.contracts.templates import RenderRequest, Template, TemplateContent, TemplateDifference
+from tidings.kit.http.routes import Routes
 
-AnyRequest = Request[Any, Any, Any]
 MOST_LANGUAGES: Final = 10
 """How many languages of a draft are checked for hints."""
 
+routes = Routes("/templates/{template_id:str}")
 
-@get("/templates/{template_id:str}/publish")
-async def review(
-    template_id: FromPath[str],
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-    locale: FromQuery[str] = "",
-) -> Response[str]:
+
+@routes.get("/publish")
+async def review(template_id: FromPath[str], context: SignedIn, locale: FromQuery[str] = "") -> Response[str]:
     """The changes that publishing the draft would make, and the requests that it would break."""
-    return await _review(pages, context, template_id, locale=locale)
+    return await _review(context, template_id, locale=locale)
 
 
-@get("/templates/{template_id:str}/publish/email")
+@routes.get("/publish/email")
 async def show_next(
-    template_id: FromPath[str],
-    context: NamedDependency[RequestContext],
-    locale: FromQuery[str] = "",
-    images: FromQuery[str] = "",
+    template_id: FromPath[str], context: SignedIn, locale: FromQuery[str] = "", images: FromQuery[str] = ""
 ) -> Response[str]:
     """The email that would be published: the draft's, or the live version's with the newest partials."""
     draft, newest = await gather(
@@ -65,53 +57,47 @@ async def show_next(
     return email_page(await look(context, template_id, request), images=bool(images))
 
 
-@post("/templates/{template_id:str}/publish", status_code=200)
-async def publish(
-    template_id: FromPath[str],
-    request: AnyRequest,
-    context: NamedDependency[RequestContext],
-    pages: NamedDependency[Pages],
-) -> Response[Any]:
+@routes.post("/publish")
+async def publish(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     """Publish the draft as the next version."""
-    form = form_of(request)
+    form = context.form
     note, tag = form.text("note").strip(), form.text("tag") or None
     if not form.text("again") and not form.text("confirmed") and (await _rejections(context, template_id)):
         fault = "Tick the box to confirm that requests will be rejected, or change the draft"
-        return await _review(pages, context, template_id, status=422, note=note, fault=fault)
-    said = {"note": note or None, "published_by": context.session.person}
-    authoring = context.tidings.authoring
-    try:
-        if form.text("again"):
-            newest = await authoring.template(template_id)
-            if newest is None:
-                raise NotFoundException
-            await authoring.publish(
-                template_id, TemplateContent(**words_of(newest.value)), if_match=tag, **said
-            )
-        else:
-            await authoring.publish_draft(template_id, if_match=tag, **said)
-    except RemoteProblem as refused:
-        if refused.problem.status == 403:  # noqa: PLR2004 - Forbidden
-            raise
-        message = refused.problem.detail
-        if refused.code == "changed_meanwhile":
-            message = "The draft was changed after you opened this page. Check it again."
-        return await _review(pages, context, template_id, status=422, note=note, fault=message)
-    return Redirect(f"/templates/{template_id}", status_code=303)
+        return await _review(context, template_id, status=422, note=note, fault=fault)
+    call = _publish(context, template_id, note=note or None, tag=tag, again=bool(form.text("again")))
+    published = await submit(call, unless=NOT_ALLOWED)
+    if isinstance(published, Rejection):
+        fault = published.detail
+        if published.code == "changed_meanwhile":
+            fault = "The draft was changed after you opened this page. Check it again."
+        return await _review(context, template_id, status=422, note=note, fault=fault)
+    return redirect(f"/templates/{template_id}")
 
 
-@get("/templates/{template_id:str}/hints")
-async def show_hints(
-    template_id: FromPath[str], context: NamedDependency[RequestContext], pages: NamedDependency[Pages]
-) -> Response[str]:
+async def _publish(
+    context: RequestContext, template_id: str, *, note: str | None, tag: str | None, again: bool
+) -> WithEtag[Template]:
+    """Publish the draft; or, with `again`, the live version with the newest partials."""
+    authoring, author = context.tidings.authoring, context.session.person
+    if not again:
+        return await authoring.publish_draft(template_id, if_match=tag, note=note, published_by=author)
+    newest = await authoring.template(template_id)
+    if newest is None:
+        raise NotFoundException
+    content = TemplateContent(**words_of(newest.value))
+    return await authoring.publish(template_id, content, if_match=tag, note=note, published_by=author)
+
+
+@routes.get("/hints")
+async def show_hints(template_id: FromPath[str], context: SignedIn) -> Response[str]:
     """The hints, as a separate part of the page, because rendering each language takes a moment."""
     draft = await context.tidings.authoring.draft(template_id)
     hints = await _hints_on(context, draft.value) if draft else []
-    return pages.render("templates/hints.html", context, hints=hints)
+    return context.render("templates/hints.html", hints=hints)
 
 
 async def _review(
-    pages: Pages,
     context: RequestContext,
     template_id: str,
     *,
@@ -133,9 +119,8 @@ async def _review(
     languages = _languages(shown.value, difference) if shown else []
     chosen = locale if locale in languages else next(iter(languages), "")
     email = shown.value.content[chosen].email if shown and chosen else None
-    return pages.render(
+    return context.render(
         "templates/publish.html",
-        context,
         status=status,
         template_id=template_id,
         draft=draft.value if draft else None,
@@ -189,12 +174,7 @@ async def _rejections(context: RequestContext, template_id: str) -> RejectedRequ
 
 async def _difference(context: RequestContext, template_id: str) -> TemplateDifference | None:
     """None if no version was published, so there is nothing to compare with."""
-    try:
-        return await context.tidings.authoring.compare(template_id)
-    except RemoteProblem as refused:
-        if refused.code != "unknown_version":
-            raise
-        return None
+    return await or_none(context.tidings.authoring.compare(template_id), only={"unknown_version"})
 
 
 async def _hints_on(context: RequestContext, draft: Template) -> list[str]:
@@ -215,6 +195,3 @@ def _body(local: LocalContent | None) -> Sequence[str | None]:
     said = [one for channel in Channel if (one := local.on(channel))] if local else []
     fields = said[0].fields() if said else {}
     return [text for name, text in fields.items() if name != "subject"]
-
-
-PUBLISHING_ROUTES: list[ControllerRouterHandler] = [review, publish, show_next, show_hints]

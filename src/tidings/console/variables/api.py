@@ -1,25 +1,22 @@
 """Previews of an email with typed variables."""
 
 import json
-from typing import Any
 
-from litestar import Request, Response, post
-from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
+from litestar import Response
 
-from tidings.console.layout.forms import form_of
 from tidings.console.layout.letters import letter
-from tidings.console.layout.request_context import RequestContext
+from tidings.console.layout.request_context import SignedIn
 from tidings.contracts.templates import RenderRequest
 from tidings.kit.errors import Malformed
+from tidings.kit.http.routes import Routes
+
+routes = Routes("/previews")
 
 
-@post("/previews", status_code=200)
-async def show_email(
-    request: Request[Any, Any, Any], context: NamedDependency[RequestContext]
-) -> Response[str]:
+@routes.post()
+async def show_email(context: SignedIn) -> Response[str]:
     """The email of a template. It is a POST, because addresses are logged and variables are personal data."""
-    form = form_of(request)
+    form = context.form
     try:
         variables = json.loads(form.text("variables"))
     except ValueError as error:
@@ -29,6 +26,3 @@ async def show_email(
     )
     rendered = await context.tidings.authoring.render(form.text("template"), asked)
     return letter(rendered.email.html if rendered.email else None)
-
-
-PREVIEW_ROUTES: list[ControllerRouterHandler] = [show_email]

@@ -2,11 +2,10 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from http import HTTPStatus
 from typing import Any
 
-from tidings.client.http import RemoteProblem
 from tidings.client.sdk import Tidings
+from tidings.console.layout.submitting import NOT_ALLOWED, Rejection, submit
 from tidings.console.variables.typed import as_json
 from tidings.contracts.base import RenderedMessage
 from tidings.contracts.codes import Channel
@@ -54,11 +53,7 @@ async def preview_of(
     fields = {"template": template_id, "version": str(version or ""), "locale": locale or ""}
     fields["variables"] = as_json(variables)
     request = RenderRequest(version=version, locale=locale, variables=dict(variables))
-    try:
-        rendered = await tidings.authoring.render(template_id, request)
-    except RemoteProblem as refused:
-        problem = refused.problem
-        if problem.status in {HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}:
-            raise
-        return Preview(channel, fields, problem=problem.detail, faults=tuple(problem.errors))
+    rendered = await submit(tidings.authoring.render(template_id, request), unless=NOT_ALLOWED)
+    if isinstance(rendered, Rejection):
+        return Preview(channel, fields, problem=rendered.detail, faults=tuple(rendered.errors))
     return Preview(channel, fields, rendered)
