@@ -49,8 +49,8 @@ async def test_adding_and_changing_an_audience_with_conditions(page, check, stac
     await check()
 
     await page.get_by_role("button", name="Edit as JSON").click()
-    said = f'{{"not": {{"any": [{{"field": "attributes.city", "is": "{city}"}}]}}}}'
-    await page.get_by_label("Filter").fill(said)
+    typed = f'{{"not": {{"any": [{{"field": "attributes.city", "is": "{city}"}}]}}}}'
+    await page.get_by_label("Filter").fill(typed)
     await page.get_by_role("button", name="Save").click()
     await page.get_by_text("Saved.").wait_for()
     await expect(page.get_by_label("Filter")).to_contain_text('"not"')

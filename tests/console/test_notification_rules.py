@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from litestar.datastructures import MultiDict
 
-from tidings.console.layout.datetimes import told
+from tidings.console.layout.datetimes import formatted
 from tidings.console.layout.pages import Pages
 from tidings.console.layout.spreadsheets import cell
 from tidings.console.layout.words import SUPPRESSED, label_of
@@ -54,7 +54,7 @@ def test_times_in_sentences():
     """A time in a text of the API is local, and the day is in the right place."""
 
     def shown(moment):
-        return re.sub("<[^>]+>", "", told(f"It will be sent at {moment:%Y-%m-%dT%H:%M:%SZ}.", BERLIN))
+        return re.sub("<[^>]+>", "", formatted(f"It will be sent at {moment:%Y-%m-%dT%H:%M:%SZ}.", BERLIN))
 
     noon = now().astimezone(BERLIN).replace(hour=12, minute=5, second=0)
     assert shown(noon.astimezone(UTC)) == "It will be sent at 12:05."
@@ -79,8 +79,8 @@ def test_bounced_notifications_have_one_name():
     assert label_of(Status.FAILED, "recipient_refused") == label_of(Status.BOUNCED, "hard_bounce")
     asked = {name: filter_in(MultiDict({"status": name}), BERLIN).asked for name in ("bounced", "failed")}
     assert asked == {"bounced": {"bounced": True}, "failed": {"status": [Status.FAILED], "bounced": False}}
-    told = "It was not sent: The address is on the suppression list: hard_bounce (address_suppressed)."
-    assert without_codes(told, Reason.ADDRESS_SUPPRESSED) == (
+    summary = "It was not sent: The address is on the suppression list: hard_bounce (address_suppressed)."
+    assert without_codes(summary, Reason.ADDRESS_SUPPRESSED) == (
         "It was not sent: The address is on the suppression list, because it bounced."
     )
 

@@ -45,9 +45,9 @@ def test_categories_that_are_off():
     categories = [Category(id=str(number), name=f"News {number}") for number in range(5)]
     categories.append(Category(id="5", name="Security", required=True))
     choices = {"0": StoredChoice(email=False), **{str(number): OFF for number in range(1, 6)}}
-    said = [OptOut(channel=Channel.EMAIL, category="1", since=AT)]
+    opt_outs = [OptOut(channel=Channel.EMAIL, category="1", since=AT)]
     reach = reach_of(
-        msgspec.structs.replace(ADA, preferences=Preferences(categories=choices), opt_outs=said),
+        msgspec.structs.replace(ADA, preferences=Preferences(categories=choices), opt_outs=opt_outs),
         None,
         categories,
         [*Channel],

@@ -353,9 +353,9 @@ async def test_two_people_edit_one_template(page, authoring, template_id, check)
     await authoring.save_draft(template_id, theirs, published_by="Grace")
     await source_in(page).fill("<p>Hello {{ name }}, says Ada</p>")
     await page.get_by_role("button", name="Save draft").click()
-    told = page.get_by_role("alert").filter(has_text="Grace saved this template")
-    await told.get_by_text("Only they changed: English: subject").wait_for()
-    assert await told.locator("mark").all_inner_texts() == ["Grace", "Ada"]
+    alert = page.get_by_role("alert").filter(has_text="Grace saved this template")
+    await alert.get_by_text("Only they changed: English: subject").wait_for()
+    assert await alert.locator("mark").all_inner_texts() == ["Grace", "Ada"]
     await check()
     assert await source_in(page).input_value() == "<p>Hello {{ name }}, says Ada</p>"
     await page.get_by_role("button", name="Save both").click()

@@ -38,7 +38,7 @@ from tidings.console.providers import api as providers
 from tidings.console.replies import api as replies
 from tidings.console.schedules import api as schedules
 from tidings.console.search import api as search
-from tidings.console.search.places import PlaceFinder
+from tidings.console.search.destinations import DestinationFinder
 from tidings.console.senders import api as senders
 from tidings.console.sending import api as sending
 from tidings.console.sessions import api as sessions
@@ -108,7 +108,7 @@ async def open_app(settings: ConsoleSettings) -> AsyncIterator[Litestar]:
             authenticator=Authenticator(ServiceTokens("console", *settings.service_secrets)),
             checks={},
             optional_checks={"gateway": contexts.ping},
-            provides=[pages, contexts, settings, findings, openid, PlaceFinder()],
+            provides=[pages, contexts, settings, findings, openid, DestinationFinder()],
             max_body_bytes=MAX_BODY_BYTES,
         )
         # Without a route, nothing else turns the error into a page.

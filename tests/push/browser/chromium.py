@@ -55,12 +55,12 @@ class Browser:
     async def listen(self) -> None:
         """Read responses and events until the browser ends."""
         async for message in self._socket:
-            said = message.json()
-            future = self._waiting.pop(said.get("id", 0), None)
+            response = message.json()
+            future = self._waiting.pop(response.get("id", 0), None)
             if future is None:
-                self.events.append(said)
+                self.events.append(response)
             elif not future.done():
-                future.set_result(said)
+                future.set_result(response)
 
     async def ask(self, method: str, session: str | None = None, **params: object) -> Answer:
         """Send a command, and return its result."""
@@ -69,9 +69,9 @@ class Browser:
         addressed = {"sessionId": session} if session else {}
         await self._socket.send_json({"id": number, "method": method, "params": params, **addressed})
         async with asyncio.timeout(30):
-            said = await future
-        assert "error" not in said, f"{method}: {said['error']}"
-        result: Answer = said["result"]
+            response = await future
+        assert "error" not in response, f"{method}: {response['error']}"
+        result: Answer = response["result"]
         return result
 
     @asynccontextmanager

@@ -39,7 +39,7 @@ class Reports:
     A path in `refusals` gets that status once.
     """
 
-    told: list[tuple[str, Any]] = field(default_factory=list)
+    received: list[tuple[str, Any]] = field(default_factory=list)
     content_types: set[str] = field(default_factory=set)
     refusals: dict[str, int] = field(default_factory=dict)
 
@@ -70,11 +70,11 @@ class Site:
     @property
     def report_url(self) -> str:
         """The URL for this site's reports, which is on another origin."""
-        return f"http://127.0.0.1:{self.simulator.port}/told/{self.name}"
+        return f"http://127.0.0.1:{self.simulator.port}/reports/{self.name}"
 
-    def told(self, name: str | None = None) -> list[Any]:
+    def reports(self, name: str | None = None) -> list[Any]:
         """The reports, or the requests to another path."""
-        return [body for path, body in self.simulator.reports.told if path == (name or self.name)]
+        return [body for path, body in self.simulator.reports.received if path == (name or self.name)]
 
     async def start_worker(self, query: str = "") -> None:
         """Register the service worker, without a subscription."""
@@ -171,7 +171,7 @@ def _app_of(simulator: Simulator) -> Litestar:
     )
 
 
-@post("/told/{name:str}", status_code=204)
+@post("/reports/{name:str}", status_code=204)
 async def take_report(
     name: FromPath[str], request: Request[Any, Any, Any], reports: NamedDependency[Reports]
 ) -> Response[None]:
@@ -180,7 +180,7 @@ async def take_report(
     if name in reports.refusals:
         return Response(None, status_code=reports.refusals.pop(name), headers=allowed)
     reports.content_types.add(request.headers.get("content-type", ""))
-    reports.told.append((name, msgspec.json.decode(await request.body())))
+    reports.received.append((name, msgspec.json.decode(await request.body())))
     return Response(None, status_code=204, headers=allowed)
 
 

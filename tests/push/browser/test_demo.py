@@ -43,7 +43,7 @@ async def test_demo_shows_and_reports_notification(site: Site) -> None:
     assert (body["provider"], body["platform"]) == ("webpush", "web")
     assert await text(site, "#permission") == "granted"
     site.take(body["subscription"]["endpoint"], {**PUSH, "engagement_url": site.report_url})
-    await eventually(lambda: site.told() == [{"event": "displayed"}])
+    await eventually(lambda: site.reports() == [{"event": "displayed"}])
     await site.tab.until("document.querySelector('td.displayed')?.innerText === 'reported'")
     assert await text(site, "td.push") == "Order 7: It is on its way"
     assert [shown["title"] for shown in await site.tab.notifications()] == ["Order 7"]

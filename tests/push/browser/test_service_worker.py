@@ -52,9 +52,9 @@ async def ended(site: Site) -> None:
     await eventually(none_left)
 
 
-async def told(site: Site, *bodies: dict[str, str]) -> None:
+async def reported(site: Site, *bodies: dict[str, str]) -> None:
     """Wait until exactly these events were reported."""
-    await eventually(lambda: site.told() == list(bodies))
+    await eventually(lambda: site.reports() == list(bodies))
 
 
 async def test_notification_has_all_fields(site: Site) -> None:
@@ -80,7 +80,7 @@ async def test_displayed_notification_is_reported(site: Site) -> None:
     """The report goes to another origin, in a form that needs no preflight."""
     await site.start_worker()
     await site.push()
-    await told(site, {"event": "displayed"})
+    await reported(site, {"event": "displayed"})
     assert "text/plain;charset=UTF-8" in site.simulator.reports.content_types
 
 
@@ -89,7 +89,7 @@ async def test_failed_report_is_repeated(site: Site) -> None:
     site.simulator.reports.refusals[site.name] = 503
     await site.start_worker()
     await site.push()
-    await told(site, {"event": "displayed"})
+    await reported(site, {"event": "displayed"})
 
 
 @pytest.mark.parametrize(
@@ -108,9 +108,9 @@ async def test_click_opens_link_and_is_reported(
     actions = [{"id": "track", "title": "Track it", "link": "/track"}, {"id": "later", "title": "Later"}]
     await site.push(link="/orders/7", actions=actions)
     await shown_by(site)
-    await told(site, {"event": "displayed"})
+    await reported(site, {"event": "displayed"})
     assert await site.tab.in_worker(CLICK % action) == [f"{site.url}{opened}"]
-    await told(site, {"event": "displayed"}, report)
+    await reported(site, {"event": "displayed"}, report)
     await ended(site)
 
 
@@ -138,9 +138,9 @@ async def test_repeated_push_is_shown_once(site: Site) -> None:
     """A push that arrives twice is one notification."""
     await site.start_worker()
     await site.push()
-    await told(site, {"event": "displayed"})
+    await reported(site, {"event": "displayed"})
     await site.push()
-    await told(site, {"event": "displayed"}, {"event": "displayed"})
+    await reported(site, {"event": "displayed"}, {"event": "displayed"})
     assert (await shown_by(site))["renotify"] is False
 
 
@@ -150,7 +150,7 @@ async def test_many_pushes_after_offline_time(site: Site) -> None:
     orders = [f"order-{number}" for number in range(20)]
     for order in orders:
         await site.push(tag=order, notification_id=f"of-{order}")
-    await eventually(lambda: len(site.told()) == len(orders))
+    await eventually(lambda: len(site.reports()) == len(orders))
     shown = await site.tab.notifications()
     assert sorted(one["tag"] for one in shown) == sorted(orders)
     assert {one["data"]["tidings"]["notification_id"] for one in shown} == {f"of-{one}" for one in orders}
@@ -162,7 +162,7 @@ async def test_missing_image_does_not_delay_others(site: Site) -> None:
     async with answering(None) as nobody:
         await site.push(image=f"{nobody.url}/i.png", tag="slow", notification_id="n-slow")
         await site.push()
-        await told(site, {"event": "displayed"})
+        await reported(site, {"event": "displayed"})
         assert [one["tag"] for one in await site.tab.notifications()] == ["n-7"]
 
 
@@ -170,9 +170,9 @@ async def test_collapse_key_replaces_and_alerts(site: Site) -> None:
     """A newer notification replaces the older one, and alerts the user again."""
     await site.start_worker()
     await site.push(tag="order-7")
-    await told(site, {"event": "displayed"})
+    await reported(site, {"event": "displayed"})
     await site.push(tag="order-7", notification_id="n-8", title="Delivered")
-    await told(site, {"event": "displayed"}, {"event": "displayed"})
+    await reported(site, {"event": "displayed"}, {"event": "displayed"})
     shown = await shown_by(site)
     assert (shown["title"], shown["renotify"]) == ("Delivered", True)
 
@@ -187,7 +187,7 @@ async def test_silent_push_with_visible_page(site: Site) -> None:
     await site.tab.until("window.heard")
     assert await site.tab.evaluate("[heard.type, heard.push.data.unread]") == ["tidings:push", "3"]
     assert await site.tab.notifications() == []
-    assert site.told() == []
+    assert site.reports() == []
 
 
 async def test_silent_push_is_shown_in_safari(site: Site) -> None:
@@ -196,7 +196,7 @@ async def test_silent_push_is_shown_in_safari(site: Site) -> None:
     subscription = "{ endpoint: 'https://web.push.apple.com/Q' }"
     await site.tab.in_worker(f"registration.pushManager.getSubscription = async () => ({subscription})")
     await site.push(silent=True)
-    await told(site, {"event": "displayed"})
+    await reported(site, {"event": "displayed"})
     assert await site.tab.in_worker(KEPT) == [["Order 7", True]]
 
 
@@ -210,7 +210,7 @@ async def test_silent_push_without_visible_page(site: Site) -> None:
 
     await eventually(nobody_looks)
     await site.push(silent=True)
-    await told(site, {"event": "displayed"})
+    await reported(site, {"event": "displayed"})
     assert await site.tab.in_worker(KEPT) == [["Order 7", True]]
 
 
@@ -225,7 +225,7 @@ async def test_other_notifications_of_site_are_ignored(site: Site) -> None:
 async def test_changed_subscription_is_registered(site: Site) -> None:
     """The site's backend gets the new subscription, with the endpoint of the previous one."""
     backend = f"{site.name}-backend"
-    await site.start_worker(f"?register=/told/{backend}")
+    await site.start_worker(f"?register=/reports/{backend}")
     await site.tab.in_worker(
         """
         self.dispatchEvent(Object.assign(new Event("pushsubscriptionchange"), {
@@ -239,4 +239,4 @@ async def test_changed_subscription_is_registered(site: Site) -> None:
         "subscription": {"endpoint": "https://push.example.com/new"},
         "replaced": "https://push.example.com/old",
     }
-    await eventually(lambda: site.told(backend) == [changed])
+    await eventually(lambda: site.reports(backend) == [changed])

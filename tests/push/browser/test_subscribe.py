@@ -49,9 +49,9 @@ SUBSCRIBE = """
 UNSUBSCRIBE = """
 (async () => {
   const { unsubscribe } = await import("%s");
-  const told = [];
-  const unregister = async (endpoint) => { told.push(endpoint); };
-  return [await unsubscribe({ serviceWorkerUrl: "%s", unregister }), told];
+  const ended = [];
+  const unregister = async (endpoint) => { ended.push(endpoint); };
+  return [await unsubscribe({ serviceWorkerUrl: "%s", unregister }), ended];
 })()
 """
 

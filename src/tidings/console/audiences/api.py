@@ -1,25 +1,36 @@
 """The pages for audiences."""
 
+import asyncio
+from collections.abc import Iterable, Sequence
 from http import HTTPStatus
 from typing import Any, Final
 
+import msgspec
 from litestar import Response
 from litestar.params import FromPath, FromQuery
 
 from tidings.console.audiences.conditions import ATTRIBUTES, KINDS, in_words
 from tidings.console.audiences.draft import Draft, draft_of, typed_draft
-from tidings.console.audiences.members import change_list
 from tidings.console.layout.forms import Form, without_id
 from tidings.console.layout.pages import address_of, redirect
-from tidings.console.layout.people import people_known_as
+from tidings.console.layout.people import SEVERAL, people_known_as
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
-from tidings.contracts.audiences import MAX_CHANGES, Audience, CheckedCondition, FilterPreview, NewAudience
+from tidings.contracts.audiences import (
+    MAX_CHANGES,
+    Audience,
+    ChangedMembers,
+    CheckedCondition,
+    FilterPreview,
+    NewAudience,
+)
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
 from tidings.kit.http.routes import Routes
 
 INVALID: Final = {HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
+AT_ONCE: Final = 10
+"""How many addresses are looked up at the same time."""
 
 routes = Routes()
 
@@ -102,7 +113,7 @@ async def change_members(audience_id: FromPath[str], context: SignedIn) -> Respo
         fault = f"Enter up to {MAX_CHANGES:,} addresses or IDs at once. For more, use an import"
     if fault:
         return await page.show(draft_of(audience.name, None), people=form, faults={"people": fault})
-    done = await change_list(context, audience_id, named, removing=removing)
+    done = await _change_list(context, audience_id, named, removing=removing)
     words = f"{done.removed:,} removed." if removing else f"{done.added:,} added."
     if done.unknown:
         left = Form({"people": ["\n".join(done.unknown)]})
@@ -215,8 +226,8 @@ def _shown(preview: FilterPreview) -> dict[str, Any]:
 def _explained(checked: CheckedCondition) -> dict[str, Any]:
     """A condition, with its `not` if it has one, and whether the person matches it."""
     negated = checked.path.count(".not") % 2 == 1
-    said = {"not": checked.condition} if negated else checked.condition
-    return {"words": in_words(said), "said": said, "fits": checked.met != negated}
+    condition = {"not": checked.condition} if negated else checked.condition
+    return {"words": in_words(condition), "json": condition, "fits": checked.met != negated}
 
 
 def _field(path: str) -> str:
@@ -235,3 +246,36 @@ def _summary(audience: Audience) -> str:
     return (
         (" or " if group == "any" else " and ").join(words) if all(words) else "Several groups of conditions"
     )
+
+
+async def _change_list(
+    context: RequestContext, audience_id: str, named: Sequence[str], *, removing: bool
+) -> ChangedMembers:
+    """Add people to a list, or remove them. An address stands for everyone who has it."""
+
+    async def change(names: Sequence[str]) -> ChangedMembers:
+        changes = {"remove" if removing else "add": names}
+        return await context.tidings.audiences.change_members(audience_id, **changes)
+
+    # An address can also be an external id, so the API has to look first.
+    done = await change(named)
+    people = await _people_at(context, (one for one in done.unknown if "@" in one))
+    ids = list(dict.fromkeys(one for found in people.values() for one in found))
+    added, removed = done.added, done.removed
+    for start in range(0, len(ids), MAX_CHANGES):
+        more = await change(ids[start : start + MAX_CHANGES])
+        added, removed = added + more.added, removed + more.removed
+    unknown = [one for one in done.unknown if not people.get(one)]
+    return msgspec.structs.replace(done, added=added, removed=removed, unknown=unknown)
+
+
+async def _people_at(context: RequestContext, addresses: Iterable[str]) -> dict[str, list[str]]:
+    """The ids of the people with each address."""
+    free = asyncio.Semaphore(AT_ONCE)
+
+    async def find(address: str) -> tuple[str, list[str]]:
+        async with free:
+            page = await or_none(context.tidings.users.find(email=address).page(limit=SEVERAL))
+        return address, [str(user.id) for user in page.users] if page else []  # none for an invalid address
+
+    return dict(await asyncio.gather(*map(find, addresses)))

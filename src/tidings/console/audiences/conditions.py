@@ -79,13 +79,13 @@ def filter_of(rows: Sequence[Row], *, every: bool) -> dict[str, Any]:
     return {"all" if every else "any": [_condition(row) for row in rows]}
 
 
-def rows_of(said: Filter) -> tuple[list[Row], bool] | None:
+def rows_of(source: Filter) -> tuple[list[Row], bool] | None:
     """The conditions in a filter, and whether people must meet all of them.
 
     None if the form cannot show the filter, because it contains groups in groups or other comparisons.
     """
-    group = next((name for name in ("all", "any") if isinstance(said.get(name), list)), None)
-    conditions = [said] if group is None else said[group]
+    group = next((name for name in ("all", "any") if isinstance(source.get(name), list)), None)
+    conditions = [source] if group is None else source[group]
     rows = [_row(condition) for condition in conditions]
     every = group != "any"
     found = [row for row in rows if row]
@@ -117,11 +117,11 @@ def _condition(row: Row) -> dict[str, Any]:
     return {"not": condition} if kind.negated else condition
 
 
-def _row(said: Any) -> Row | None:  # noqa: ANN401 - any JSON
-    if not isinstance(said, dict):
+def _row(source: Any) -> Row | None:  # noqa: ANN401 - any JSON
+    if not isinstance(source, dict):
         return None
-    negated = isinstance(said.get("not"), dict)
-    condition = said["not"] if negated else said
+    negated = isinstance(source.get("not"), dict)
+    condition = source["not"] if negated else source
     (operator, value) = next(((name, one) for name, one in condition.items() if name != "field"), ("", None))
     field = str(condition.get("field", ""))
     attribute = field.removeprefix(ATTRIBUTES) if field.startswith(ATTRIBUTES) else ""
@@ -153,10 +153,10 @@ def _text(value: object) -> str:
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
-def _spelled(said: Any) -> Any:  # noqa: ANN401 - any JSON
+def _spelled(value: Any) -> Any:  # noqa: ANN401 - any JSON
     """The filter with all its values as texts: the API treats `5` and `"5"` alike."""
-    if isinstance(said, dict):
-        return {name: _spelled(value) for name, value in said.items()}
-    if isinstance(said, list):
-        return [_spelled(one) for one in said]
-    return _text(said)
+    if isinstance(value, dict):
+        return {name: _spelled(one) for name, one in value.items()}
+    if isinstance(value, list):
+        return [_spelled(one) for one in value]
+    return _text(value)

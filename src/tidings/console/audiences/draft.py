@@ -37,13 +37,13 @@ class Draft:
             raise ValueError(f"This is not a JSON object: {error}") from error
 
 
-def draft_of(name: str, said: dict[str, Any] | None) -> Draft:
+def draft_of(name: str, conditions: dict[str, Any] | None) -> Draft:
     """The draft that shows a stored audience."""
-    if said is None:
+    if conditions is None:
         return Draft(name=name, is_list=True)
-    shown = rows_of(said)
+    shown = rows_of(conditions)
     if shown is None:
-        return Draft(name=name, json=_formatted(said))
+        return Draft(name=name, json=_formatted(conditions))
     rows, every = shown
     return Draft(name=name, every=every, rows=rows)
 
@@ -65,5 +65,5 @@ def typed_draft(form: Form) -> Draft:
     return draft
 
 
-def _formatted(said: object) -> str:
-    return msgspec.json.format(msgspec.json.encode(said)).decode()
+def _formatted(conditions: object) -> str:
+    return msgspec.json.format(msgspec.json.encode(conditions)).decode()

@@ -162,13 +162,13 @@ def who(actor: str, names: Mapping[str, str]) -> str:
 
 
 def _in_words(detail: Mapping[str, Any], *, shown: set[str]) -> str:
-    told = [
+    details = [
         f"{in_words(name)}: {_listed(value)}"
         for name, value in detail.items()
         if value not in (None, "", [], {}) and str(value) not in shown and not _is_plain(name, detail)
     ]
-    message = "; ".join(told)
-    return message if len(message) <= DETAIL_CHARS else f"{message[:DETAIL_CHARS]}…"
+    text = "; ".join(details)
+    return text if len(text) <= DETAIL_CHARS else f"{text[:DETAIL_CHARS]}…"
 
 
 def _listed(value: object) -> str:

@@ -72,7 +72,7 @@ def not_taken(backlog: CallbackBacklog) -> str:
         "missed while the endpoint was stopped": backlog.missed,
         "waiting for a retry": backlog.waiting,
     }
-    parts = [f"{_counted(count)} {message}" for message, count in counts.items() if count]
+    parts = [f"{_counted(count)} {label}" for label, count in counts.items() if count]
     every = undone(backlog)
     which = "1 event was" if every == "1" else f"{'Many' if every == 'all' else every} events were"
     return f"{which} not delivered: {', '.join(parts)}."

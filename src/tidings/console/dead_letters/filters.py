@@ -58,11 +58,7 @@ class Chosen:
 
 
 async def chosen_by(context: RequestContext, asked: Mapping[str, str]) -> Chosen:
-    """The filter in an address or a form. Times without an offset are in the person's time zone.
-
-    Raises:
-        RemoteUnavailable: the user service is not responding, so an address cannot be looked up.
-    """
+    """The filter in an address or a form. Times without an offset are in the person's time zone."""
     typed = {name: asked[name].strip() for name in FIELDS if asked.get(name, "").strip()}
     values: dict[str, Any] = {name: typed[name] for name in PLAIN if name in typed}
     times: dict[str, datetime] = {}

@@ -21,8 +21,8 @@ def written(letter: DeadLetterDetail, zone: ZoneInfo) -> dict[str, str] | None:
     message, content = letter.message, _content(letter)
     if message is None or content is None:
         return None
-    said = content.on(message.channel)
-    fields = {name: getattr(said, name, None) or "" for name in CHANNELS[message.channel].fields}
+    part = content.on(message.channel)
+    fields = {name: getattr(part, name, None) or "" for name in CHANNELS[message.channel].fields}
     return fields | {"expires": datetimes.minutes(saved_of(message, letter.edits).expires_at, zone)}
 
 
@@ -44,8 +44,8 @@ def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLette
         # Fields that the form does not show, such as push buttons, stay. Deleted secrets are left out.
         given = msgspec.convert(content, InlineContent, from_attributes=True).on(message.channel)
         fields = {name: typed[name] or (None if name in _MAY_BE_MISSING else "") for name in names}
-        said = msgspec.structs.replace(given or INLINE[message.channel].saying(""), **fields)
-        changes["content"] = InlineContent(**{message.channel: said})
+        part = msgspec.structs.replace(given or INLINE[message.channel].saying(""), **fields)
+        changes["content"] = InlineContent(**{message.channel: part})
     if not changes:
         return None
     return DeadLetterPatch(**changes, revision=form.number("revision") or 0)

@@ -143,7 +143,7 @@ async def _page(
         preview=preview,
         original=original,
         inline=_inline(context, letter, form),
-        said=as_json(letter.message.variables) if letter.message else letter.body,
+        original_json=as_json(letter.message.variables) if letter.message else letter.body,
         key=(form and form.text("key")) or str(new_id()),
         again=bool(form and form.text("again")),
         **values,

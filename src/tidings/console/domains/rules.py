@@ -135,6 +135,6 @@ def _titles(records: Sequence[Finding], severity: Severity) -> list[str]:
     return ["the return path" if kind == "MX" else kind for kind in kinds]
 
 
-def _listed(message: Sequence[str]) -> str:
-    *most, last = message
+def _listed(names: Sequence[str]) -> str:
+    *most, last = names
     return f"{', '.join(most)} and {last}" if most else last

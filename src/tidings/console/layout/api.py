@@ -20,7 +20,7 @@ ASSETS: Final = {
     "icon.svg": "image/svg+xml",
     "icons.svg": "image/svg+xml",
 }
-_FOR_GOOD: Final = {
+_CACHED: Final = {
     "Cache-Control": "public, max-age=31536000, immutable",
     "X-Content-Type-Options": "nosniff",
 }
@@ -33,7 +33,7 @@ async def asset(version: FromPath[str], name: FromPath[str]) -> Response[str]:  
     """A style sheet, a script or the icon."""
     if name not in ASSETS:
         raise NotFoundException
-    return Response(source(f"layout/{name}"), headers=_FOR_GOOD, media_type=ASSETS[name])
+    return Response(source(f"layout/{name}"), headers=_CACHED, media_type=ASSETS[name])
 
 
 @routes.get("/preview-frame")

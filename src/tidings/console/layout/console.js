@@ -5,7 +5,7 @@
 const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
 document.cookie = `time_zone=${zone}; path=/; max-age=31536000; samesite=strict`;
 
-const say = (words) => { document.getElementById("said").textContent = words; };
+const announce = (words) => { document.getElementById("announcement").textContent = words; };
 
 /** Replace a region with the one of another page, and keep the scroll position and the focus. */
 function swap(id, page) {
@@ -52,16 +52,16 @@ async function load(id, url, options = {}) {
     await released;
     if (ending.signal.aborted) return;
     if (page.querySelector("[data-fault]") || !ids.map((one) => swap(one, page)).every(Boolean)) {
-      if (options.method === "POST") return tell(page, answer.status, options.form, id);
-      if (answer.status >= 500) return say("The gateway is not responding. This part of the page was not updated.");
+      if (options.method === "POST") return showRejection(page, answer.status, options.form, id);
+      if (answer.status >= 500) return announce("The gateway is not responding. This part of the page was not updated.");
       location.href = answer.url;
     }
-    options.form?.querySelector(`.told[data-of="${id}"]`)?.remove();
+    options.form?.querySelector(`.rejection[data-of="${id}"]`)?.remove();
     return answer;
   } catch (error) {
     if (error.name === "AbortError") return;
-    if (options.form) tell(null, 0, options.form, id);
-    else say("No connection. This part of the page was not updated.");
+    if (options.form) showRejection(null, 0, options.form, id);
+    else announce("No connection. This part of the page was not updated.");
   } finally {
     if (pending.get(id) === ending) {
       pending.delete(id);
@@ -78,33 +78,33 @@ function renew(id) {
 /** Say beside a button that its request is running, if that takes longer than usual. Returns a function that ends it. */
 function wait(button) {
   const words = { Save: "Saving…", Send: "Sending…" }[button.textContent.trim().split(" ")[0]] ?? "One moment…";
-  const said = Object.assign(document.createElement("span"), { className: "quiet", textContent: words });
+  const note = Object.assign(document.createElement("span"), { className: "quiet", textContent: words });
   const last = [...button.parentElement.querySelectorAll(":scope > button")].at(-1);  // no button moves then
-  const timer = setTimeout(() => { last.after(said); say(words); }, 500);
-  return () => { clearTimeout(timer); said.remove(); };
+  const timer = setTimeout(() => { last.after(note); announce(words); }, 500);
+  return () => { clearTimeout(timer); note.remove(); };
 }
 
 /** Show why a form was rejected: above it, or in its part that is always visible. The typed values stay in it. */
-function tell(page, status, form, id = "") {
+function showRejection(page, status, form, id = "") {
   const words = status === 401
     ? "Your session has ended. Sign in in another tab, then submit this again."
     : page?.querySelector("main h1")?.textContent ?? "No connection. Your text is still here. Try again in a moment.";
-  const whole = form ?? document.querySelector("form"), place = whole.querySelector("[data-told]") ?? whole;
-  const said = place.querySelector(`:scope > .told[data-of="${id}"]`) ?? document.createElement("p");
-  said.className = "fault told";
-  said.dataset.of = id;
-  said.setAttribute("role", "alert");
-  said.textContent = words;
+  const whole = form ?? document.querySelector("form"), place = whole.querySelector("[data-rejections]") ?? whole;
+  const note = place.querySelector(`:scope > .rejection[data-of="${id}"]`) ?? document.createElement("p");
+  note.className = "fault rejection";
+  note.dataset.of = id;
+  note.setAttribute("role", "alert");
+  note.textContent = words;
   if (status === 401) {
     const link = document.createElement("a");
     Object.assign(link, { href: "/sign-in", target: "_blank", textContent: " Sign in" });
-    said.append(link);
+    note.append(link);
   }
   // If there are several messages, show the one about the person's own request first.
-  const own = id && place.querySelector(':scope > .told[data-of=""]');
-  if (own) own.after(said);
-  else place.prepend(said);
-  if (!id) said.scrollIntoView({ block: "nearest" });
+  const own = id && place.querySelector(':scope > .rejection[data-of=""]');
+  if (own) own.after(note);
+  else place.prepend(note);
+  if (!id) note.scrollIntoView({ block: "nearest" });
 }
 
 /** Send a form as the browser would, but stay on the page if the server is not available. Returns the response if
@@ -120,7 +120,7 @@ async function send(form, button) {
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
     if (answer.status === 401 || answer.status >= 500) {
       if (changed) form.dataset.changed = "";
-      return tell(page, answer.status, form);
+      return showRejection(page, answer.status, form);
     }
     if (answer.redirected) { location.href = answer.url; return; }
     document.title = page.title;
@@ -130,7 +130,7 @@ async function send(form, button) {
     return answer;
   } catch {
     if (changed) form.dataset.changed = "";
-    tell(null, 0, form);
+    showRejection(null, 0, form);
   } finally {
     button?.removeAttribute("disabled");
   }
@@ -164,7 +164,7 @@ document.addEventListener("submit", (event) => {
     return;
   }
   event.preventDefault();
-  if (submitter) for (const said of form.querySelectorAll(".told")) said.remove();  // of attempts before
+  if (submitter) for (const note of form.querySelectorAll(".rejection")) note.remove();  // of attempts before
   const done = submitter ? wait(submitter) : () => {};
   const keep = keeper(form);
   const answered = region
@@ -189,7 +189,7 @@ document.addEventListener("click", (event) => {
   getSelection().selectAllChildren(document.getElementById(button.dataset.copy));
   // The newer way to copy needs TLS.
   const copied = document.execCommand("copy");
-  say(copied ? "Copied." : "Selected. Copy it with the keyboard.");
+  announce(copied ? "Copied." : "Selected. Copy it with the keyboard.");
   button.toggleAttribute("data-copied", copied);
 });
 

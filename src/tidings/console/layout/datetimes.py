@@ -38,7 +38,7 @@ def minutes(moment: datetime | None, zone: ZoneInfo) -> str:
     return f"{moment.astimezone(zone):%Y-%m-%dT%H:%M}" if moment else ""
 
 
-def told(text: str, zone: ZoneInfo) -> str:
+def formatted(text: str, zone: ZoneInfo) -> str:
     """A text of the API as HTML, with local times, names in backticks as code, and reasons in words."""
     marked = _CODE.sub(r"<code>\1</code>", str(escape(text)))
     marked = _REASON.sub(lambda found: f"({in_words(found[1])})", marked)
@@ -61,12 +61,12 @@ def shown_day(moment: datetime, zone: ZoneInfo) -> str:
     local, today = moment.astimezone(zone), now().astimezone(zone).date()
     match today - local.date():
         case timedelta(days=0):
-            message = "today"
+            day = "today"
         case timedelta(days=1):
-            message = YESTERDAY
+            day = YESTERDAY
         case _:
-            message = f"{local.day} {local:%B}" + ("" if local.year == today.year else f" {local.year}")
-    return _element(moment, zone, message)
+            day = f"{local.day} {local:%B}" + ("" if local.year == today.year else f" {local.year}")
+    return _element(moment, zone, day)
 
 
 def shown(moment: datetime, zone: ZoneInfo, *, seconds: bool = False) -> str:
@@ -88,7 +88,7 @@ def _day(moment: datetime, zone: ZoneInfo) -> str:
             return f"{local.day} {local:%b}" + ("" if local.year == today.year else f" {local.year}")
 
 
-def _element(moment: datetime, zone: ZoneInfo, message: str) -> str:
+def _element(moment: datetime, zone: ZoneInfo, text: str) -> str:
     local = moment.astimezone(zone)
     full = f"{local:%A}, {local.day} {local:%B %Y, %H:%M:%S} ({zone.key})"
-    return f'<time datetime="{moment.isoformat()}" title="{escape(full)}">{message}</time>'
+    return f'<time datetime="{moment.isoformat()}" title="{escape(full)}">{text}</time>'

@@ -297,7 +297,7 @@ function findClicked({ words: text, linked, picture }) {
       }
     }
   }
-  say("This text comes from a variable or a partial.");
+  announce("This text comes from a variable or a partial.");
 }
 
 /** The first element of a whole page shows whether it is HTML or MJML, so the person does not have to choose. */

@@ -56,7 +56,7 @@ class Pages:
                 "moment_to_the_second": _moment_to_the_second,
                 "words": in_words,
                 "listed": listed,
-                "told": _told,
+                "formatted": _formatted,
                 "percent": percent,
                 "number": lambda value: f"{value:,}",
                 "mark": _mark,
@@ -105,9 +105,9 @@ def _moment_to_the_second(state: Any, moment: datetime | None) -> str:  # noqa: 
 
 
 @minijinja.pass_state
-def _told(state: Any, text: str | None) -> str:  # noqa: ANN401 - as above
+def _formatted(state: Any, text: str | None) -> str:  # noqa: ANN401 - as above
     zone: ZoneInfo = state.lookup("zone")
-    return minijinja.safe(datetimes.told(text or "", zone))
+    return minijinja.safe(datetimes.formatted(text or "", zone))
 
 
 def _element(state: Any, moment: datetime | None, *, seconds: bool) -> str:  # noqa: ANN401 - as above
@@ -122,12 +122,12 @@ def source(name: str) -> str:
 
 @cache
 def asset_path(name: str) -> str:
-    """Where a style sheet or script is: a changed one is elsewhere, so that browsers keep each for good."""
+    """The address of a style sheet or script. It changes with the file, so that browsers can cache it."""
     return f"/assets/{sha256(source(f'layout/{name}').encode()).hexdigest()[:12]}/{name}"
 
 
 def _mark(status: str, reason: str | None = None) -> dict[str, str]:
-    return label_of(Status(status), reason)._asdict()  # templates know no fields of tuples
+    return label_of(Status(status), reason)._asdict()  # templates cannot read the fields of tuples
 
 
 def _label(channel: str) -> dict[str, Any]:
@@ -141,6 +141,6 @@ def redirect(address: str) -> Redirect:
 
 
 def address_of(path: str, **asked: object) -> str:
-    """A path with its query; what is empty is left out."""
+    """A path with its query, without empty values."""
     query = urlencode({name: str(value) for name, value in asked.items() if value not in (None, "")})
     return f"{path}?{query}" if query else path

@@ -30,8 +30,8 @@ function recolour(rules, dark) {
 function canBeDark(page) {
   const { documentElement: root, body } = page;
   root.style.colorScheme = "";
-  const said = page.querySelector('meta[name$="color-scheme" i][content*="dark" i], meta[name="supported-color-schemes" i][content*="dark" i]');
-  if (said || getComputedStyle(root).colorScheme.includes("dark")) return true;
+  const declared = page.querySelector('meta[name$="color-scheme" i][content*="dark" i], meta[name="supported-color-schemes" i][content*="dark" i]');
+  if (declared || getComputedStyle(root).colorScheme.includes("dark")) return true;
   const bare = [root, body].every((part) => !part || getComputedStyle(part).backgroundColor === "rgba(0, 0, 0, 0)");
   return bare && !page.querySelector("[bgcolor], [style*=background]");
 }

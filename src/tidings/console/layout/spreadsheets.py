@@ -38,12 +38,7 @@ def cell(value: object) -> str:
 
 
 async def download(name: str, rows: AsyncIterator[T], columns: Mapping[str, Callable[[T], object]]) -> Stream:
-    """A file with all rows, which are written as they arrive. `columns` maps each heading to its value.
-
-    Raises:
-        RemoteProblem: the API rejected the request for the first rows; nothing was written yet.
-        RemoteUnavailable: the API is not responding.
-    """
+    """A file with all rows, which are written as they arrive. `columns` maps each heading to its value."""
     first = [row async for row in some(rows, 1)]
     headers = {
         "Content-Disposition": f'attachment; filename="{name}-{now():%Y-%m-%d}.csv"',

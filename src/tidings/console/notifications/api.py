@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping
-from contextlib import suppress
+from contextlib import aclosing, suppress
 from dataclasses import replace
 from typing import Any, Final
 from uuid import UUID
@@ -11,6 +11,7 @@ from litestar import Response
 from litestar.params import FromPath, FromQuery
 from litestar.response import Stream
 
+from tidings.client.event_stream import LiveStep
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.addresses import address_or_note
 from tidings.console.layout.letters import letter
@@ -20,7 +21,6 @@ from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.spreadsheets import ROWS_AT_ONCE, download, some
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, submit
 from tidings.console.notifications.filters import LINKED, ListFilter, asked_in
-from tidings.console.notifications.live import told
 from tidings.console.notifications.one import RefusedForm, show_one
 from tidings.console.notifications.secrets import deleted_secrets
 from tidings.console.variables.fields import by_field
@@ -53,6 +53,8 @@ COLUMNS: Final = (
     "broadcast_id",
     "subject",
 )
+HEARTBEAT_SECONDS: Final = 15.0
+"""A closed connection is only noticed when something is written to it."""
 
 routes = Routes("/notifications")
 
@@ -140,7 +142,7 @@ async def follow_notification(notification_id: FromPath[UUID], context: SignedIn
     """Tell the page of a notification about new steps."""
     steps = context.tidings.notifications.events(notification_id, follow=True)
     headers = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}
-    return Stream(told(steps), media_type="text/event-stream", headers=headers)
+    return Stream(_step_events(steps), media_type="text/event-stream", headers=headers)
 
 
 @routes.post("/{notification_id:uuid}/stop")
@@ -228,3 +230,23 @@ def _address(field: str) -> Callable[[Recipient], object]:
 def _external_id(row: Recipient) -> str | None:
     one, person = row
     return getattr(one.recipient, "external_id", None) or getattr(person, "external_id", None)
+
+
+async def _step_events(steps: AsyncGenerator[LiveStep, None]) -> AsyncGenerator[bytes, None]:
+    """Server-sent events that only say that there are new steps. The stream ends with `steps`."""
+    async with aclosing(steps):
+        coming = asyncio.ensure_future(anext(steps))
+        try:
+            while True:
+                done, _ = await asyncio.wait([coming], timeout=HEARTBEAT_SECONDS)
+                if not done:
+                    yield b":\n\n"
+                    continue
+                with suppress(StopAsyncIteration, RemoteProblem, RemoteUnavailable):
+                    yield f"data: {coming.result().status}\n\n".encode()
+                    coming = asyncio.ensure_future(anext(steps))
+                    continue
+                return
+        finally:
+            coming.cancel()
+            await asyncio.wait([coming])

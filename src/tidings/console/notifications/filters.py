@@ -49,11 +49,7 @@ class ListFilter:
 
 
 async def asked_in(query: MultiDict[Any], context: RequestContext) -> ListFilter:
-    """The filter in an address or a form. A person can be named by an address or any id.
-
-    Raises:
-        RemoteUnavailable: the person cannot be looked up at the moment.
-    """
+    """The filter in an address or a form. A person can be named by an address or any id."""
     wanted = filter_in(query, context.zone)
     name = wanted.given.get("user_id")
     if name is None or is_id(name) or not context.may("users:read"):

@@ -64,12 +64,7 @@ async def show_one(
     again: bool = False,
     refused: RefusedForm | None = None,
 ) -> Response[str]:
-    """One notification, in one of the tabs of its page. `again` opens the form for sending it again.
-
-    Raises:
-        RemoteProblem: there is no such notification.
-        RemoteUnavailable: the gateway is not responding.
-    """
+    """One notification, in one of the tabs of its page. `again` opens the form for sending it again."""
     (one, recipient, secrets), explained, (content, lost) = await asyncio.gather(
         _with_recipient(context, notification_id),
         context.tidings.notifications.explain(notification_id),
@@ -77,9 +72,9 @@ async def show_one(
     )
     newer = await _newer(context, explained)
     typed, faults = (refused.typed, refused.faults) if refused else ({}, {})
-    said = content.on(one.channel) if content else None
+    rendered = content.on(one.channel) if content else None
     views = {
-        name: message for name, message in VIEWS.items() if name != "headers" or one.channel is Channel.EMAIL
+        name: label for name, label in VIEWS.items() if name != "headers" or one.channel is Channel.EMAIL
     }
     return context.render(
         "notifications/one.html",
@@ -99,8 +94,8 @@ async def show_one(
         views=views,
         view=view if view in views else "",
         content=content,
-        said=said,
-        sources=_sources(said) if said else {},
+        rendered=rendered,
+        sources=_sources(rendered) if rendered else {},
         lost=lost,
         images=images,
         live=_moves(one),
@@ -150,11 +145,11 @@ def _sender(found: Explanation) -> str:
     return details[-1].removeprefix("from ") if details and details[-1].startswith("from ") else ""
 
 
-def _sources(said: RenderedMessage) -> dict[str, str]:
+def _sources(rendered: RenderedMessage) -> dict[str, str]:
     """The parts of an email by heading, or any other content as JSON."""
-    pages = {"HTML": getattr(said, "html", None), "Text": getattr(said, "text", None)}
+    pages = {"HTML": getattr(rendered, "html", None), "Text": getattr(rendered, "text", None)}
     given = {heading: text for heading, text in pages.items() if text}
-    return given or {"JSON": msgspec.json.format(msgspec.json.encode(said), indent=2).decode()}
+    return given or {"JSON": msgspec.json.format(msgspec.json.encode(rendered), indent=2).decode()}
 
 
 async def _recipient(context: RequestContext, one: Notification) -> User | None:

@@ -83,15 +83,15 @@ def story(found: Explanation) -> Iterator[TimelineRow]:
             continue
         yield from _taken_together(passed)
         passed = []
-        link, message = _link(step, found.dead_letter_id)
-        yield TimelineRow(step, _name(step), _tone(step), _detail(step), link, message)
+        link, text = _link(step, found.dead_letter_id)
+        yield TimelineRow(step, _name(step), _tone(step), _detail(step), link, text)
     yield from _taken_together(passed)
 
 
 def _taken_together(passed: list[tuple[str, ExplainedStep]]) -> Iterator[TimelineRow]:
     if passed:
-        message = "1 check passed" if len(passed) == 1 else f"{len(passed)} checks passed"
-        yield TimelineRow(passed[-1][1], message, checks=passed)
+        text = "1 check passed" if len(passed) == 1 else f"{len(passed)} checks passed"
+        yield TimelineRow(passed[-1][1], text, checks=passed)
 
 
 def _says_the_same(step: ExplainedStep, following: ExplainedStep | None) -> bool:
@@ -133,18 +133,18 @@ def _tone(step: ExplainedStep) -> str:
 
 def _detail(step: ExplainedStep) -> str:
     """The text of a step. Ids that have a link are left out, and codes are written in words."""
-    message = step.detail or ""
+    text = step.detail or ""
     match step.step:
         case Step.DEAD_LETTER:
             return "It is kept as a dead letter"
         case Step.REPLAY:  # the id comes first, then the reason, if there is one
-            return message.partition(": ")[2]
-        case Step.SUPPRESSION if message in SUPPRESSED:
-            return SUPPRESSED[SuppressionReason(message)].capitalize()
+            return text.partition(": ")[2]
+        case Step.SUPPRESSION if text in SUPPRESSED:
+            return SUPPRESSED[SuppressionReason(text)].capitalize()
         case Step.FALLBACK:
-            return _ID.sub("the other notification", message)
+            return _ID.sub("the other notification", text)
         case _:
-            return in_words(message) if message in _REASONS else without_codes(message)
+            return in_words(text) if text in _REASONS else without_codes(text)
 
 
 def _link(step: ExplainedStep, dead_letter_id: UUID | None) -> tuple[str | None, str]:

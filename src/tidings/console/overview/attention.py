@@ -120,11 +120,11 @@ def of_endpoints(endpoints: Iterable[CallbackEndpoint]) -> Iterable[AttentionIte
     for one in endpoints:
         suspended = one.status is EndpointStatus.SUSPENDED
         if suspended or (one.failing_since and one.status is EndpointStatus.ACTIVE):
-            message = (
+            words = (
                 "A callback endpoint was suspended after failing for days"
                 if suspended
                 else "A callback endpoint is failing"
             )
             yield AttentionItem(
-                message, link="/callbacks", detail=one.url, since=one.failing_since, bad=suspended
+                words, link="/callbacks", detail=one.url, since=one.failing_since, bad=suspended
             )

@@ -52,13 +52,13 @@ def compared(count: int, earlier: int, when: str) -> CountComparison | None:
     ratio, those = count / earlier, f"the {earlier:,} {when}"
     odd = max(count, earlier) >= FEW and not _HALF < ratio < _TWICE
     if abs(ratio - 1) <= _ALIKE:
-        message = f"About as many as {those}"
+        words = f"About as many as {those}"
     elif ratio >= _TWICE:
-        message = f"{'Twice' if round(ratio) == _TWICE else f'{ratio:,.0f} times'} as many as {those}"
+        words = f"{'Twice' if round(ratio) == _TWICE else f'{ratio:,.0f} times'} as many as {those}"
     elif ratio > 1:
-        message = f"{ratio - 1:.0%} more than {those}"
+        words = f"{ratio - 1:.0%} more than {those}"
     elif ratio > _HALF:
-        message = f"{1 - ratio:.0%} fewer than {those}"
+        words = f"{1 - ratio:.0%} fewer than {those}"
     else:
-        message = f"{'Less than a tenth' if ratio < _TENTH else 'Half or less'} of {those}"
-    return CountComparison(message, odd)
+        words = f"{'Less than a tenth' if ratio < _TENTH else 'Half or less'} of {those}"
+    return CountComparison(words, odd)

@@ -44,7 +44,7 @@ class KnownPerson:
 
     @property
     def title(self) -> str:
-        """What to call them."""
+        """The name that pages show for the person."""
         user = self.user
         if user.erased_at:
             return "Erased person"
@@ -60,10 +60,6 @@ async def read_person(context: RequestContext, user_id: UUID, *, all_categories:
     """A person with all details. `categories` is empty if the person has chosen none.
 
     A page that shows every category sets `all_categories`.
-
-    Raises:
-        RemoteProblem: `unknown_user`.
-        RemoteUnavailable: no answer.
     """
     tidings = context.tidings
     user, contact, backlog = await asyncio.gather(

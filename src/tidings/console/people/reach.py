@@ -8,7 +8,7 @@ from typing import Final, Literal
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import ADDRESS_FIELDS, Category, Contact, SuppressionReason, User
 
-TOLD: Final = 3
+MOST_SHOWN: Final = 3
 """How many categories a sentence names before it only counts the others."""
 
 Why = Literal["absent", "refused", "off", "suppressed"]
@@ -56,8 +56,8 @@ def reach_of(
     return Reach(
         gets=[channel for channel in channels if channel not in lacking],
         lacks=lacks,
-        off=off[:TOLD],
-        more=len(off[TOLD:]),
+        off=off[:MOST_SHOWN],
+        more=len(off[MOST_SHOWN:]),
     )
 
 
@@ -87,9 +87,9 @@ def _switched_off(
             continue
         channels = tuple(channel for channel in present if getattr(choice, channel) is False)
         if channels:
-            said = [since for one in channels if (since := _refused_since(user, category.id, one))]
+            times = [since for one in channels if (since := _refused_since(user, category.id, one))]
             everywhere = len(channels) == len(present)
-            yield SwitchedOff(category.name, () if everywhere else channels, min(said, default=None))
+            yield SwitchedOff(category.name, () if everywhere else channels, min(times, default=None))
 
 
 def _refused_since(user: User, category: str | None, channel: Channel) -> datetime | None:

@@ -15,61 +15,70 @@ from tidings.console.layout.optional import optional
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
+from tidings.console.search.destinations import Destination, DestinationFinder
 from tidings.console.search.lookups import Found, ids_in, is_correlation_id, look_up
-from tidings.console.search.places import Place, PlaceFinder
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User
 from tidings.kit.http.routes import Routes
 
 MOST_CHARACTERS: Final = 254
 MOST_PEOPLE: Final = 6
-MOST_PLACES: Final = 5
+MOST_DESTINATIONS: Final = 5
 
 routes = Routes("/search")
 
 
 @routes.get()
 async def search(
-    context: SignedIn, place_finder: NamedDependency[PlaceFinder], q: FromQuery[str] = ""
+    context: SignedIn, destination_finder: NamedDependency[DestinationFinder], q: FromQuery[str] = ""
 ) -> Response[Any]:
     """Open the page of the only result, or list all results."""
-    return await _results(context, place_finder, q)
+    return await _results(context, destination_finder, q)
 
 
 @routes.post()
-async def search_for(context: SignedIn, place_finder: NamedDependency[PlaceFinder]) -> Response[Any]:
+async def search_for(
+    context: SignedIn, destination_finder: NamedDependency[DestinationFinder]
+) -> Response[Any]:
     """Open the page of the only result, or list all results."""
-    return await _results(context, place_finder, context.form.text("q"))
+    return await _results(context, destination_finder, context.form.text("q"))
 
 
 @routes.post("/suggestions")
-async def suggest(context: SignedIn, place_finder: NamedDependency[PlaceFinder]) -> Response[str]:
+async def suggest(context: SignedIn, destination_finder: NamedDependency[DestinationFinder]) -> Response[str]:
     """The best results for a text that is still being typed."""
     text = context.form.text("q").strip()[:MOST_CHARACTERS]
-    people, places = await asyncio.gather(_people(context, text), place_finder.find(context, text))
-    ids = [Place("ID", str(one), f"/search?q={one}") for one in ids_in(text)]
+    people, destinations = await asyncio.gather(
+        _people(context, text), destination_finder.find(context, text)
+    )
+    ids = [Destination("ID", str(one), f"/search?q={one}") for one in ids_in(text)]
     return context.render(
-        "search/suggestions.html", people=people, places=[*ids, *places[:MOST_PLACES]], text=text
+        "search/suggestions.html",
+        people=people,
+        destinations=[*ids, *destinations[:MOST_DESTINATIONS]],
+        text=text,
     )
 
 
-async def _results(context: RequestContext, place_finder: PlaceFinder, typed: str) -> Response[Any]:
+async def _results(
+    context: RequestContext, destination_finder: DestinationFinder, typed: str
+) -> Response[Any]:
     text = typed.strip()[:MOST_CHARACTERS]
-    found, places = Found(), list[Place]()
+    found, destinations = Found(), list[Destination]()
     if text:
-        found, places = await asyncio.gather(
-            look_up(context, text), place_finder.find(context, text, again=True)
+        found, destinations = await asyncio.gather(
+            look_up(context, text), destination_finder.find(context, text, again=True)
         )
     # The name of a template can also be the beginning of others.
-    named = [one for one in places if one.name.casefold() == text.casefold()] or places
-    only = found.only if not places else named[0].path if len(named) == 1 and not found else None
+    named = [one for one in destinations if one.name.casefold() == text.casefold()] or destinations
+    only = found.only if not destinations else named[0].path if len(named) == 1 and not found else None
     if only:
         return redirect(only)
     return context.render(
         "search/search.html",
         search=text,
         found=found,
-        places=places,
+        destinations=destinations,
         recipients=await people_with(context, (one.user_id for one in found.notifications)),
         correlation_id=is_correlation_id(text),
     )

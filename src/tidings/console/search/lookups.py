@@ -85,11 +85,7 @@ def address_in(text: str) -> str | None:
 
 
 async def look_up(context: RequestContext, text: str) -> Found:
-    """Everything that the person can see and that has this address, id or request id.
-
-    Raises:
-        RemoteUnavailable: nothing could be searched.
-    """
+    """Everything that the person can see and that has this address, id or request id."""
     away: list[str] = []
 
     async def ask(kind: str, answer: Awaitable[Sequence[T]]) -> Sequence[T]:

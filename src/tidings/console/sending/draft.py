@@ -147,8 +147,8 @@ def _filled(draft: NotificationDraft, template: Template, form: Form) -> Notific
 
 
 def _channels(template: Template | None) -> list[Channel]:
-    message = template.content.values() if template else ()
-    return [channel for channel in Channel if any(getattr(one, channel) for one in message)]
+    languages = template.content.values() if template else ()
+    return [channel for channel in Channel if any(getattr(one, channel) for one in languages)]
 
 
 def _time(text: str, context: RequestContext) -> tuple[datetime | None, dict[str, str]]:

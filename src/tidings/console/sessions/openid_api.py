@@ -59,15 +59,15 @@ async def finish(
     """Exchange the provider's code for a session."""
     if provider is None:
         raise NotFoundException
-    secure, said = is_secure(console), request.query_params
-    begun = PendingSignIn.read(begun_in(request.cookies, secure=secure) or "", state=said.get("state", ""))
-    code = said.get("code")
+    secure, query = is_secure(console), request.query_params
+    begun = PendingSignIn.read(begun_in(request.cookies, secure=secure) or "", state=query.get("state", ""))
+    code = query.get("code")
     if not code:
         # Show the reason only if this browser started the sign-in. Otherwise a link could show any text here.
-        why = said.get("error_description") or said.get("error") if begun else None
+        why = query.get("error_description") or query.get("error") if begun else None
         return _again(pages, f"You were not signed in{f': {why}' if why else ''}.")
     # `iss` shows whether the response is from another provider (RFC 9207).
-    if begun is None or said.get("iss", provider.issuer) != provider.issuer:
+    if begun is None or query.get("iss", provider.issuer) != provider.issuer:
         return _again(pages, "This sign-in was started in another browser or too long ago. Start again.")
     try:
         tokens = await provider.tokens(code, begun, _back_to(request, console))

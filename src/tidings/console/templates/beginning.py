@@ -65,18 +65,14 @@ async def begin(context: SignedIn) -> Response[Any]:
 
 
 async def _content(context: RequestContext, source: str, copied: str) -> dict[str, Any]:
-    """The content of the new template.
-
-    Raises:
-        NotFoundException: there is no such template to copy.
-    """
+    """The content of the new template."""
     if source == EMPTY:
         email = EmailContent(subject="Hello {{ name }}", html=FIRST_WORDS)
         return {"content": {"en": LocalContent(email=email)}, "sample": {"name": "Ada"}}
     if source in OTHERS:
         first = next(iter(OTHERS[Channel(source)].fields))
-        said: dict[str, Any] = {source: SOURCE[Channel(source)](**{first: "Hello {{ name }}"})}
-        return {"content": {"en": LocalContent(**said)}, "sample": {"name": "Ada"}}
+        parts: dict[str, Any] = {source: SOURCE[Channel(source)](**{first: "Hello {{ name }}"})}
+        return {"content": {"en": LocalContent(**parts)}, "sample": {"name": "Ada"}}
     authoring = context.tidings.authoring
     if source == COPY:
         found = await authoring.template(copied) or await authoring.draft(copied)

@@ -75,8 +75,8 @@ def name_of(field: str) -> str:
         kind, _, rest = field.partition(".")
         return f"Partial {rest}" if kind == "partials" else _NAMES.get(field, field)
     locale, channel, part = found.groups()
-    message = _NAMES.get(part, part.replace("_", " "))
-    return f"{language_name(locale)}: {f'{channel} ' if channel in OTHERS else ''}{message}"
+    label = _NAMES.get(part, part.replace("_", " "))
+    return f"{language_name(locale)}: {f'{channel} ' if channel in OTHERS else ''}{label}"
 
 
 def _change(field: str, diff: Sequence[str]) -> FieldChange:

@@ -69,18 +69,18 @@ async def save(template_id: FromPath[str], context: SignedIn) -> Response[Any]:
     if action == "merge":
         theirs = await _latest(context, template_id)
         fields, tag = merge(form.text("mark"), fields, fields_of(theirs.value)).fields, form.text("theirs")
-    told = await _save(context, template_id, fields, tag=tag, mark=form.text("mark"))
-    status = 200 if "saved" in told else 422
+    values = await _save(context, template_id, fields, tag=tag, mark=form.text("mark"))
+    status = 200 if "saved" in values else 422
     if context.region == STATE:
         return context.render(
             "templates/state.html",
             status=status,
             template_id=template_id,
             person_of=person_of,
-            **told,
+            **values,
         )
-    if "saved" not in told:
-        return await editor_page(context, template_id, fields, status=status, unsaved=True, **told)
+    if "saved" not in values:
+        return await editor_page(context, template_id, fields, status=status, unsaved=True, **values)
     after = "publish" if action == "review" else "edit"
     return redirect(f"/templates/{template_id}/{after}")
 

@@ -38,11 +38,11 @@ async def editor_page(
     fields: Fields,
     *,
     status: int = 200,
-    **told: Any,  # noqa: ANN401 - as the page takes it
+    **values: Any,  # noqa: ANN401 - what a template shows
 ) -> Response[str]:
     """The editor with these `fields`."""
     categories, fields = await _categories(context), with_all_fields(fields)
-    told.setdefault("samples", sample_fields(fields.get("sample", "")))
+    values.setdefault("samples", sample_fields(fields.get("sample", "")))
     return context.render(
         "templates/edit.html",
         status=status,
@@ -58,7 +58,7 @@ async def editor_page(
         longest=LONGEST_HTML,
         clipped=CLIPPED_HTML_BYTES,
         person_of=person_of,
-        **told,
+        **values,
     )
 
 
@@ -75,8 +75,8 @@ async def add_language(context: RequestContext, template_id: str, form: Form) ->
     fields, code = typed_fields(form), language_code(form.text("new_locale"))
     faults: list[SourceFault] = []
     if code is None:
-        message = "Choose a language from the list, or enter its tag, such as de, or pt-BR for one region"
-        faults = [SourceFault("new_locale", message)]
+        fault = "Choose a language from the list, or enter its tag, such as de, or pt-BR for one region"
+        faults = [SourceFault("new_locale", fault)]
     elif f"{code}.email.subject" in fields:
         faults = [SourceFault("", f"{language_name(code)} already exists")]
     else:
@@ -86,8 +86,8 @@ async def add_language(context: RequestContext, template_id: str, form: Form) ->
             for name, text in fields.items()
             if is_of_language(name) and name.startswith(f"{first}.")
         }
-    told = {"chosen": MORE, "new_locale": form.text("new_locale")} if faults else {"chosen": code}
-    return await _changed_page(context, template_id, form, fields, faults=faults, **told)
+    values = {"chosen": MORE, "new_locale": form.text("new_locale")} if faults else {"chosen": code}
+    return await _changed_page(context, template_id, form, fields, faults=faults, **values)
 
 
 async def show_samples(context: RequestContext, template_id: str, form: Form) -> Response[str]:
@@ -129,7 +129,7 @@ async def _changed_page(
     fields: Fields,
     *,
     faults: Sequence[SourceFault] = (),
-    **told: Any,  # noqa: ANN401 - as the page takes it
+    **values: Any,  # noqa: ANN401 - what a template shows
 ) -> Response[str]:
     """The editor with typed values that were changed and are not saved yet."""
     return await editor_page(
@@ -141,5 +141,5 @@ async def _changed_page(
         mark=form.text("mark"),
         faults=listed(faults),
         unsaved=True,
-        **told,
+        **values,
     )

@@ -116,14 +116,14 @@ def content_of(fields: Fields) -> TemplateContent:
             faults += found.faults
     content: dict[str, LocalContent] = {}
     for locale in locales_in(fields):
-        said: dict[str, Any] = {"email": _email(fields, f"{locale}.email.")}
+        parts: dict[str, Any] = {"email": _email(fields, f"{locale}.email.")}
         try:
-            said |= {channel: _written(channel, fields, f"{locale}.{channel}.") for channel in OTHERS}
+            parts |= {channel: _written(channel, fields, f"{locale}.{channel}.") for channel in OTHERS}
         except UnreadableFields as found:
             faults += found.faults
             continue
-        if any(said.values()):
-            content[locale] = LocalContent(**said)
+        if any(parts.values()):
+            content[locale] = LocalContent(**parts)
     if faults:
         raise UnreadableFields(*faults)
     whole = TemplateContent(
@@ -196,10 +196,10 @@ def _email(fields: Fields, prefix: str) -> EmailContent | None:
     )
 
 
-def _fields(channel: Channel, said: Incoming | None) -> dict[str, str]:
+def _fields(channel: Channel, part: Incoming | None) -> dict[str, str]:
     """The content for a channel that has no HTML."""
     names = OTHERS[channel].fields
-    written = {} if said is None else cast("dict[str, Any]", given(said))
+    written = {} if part is None else cast("dict[str, Any]", given(part))
     more = {name: value for name, value in written.items() if name not in names}
     return {**{name: written.get(name) or "" for name in names}, MORE: pretty(more) if more else ""}
 

@@ -77,7 +77,7 @@ class Appearance:
                 yield one.code, SourceFault(field_at(one.field), _WHERE.sub("", one.message, count=1))
         yield from (("never_shown", fault) for fault in self.unshown)
         email = self.rendered.email if self.rendered else None
-        if self.rendered and email and email.html and email.text and _says_else(email.text, email.html):
+        if self.rendered and email and email.html and email.text and _differs(email.text, email.html):
             field = f"{self.rendered.locales[Channel.EMAIL]}.email.text"
             yield (
                 "other_text",
@@ -85,10 +85,10 @@ class Appearance:
             )
 
 
-def _says_else(text: str, html: str) -> bool:
+def _differs(text: str, html: str) -> bool:
     """Whether few words of the plain text are in the HTML, which happens if only one of them was replaced."""
-    message, email = set(_LONG_WORD.findall(text.lower())), html.lower()
-    return len(message) >= FEWEST_WORDS and sum(word in email for word in message) < len(message) / 3
+    words, email = set(_LONG_WORD.findall(text.lower())), html.lower()
+    return len(words) >= FEWEST_WORDS and sum(word in email for word in words) < len(words) / 3
 
 
 async def look(context: RequestContext, template_id: str, request: RenderRequest) -> Appearance:

@@ -187,11 +187,11 @@ async def _hints_on(context: RequestContext, draft: Template) -> list[str]:
         if code != first and _body(draft.content[code]) == _body(draft.content.get(first))
     ]
     unshown = Appearance(unshown=[*unshown_in(draft.content)])
-    return [*dict.fromkeys([*unshown.hints, *same, *(message for one in found for message in one.hints)])]
+    return [*dict.fromkeys([*unshown.hints, *same, *(hint for one in found for hint in one.hints)])]
 
 
 def _body(local: LocalContent | None) -> Sequence[str | None]:
     """The text that remains in the first language if only the subject is translated."""
-    said = [one for channel in Channel if (one := local.on(channel))] if local else []
-    fields = said[0].fields() if said else {}
+    parts = [one for channel in Channel if (one := local.on(channel))] if local else []
+    fields = parts[0].fields() if parts else {}
     return [text for name, text in fields.items() if name != "subject"]

@@ -25,7 +25,7 @@ class Preview:
     faults: tuple[FieldFault, ...] = ()
 
     @property
-    def said(self) -> RenderedMessage | None:
+    def on_channel(self) -> RenderedMessage | None:
         """The content on this channel."""
         return self.rendered.on(self.channel) if self.rendered else None
 
@@ -45,11 +45,7 @@ async def preview_of(
     version: int | None = None,
     locale: str | None = None,
 ) -> Preview:
-    """Render the preview.
-
-    Raises:
-        RemoteUnavailable: the template service is not responding.
-    """
+    """Render the preview."""
     fields = {"template": template_id, "version": str(version or ""), "locale": locale or ""}
     fields["variables"] = as_json(variables)
     request = RenderRequest(version=version, locale=locale, variables=dict(variables))

@@ -66,8 +66,8 @@ def _text(shape: Shape, value: object) -> str | None:
 
 def rows_of(typed: Typed, name: str) -> int:
     """The number of rows in a list."""
-    said = typed.get(name + ROWS, "")
-    return min(whole_number(said) or 0, MOST_ROWS)
+    count = typed.get(name + ROWS, "")
+    return min(whole_number(count) or 0, MOST_ROWS)
 
 
 def turned(typed: Typed, do: str) -> dict[str, str]:

@@ -23,7 +23,7 @@ _WORD: Final = re.compile(r"[\W_]+")
 
 
 @dataclass(frozen=True, slots=True)
-class Place:
+class Destination:
     """A page to open. `kind` says what it is about."""
 
     kind: str
@@ -32,87 +32,89 @@ class Place:
     detail: str = ""
 
 
-class PlaceFinder:
+class DestinationFinder:
     """Searches the names that a person can see. They are read again after a few seconds."""
 
     def __init__(self) -> None:
-        self._known: TTLCache[object, list[Place]] = TTLCache(1_000, KEPT_SECONDS)
+        self._known: TTLCache[object, list[Destination]] = TTLCache(1_000, KEPT_SECONDS)
 
-    async def find(self, context: RequestContext, text: str, *, again: bool = False) -> list[Place]:
-        """The places that match a text: each of its words begins a word of the name. Pages come last.
+    async def find(self, context: RequestContext, text: str, *, again: bool = False) -> list[Destination]:
+        """The destinations that match a text: each of its words begins a word of the name. Pages come last.
 
         With `again`, all names are read again, to find the newest ones too.
         """
         wanted = [*_words(text)]
         if not wanted:
             return []
-        places = None if again else self._known.get(context.session.id)
-        if places is None:
-            places = self._known[context.session.id] = await _read(context)
-        pages = [Place("Page", name, path) for path, name, scope in NAVIGATION if context.may(scope)]
-        return [one for one in (*places, *pages) if _fits(wanted, one)]
+        destinations = None if again else self._known.get(context.session.id)
+        if destinations is None:
+            destinations = self._known[context.session.id] = await _read(context)
+        pages = [Destination("Page", name, path) for path, name, scope in NAVIGATION if context.may(scope)]
+        return [one for one in (*destinations, *pages) if _fits(wanted, one)]
 
 
 def _words(text: str) -> Iterable[str]:
     return filter(None, _WORD.split(text.casefold()))
 
 
-def _fits(wanted: Iterable[str], place: Place) -> bool:
-    words = [*_words(f"{place.name} {place.detail}")]
+def _fits(wanted: Iterable[str], destination: Destination) -> bool:
+    words = [*_words(f"{destination.name} {destination.detail}")]
     return all(any(word.startswith(one) for word in words) for one in wanted)
 
 
-async def _read(context: RequestContext) -> list[Place]:
+async def _read(context: RequestContext) -> list[Destination]:
     found = await asyncio.gather(
         *(_readable(context, read) for read, scope in _KINDS.items() if context.may(scope))
     )
-    return [place for places in found for place in places]
+    return [destination for destinations in found for destination in destinations]
 
 
-ReadPlaces = Callable[[RequestContext], Awaitable[list[Place]]]
+ReadDestinations = Callable[[RequestContext], Awaitable[list[Destination]]]
 
 
-async def _readable(context: RequestContext, read: ReadPlaces) -> list[Place]:
+async def _readable(context: RequestContext, read: ReadDestinations) -> list[Destination]:
     """Nothing if the service is not responding, so that the others can still be found."""
     return await optional(read(context), [])
 
 
-async def _templates(context: RequestContext) -> list[Place]:
+async def _templates(context: RequestContext) -> list[Destination]:
     page = await context.tidings.authoring.find().page(limit=MOST)
-    return [Place("Template", one.id, f"/templates/{one.id}") for one in page.templates]
+    return [Destination("Template", one.id, f"/templates/{one.id}") for one in page.templates]
 
 
-async def _partials(context: RequestContext) -> list[Place]:
+async def _partials(context: RequestContext) -> list[Destination]:
     page = await context.tidings.authoring.find_partials().page(limit=MOST)
-    return [Place("Partial", one.name, f"/partials/{one.name}") for one in page.partials]
+    return [Destination("Partial", one.name, f"/partials/{one.name}") for one in page.partials]
 
 
-async def _broadcasts(context: RequestContext) -> list[Place]:
+async def _broadcasts(context: RequestContext) -> list[Destination]:
     page = await context.tidings.broadcasts.find().page(limit=MOST)
-    return [Place("Broadcast", title_of(one), f"/broadcasts/{one.id}") for one in page.broadcasts]
+    return [Destination("Broadcast", title_of(one), f"/broadcasts/{one.id}") for one in page.broadcasts]
 
 
-async def _schedules(context: RequestContext) -> list[Place]:
+async def _schedules(context: RequestContext) -> list[Destination]:
     page = await context.tidings.schedules.find().page(limit=MOST)
-    return [Place("Schedule", schedule_title(one), f"/schedules/{one.id}") for one in page.schedules]
+    return [Destination("Schedule", schedule_title(one), f"/schedules/{one.id}") for one in page.schedules]
 
 
-async def _categories(context: RequestContext) -> list[Place]:
+async def _categories(context: RequestContext) -> list[Destination]:
     page = await context.tidings.categories.find().page(limit=MOST)
-    return [Place("Category", one.name, f"/categories/{one.id}", one.id) for one in page.categories]
+    return [Destination("Category", one.name, f"/categories/{one.id}", one.id) for one in page.categories]
 
 
-async def _audiences(context: RequestContext) -> list[Place]:
+async def _audiences(context: RequestContext) -> list[Destination]:
     page = await context.tidings.audiences.find().page(limit=MOST)
-    return [Place("Audience", one.name, f"/audiences/{quote(one.id)}", one.id) for one in page.audiences]
+    return [
+        Destination("Audience", one.name, f"/audiences/{quote(one.id)}", one.id) for one in page.audiences
+    ]
 
 
-async def _senders(context: RequestContext) -> list[Place]:
+async def _senders(context: RequestContext) -> list[Destination]:
     page = await context.tidings.senders.find().page(limit=MOST)
-    return [Place("Sender", one.name, f"/senders/{quote(one.id)}", one.address) for one in page.senders]
+    return [Destination("Sender", one.name, f"/senders/{quote(one.id)}", one.address) for one in page.senders]
 
 
-_KINDS: Final[Mapping[ReadPlaces, Scope]] = {
+_KINDS: Final[Mapping[ReadDestinations, Scope]] = {
     _templates: Scope.TEMPLATES_READ,
     _partials: Scope.TEMPLATES_READ,
     _broadcasts: Scope.NOTIFICATIONS_READ,
