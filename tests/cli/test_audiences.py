@@ -35,14 +35,14 @@ async def test_managing_audiences(stack: Stack, tmp_path: Path) -> None:
     assert json.loads((await ask("show", name, "--json"))[1])["count"] == 1_000
     assert (await ask("show", name))[1].startswith("1,000 users\nNEWEST")
 
-    said = f'{{"all": [{{"field": "audience", "is": "{name}"}}, {{"field": "locale", "is": "de"}}]}}'
-    assert (await ask("put", f"{name}-de", "--name", "German testers", "--filter", said))[0] == 0
+    conditions = f'{{"all": [{{"field": "audience", "is": "{name}"}}, {{"field": "locale", "is": "de"}}]}}'
+    assert (await ask("put", f"{name}-de", "--name", "German testers", "--filter", conditions))[0] == 0
     code, shown = await ask("check", f"{name}-de", f"{name}-8")
     assert (code, "is not in the audience" in shown) == (1, True)
     assert [line.split()[0] for line in shown.splitlines()[1:]] == ["met", "not"]
     code, shown = await ask("put", name, "--name", "X", "--filter", "{field: locale}")
     assert (code, "not a JSON object" in shown) == (1, True)
-    assert said.replace(" ", "") in (await ask("list"))[1].replace(" ", "")
+    assert conditions.replace(" ", "") in (await ask("list"))[1].replace(" ", "")
     typo = '{"field": "attributes.no_such_thing", "is": 1}'
     assert "(unknown_attribute)" in (await ask("put", f"{name}-x", "--name", "X", "--filter", typo))[1]
     assert "(unknown_attribute)" in (await ask("show", f"{name}-x"))[1]

@@ -159,8 +159,8 @@ async def test_dry_runs_reach_every_channel(stack: Stack, channel: Channel) -> N
         },
     )
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
-        said = await tidings.notifications.dry_run(asked)
-    assert said.would is Would.SEND, said
+        outlook = await tidings.notifications.dry_run(asked)
+    assert outlook.would is Would.SEND, outlook
 
 
 async def test_send_to_an_address(stack: Stack) -> None:

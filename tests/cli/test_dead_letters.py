@@ -27,15 +27,15 @@ class Operator:
         self.template_id = f"faulty-{secrets.token_hex(4)}"
         self._folder = folder
 
-    async def run(self, *message: str, fails: bool = False) -> str:
+    async def run(self, *arguments: str, fails: bool = False) -> str:
         """The output of a command, which must succeed unless `fails` is set."""
-        code, shown = await run_command("dead-letters", *message, "--home", str(self.stack.home))
+        code, shown = await run_command("dead-letters", *arguments, "--home", str(self.stack.home))
         assert code == (1 if fails else 0), shown
         return shown
 
-    async def read(self, *message: str) -> Any:
+    async def read(self, *arguments: str) -> Any:
         """The output of a command with --json."""
-        return json.loads(await self.run(*message, "--json"))
+        return json.loads(await self.run(*arguments, "--json"))
 
     async def listed(self) -> list[dict[str, Any]]:
         """All dead letters of the template."""
@@ -148,8 +148,8 @@ async def test_deleting_dead_letters(operator: Operator) -> None:
     await operator.die(3)
     first, *_ = await operator.listed()
     assert await operator.run("discard", first["id"], "--yes") == "1 dead letter deleted\n"
-    message = ("--template", operator.template_id, "--since", "1h", "--yes")
-    assert await operator.run("discard", *message) == "2 dead letters deleted\n"
+    arguments = ("--template", operator.template_id, "--since", "1h", "--yes")
+    assert await operator.run("discard", *arguments) == "2 dead letters deleted\n"
     assert await operator.listed() == []
 
 
@@ -157,14 +157,14 @@ async def test_cancelling_a_replay(operator: Operator) -> None:
     """A job that runs in the background is cancelled by its id."""
     await operator.die(5)
     await operator.correct()
-    message = ("--template", operator.template_id, "--rate", "0.1", "--no-wait")
-    job = await operator.read("replay", *message)
+    arguments = ("--template", operator.template_id, "--rate", "0.1", "--no-wait")
+    job = await operator.read("replay", *arguments)
     assert (await operator.run("job", job["id"], "--cancel")).startswith("cancelled: ")
     assert "replay_over" in await operator.run("job", job["id"], "--cancel", fails=True)
 
 
 @pytest.mark.parametrize(
-    ("words", "told"),
+    ("words", "error"),
     [
         (("list", "--since", "yesterday"), "is not a valid time"),
         (("list", "--group", "all"), "Invalid filter"),
@@ -175,6 +175,6 @@ async def test_cancelling_a_replay(operator: Operator) -> None:
         (("discard", "--yes"), "or --everything"),
     ],
 )
-async def test_invalid_dead_letter_commands(operator: Operator, words: tuple[str, ...], told: str) -> None:
+async def test_invalid_dead_letter_commands(operator: Operator, words: tuple[str, ...], error: str) -> None:
     """The error says what was wrong and what to do."""
-    assert told in await operator.run(*words, fails=True)
+    assert error in await operator.run(*words, fails=True)

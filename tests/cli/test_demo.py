@@ -71,7 +71,7 @@ async def test_links_of_the_demo(stack: Stack, plays: list[dict[str, Any]]) -> N
         await browser.post("/sign-in", data={"key": stack.ready["api_key"]})
         pages = dict(zip(links, await asyncio.gather(*map(browser.get, links.values())), strict=True))
     assert {name: page.status_code for name, page in pages.items()} == dict.fromkeys(links, 200)
-    assert {name for name, message in shown.items() if message not in pages[name].text} == set()
+    assert {name for name, text in shown.items() if text not in pages[name].text} == set()
 
 
 async def test_removing_the_demo(stack: Stack, plays: list[dict[str, Any]]) -> None:

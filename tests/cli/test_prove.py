@@ -30,9 +30,9 @@ def folder() -> Iterator[Path]:
         yield folder
 
 
-async def prove(folder: Path, *message: str) -> tuple[int, str]:
+async def prove(folder: Path, *arguments: str) -> tuple[int, str]:
     """Run the command with a seed from that of the run; returns its exit code and output."""
-    process = await start_command(folder, "prove", "--seed", str(secrets.randbelow(1_000_000)), *message)
+    process = await start_command(folder, "prove", "--seed", str(secrets.randbelow(1_000_000)), *arguments)
     try:
         async with asyncio.timeout(RUN_SECONDS):
             return await process.wait(), output_of(folder)
@@ -68,8 +68,8 @@ async def test_proof_without_losses(folder: Path) -> None:
 async def test_proof_of_a_broadcast(folder: Path) -> None:
     """With every process killed, each user of a broadcast gets the email, and no other."""
     files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
-    message = ("--broadcast", "500", "--rate", "50", "--kills", "1")
-    code, shown = await prove(folder, *message, *ON_DATABASE, *files)
+    arguments = ("--broadcast", "500", "--rate", "50", "--kills", "1")
+    code, shown = await prove(folder, *arguments, *ON_DATABASE, *files)
     assert code == 0, shown
     report = report_of(folder)
     assert len(report["kills"]) == 6
@@ -81,8 +81,8 @@ async def test_proof_of_a_broadcast(folder: Path) -> None:
 @pytest.mark.rabbitmq
 async def test_proof_of_a_broadcast_on_rabbitmq(folder: Path) -> None:
     """With everything killed twice, each of 5,000 users gets the email, and no other."""
-    message = ("--broadcast", "5000", "--rate", "80", "--kills", "2", "--json", str(folder / "report.json"))
-    code, shown = await prove(folder, *message)
+    arguments = ("--broadcast", "5000", "--rate", "80", "--kills", "2", "--json", str(folder / "report.json"))
+    code, shown = await prove(folder, *arguments)
     assert code == 0, shown
     report = report_of(folder)
     assert (report["broker"], len(report["kills"])) == ("RabbitMQ", 14)
@@ -100,8 +100,8 @@ def assert_each_got_one(report: dict[str, Any], users: int) -> None:
 @pytest.mark.long
 async def test_proof_with_losses(folder: Path) -> None:
     """Lost emails are listed by id, and the exit code is 1."""
-    message = (*FEW, *ON_DATABASE, "--kills", "0", "--lose", "2", "--json", str(folder / "report.json"))
-    code, shown = await prove(folder, *message)
+    arguments = (*FEW, *ON_DATABASE, "--kills", "0", "--lose", "2", "--json", str(folder / "report.json"))
+    code, shown = await prove(folder, *arguments)
     assert code == 1, shown
     assert "Not proven: 2 never arrived." in shown
     missing = report_of(folder)["findings"]["missing"]
@@ -116,8 +116,8 @@ async def test_proof_on_existing_servers(folder: Path) -> None:
     try:
         await asyncio.to_thread(postgres.start)
         before = await names_on(postgres.admin_dsn)
-        message = ("--database", postgres.admin_dsn, "--cache", valkey.hasty_url, *ON_DATABASE)
-        code, shown = await prove(folder, *FEW, *message, "--kills", "1")
+        arguments = ("--database", postgres.admin_dsn, "--cache", valkey.hasty_url, *ON_DATABASE)
+        code, shown = await prove(folder, *FEW, *arguments, "--kills", "1")
         assert code == 0, shown
         assert (
             "postgresql"
@@ -150,7 +150,7 @@ async def test_proof_on_a_redis_with_data(folder: Path) -> None:
 @pytest.mark.rabbitmq
 async def test_proof_on_rabbitmq(folder: Path) -> None:
     """With everything killed three times, nothing is lost, and each duplicate has a reason."""
-    message = (
+    arguments = (
         "--notifications",
         "2500",
         "--rate",
@@ -160,7 +160,7 @@ async def test_proof_on_rabbitmq(folder: Path) -> None:
         "--json",
         str(folder / "report.json"),
     )
-    code, shown = await prove(folder, *message)
+    code, shown = await prove(folder, *arguments)
     assert code == 0, shown
     report = report_of(folder)
     assert report["broker"] == "RabbitMQ"

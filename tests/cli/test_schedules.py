@@ -60,13 +60,13 @@ async def test_managing_a_schedule(stack: Stack, schedule: Schedule) -> None:
 async def test_adding_a_schedule(stack: Stack) -> None:
     """The schedule has the values of the options. An invalid rule is explained, and nothing is created."""
     start = (now() + timedelta(days=1)).replace(hour=9, minute=0, second=0, microsecond=0, tzinfo=None)
-    message = ["--start", start.isoformat(), "--time-zone", "Europe/Lisbon", "--name", "The report"]
-    message += ["--channel", "email", "--user", stack.ready["user_id"], "--template", "welcome"]
-    message += ["--var", "name=Ada", "--var", "link=https://example.com/start", "--fallback", "push"]
+    arguments = ["--start", start.isoformat(), "--time-zone", "Europe/Lisbon", "--name", "The report"]
+    arguments += ["--channel", "email", "--user", stack.ready["user_id"], "--template", "welcome"]
+    arguments += ["--var", "name=Ada", "--var", "link=https://example.com/start", "--fallback", "push"]
 
     async def add(rule: str) -> tuple[int, str]:
         home = str(stack.home)
-        return await run_command("schedules", "add", "--rule", rule, *message, "--json", "--home", home)
+        return await run_command("schedules", "add", "--rule", rule, *arguments, "--json", "--home", home)
 
     code, shown = await add("FREQ=DAILY")
     assert code == 0, shown

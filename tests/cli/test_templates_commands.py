@@ -30,8 +30,8 @@ def _write(folder: Path, path: str, text: str) -> None:
     target.write_text(text)
 
 
-async def _run(*message: str) -> tuple[int, str]:
-    return await run_command("templates", *message)
+async def _run(*arguments: str) -> tuple[int, str]:
+    return await run_command("templates", *arguments)
 
 
 async def test_push_dry_run_and_diff(stack: Stack, folder: Path) -> None:
@@ -60,8 +60,8 @@ async def test_template_errors_name_the_file(stack: Stack, folder: Path) -> None
     _write(folder, "partials/note.html", "\n\n{{ name|uper }}\n")
     _write(folder, "noted/template.yaml", "")
     _write(folder, "noted/email.en.txt", "---\nsubject: Hello\n---\n{% include 'note' %}\n")
-    for message in (("lint",), ("push", "--home", str(stack.home))):
-        code, shown = await _run(*message, "--folder", str(folder))
+    for arguments in (("lint",), ("push", "--home", str(stack.home))):
+        code, shown = await _run(*arguments, "--folder", str(folder))
         assert code == 1
         assert "broken/email.en.txt:5: " in shown
         assert "partials/foot.html:2: " in shown
@@ -121,11 +121,11 @@ async def test_render_files(tmp_path: Path, folder: Path) -> None:
 
 async def test_render_published_template(stack: Stack) -> None:
     """A published template is rendered in the language asked for."""
-    message = ("render", "welcome", "--locale", "pt-BR", "--var", "name=Bia", "--home", str(stack.home))
-    code, shown = await _run(*message, "--show", "push")
+    arguments = ("render", "welcome", "--locale", "pt-BR", "--var", "name=Bia", "--home", str(stack.home))
+    code, shown = await _run(*arguments, "--show", "push")
     assert code == 0
     assert json.loads(shown)["title"] == "Boas-vindas, Bia"
-    code, shown = await _run(*message, "--version", "99")
+    code, shown = await _run(*arguments, "--version", "99")
     assert code == 1
     assert "unknown_version" in shown
 

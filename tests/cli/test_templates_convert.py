@@ -13,7 +13,7 @@ from tidings.rendering.handlebars.translation import Dialect, translate
 ORDER = {"order": {"lines": [{"name": "Tea", "tags": ["hot"]}, {"name": "Cup", "tags": []}]}, "shop": "Acme"}
 
 
-def said(source: str, dialect: Dialect, variables: dict[str, Any], *, html: bool = False) -> str:
+def converted_text(source: str, dialect: Dialect, variables: dict[str, Any], *, html: bool = False) -> str:
     """The text that the translated source renders."""
     translated, errors = translate(source, dialect, html=html)
     assert errors == []
@@ -87,7 +87,7 @@ def said(source: str, dialect: Dialect, variables: dict[str, Any], *, html: bool
 )
 def test_sendgrid_templates_keep_their_output(source: str, variables: dict[str, Any], text: str) -> None:
     """Blocks, paths, helpers, comments and white space mean what they mean at SendGrid."""
-    assert said(source, "sendgrid", variables) == text
+    assert converted_text(source, "sendgrid", variables) == text
 
 
 @pytest.mark.parametrize(
@@ -110,12 +110,12 @@ def test_sendgrid_templates_keep_their_output(source: str, variables: dict[str, 
 )
 def test_postmark_templates_keep_their_output(source: str, variables: dict[str, Any], text: str) -> None:
     """A section at Postmark enters the value, and `../` leaves one step of its path."""
-    assert said(source, "postmark", variables) == text
+    assert converted_text(source, "postmark", variables) == text
 
 
 def test_converted_html_is_escaped_as_before() -> None:
     """Two braces escape a value and three do not."""
-    assert said("{{a}}{{{a}}}{{&a}}", "sendgrid", {"a": "<b>"}, html=True) == "&lt;b&gt;<b><b>"
+    assert converted_text("{{a}}{{{a}}}{{&a}}", "sendgrid", {"a": "<b>"}, html=True) == "&lt;b&gt;<b><b>"
 
 
 @pytest.mark.parametrize(
@@ -176,8 +176,8 @@ def test_long_templates_are_translated_quickly() -> None:
     assert translated.count("{% for item in c|default([]) %}") == 10_000
 
 
-async def _convert(folder: Path, *message: str) -> tuple[int, str]:
-    return await run_command("templates", "convert", "--folder", str(folder), *message)
+async def _convert(folder: Path, *arguments: str) -> tuple[int, str]:
+    return await run_command("templates", "convert", "--folder", str(folder), *arguments)
 
 
 async def test_files_become_a_template(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Templates as files: what is written is read back, and what is wrong is told by file and line."""
+"""Templates as files: written files can be read back, and errors name their file and line."""
 
 from collections.abc import Mapping
 from pathlib import Path

@@ -33,7 +33,7 @@ from tidings.contracts.templates import NewTemplate, TemplateContent
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
 
-# What may stand in a template without a meaning of its own.
+# These characters have no special meaning in a template.
 WORDS = st.text(st.characters(exclude_categories=["Cs", "Cc"], exclude_characters="{}<>&"), max_size=30)
 SENTENCE = WORDS.map(lambda words: f"Hello {words}")
 SERVER = "http://a.server"

@@ -109,7 +109,7 @@ async def test_printed_request(stack: Stack) -> None:
     answer = (await shell.communicate())[0].decode()
     assert "202 Accepted" in answer
     await stack.wait_settled(json.loads(answer.splitlines()[-1])["id"])
-    assert [message["to"] for message in await stack.inbox()] == [["ada@example.com"]]
+    assert [email["to"] for email in await stack.inbox()] == [["ada@example.com"]]
 
 
 async def test_first_user_has_a_device(stack: Stack) -> None:
@@ -212,8 +212,8 @@ async def test_restarts_keep_data(stack: Stack, tmp_path: Path) -> None:
     processes = again.processes()
     await again.stop(signal.SIGKILL)
     again.ready_file.unlink()
-    # What a service can do without keeps nothing from starting: a provider that is down is named, and another
-    # one sends. Nor does a full disk below the logs keep anything from being sent.
+    # A provider that is down does not prevent the start: it is named, and another one sends. Emails are also
+    # sent if the disk with the logs is full.
     for log in (home / "logs").iterdir():
         log.unlink()
         log.symlink_to("/dev/full")

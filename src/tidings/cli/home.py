@@ -18,11 +18,11 @@ LOG_BYTES = 5 * 1024 * 1024
 class HomeState(msgspec.Struct, kw_only=True):
     """Values that stay the same from one start to the next. They include secrets: the file has mode 0600."""
 
-    api_key: str = msgspec.field(default_factory=lambda: f"tdg_live_{draw_secret(40)}")
-    test_api_key: str = msgspec.field(default_factory=lambda: f"tdg_test_{draw_secret(40)}")
-    service_secret: str = msgspec.field(default_factory=lambda: draw_secret(48))
-    cache_password: str = msgspec.field(default_factory=lambda: draw_secret(32))
-    admin_password: str = msgspec.field(default_factory=lambda: draw_secret(32))
+    api_key: str = msgspec.field(default_factory=lambda: f"tdg_live_{generate_secret(40)}")
+    test_api_key: str = msgspec.field(default_factory=lambda: f"tdg_test_{generate_secret(40)}")
+    service_secret: str = msgspec.field(default_factory=lambda: generate_secret(48))
+    cache_password: str = msgspec.field(default_factory=lambda: generate_secret(32))
+    admin_password: str = msgspec.field(default_factory=lambda: generate_secret(32))
     installation: str = msgspec.field(default_factory=lambda: secrets.token_hex(4))
     role_passwords: dict[str, str] = {}
     vapid_private_key: str | None = None
@@ -30,7 +30,7 @@ class HomeState(msgspec.Struct, kw_only=True):
 
     def role_password(self, schema: str) -> str:
         """The password of the database role for `schema`. It is generated when it is first needed."""
-        return self.role_passwords.setdefault(schema, draw_secret(32))
+        return self.role_passwords.setdefault(schema, generate_secret(32))
 
 
 class Home:
@@ -143,6 +143,6 @@ def write_private(path: Path, content: bytes) -> None:
     draft.replace(path)
 
 
-def draw_secret(length: int) -> str:
+def generate_secret(length: int) -> str:
     """A random text of so many letters, digits, - and _."""
     return secrets.token_urlsafe(length)[:length]

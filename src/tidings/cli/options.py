@@ -29,11 +29,7 @@ class SecretOption(click.Option):
     """An option that can also be read from the file in `<its variable>_FILE`, which no process list shows."""
 
     def resolve_envvar_value(self, ctx: click.Context) -> str | None:
-        """The value of the variable, or else the content of the file.
-
-        Raises:
-            click.BadParameter: the file contains no value.
-        """
+        """The value of the variable, or else the content of the file."""
         value = super().resolve_envvar_value(ctx)
         path = os.environ.get(f"{self.envvar}_FILE")
         if value or not path:

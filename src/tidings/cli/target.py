@@ -76,11 +76,7 @@ def with_client(connect: Connect[Client]) -> Callable[[Callable[..., Awaitable[N
 
 
 def find_target(home: Home, url: str | None, api_key: str | None) -> Target:
-    """The given URL and API key; missing ones come from the `tidings up` that runs on `home`.
-
-    Raises:
-        CannotContinue: one of them is missing, and no `tidings up` runs there.
-    """
+    """The given URL and API key; missing ones come from the `tidings up` that runs on `home`."""
     if url and api_key:
         return Target(url, api_key)
     try:
@@ -95,11 +91,7 @@ def find_target(home: Home, url: str | None, api_key: str | None) -> Target:
 
 @contextmanager
 def explained(url: str) -> Iterator[None]:
-    """Explain errors of calls to the gateway at `url`.
-
-    Raises:
-        CannotContinue: the gateway rejects a request, or is not responding.
-    """
+    """Explain errors of calls to the gateway at `url`."""
     # The client logs its retries, but here only the result matters.
     structlog.configure(wrapper_class=structlog.make_filtering_bound_logger(logging.CRITICAL))
     try:

@@ -76,8 +76,8 @@ async def _steps(
 def _steps_in(event: _ServerEvent) -> list[LiveStep]:
     """The step of an event; none if this release does not know its channel."""
     try:
-        told = msgspec.json.decode(event.data, type=dict)
-        return convert([{**told, "event_id": event.id}], list[LiveStep])
+        fields = msgspec.json.decode(event.data, type=dict)
+        return convert([{**fields, "event_id": event.id}], list[LiveStep])
     except msgspec.DecodeError as error:
         raise RemoteUnavailable(f"The stream contains an invalid event: {error}") from error
 

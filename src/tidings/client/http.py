@@ -276,8 +276,8 @@ def _checked(answer: Answer, url: str) -> Answer:
 
 def _retry_after(answer: Answer) -> float | None:
     """The requested delay, if it is in seconds, as in the responses of all our services."""
-    said = answer.headers.get("Retry-After", "")
-    return float(said) if said.isascii() and said.isdigit() else None
+    seconds = answer.headers.get("Retry-After", "")
+    return float(seconds) if seconds.isascii() and seconds.isdigit() else None
 
 
 def problem_of(answer: Answer) -> Problem:

@@ -62,10 +62,10 @@ async def import_each(
 def _requests(things: Iterable[msgspec.Struct]) -> Iterator[bytes]:
     waiting = iter(things)
     while some := list(islice(waiting, IMPORTED_AT_ONCE)):
-        yield b"".join(msgspec.json.encode(_said(thing)) + b"\n" for thing in some)
+        yield b"".join(msgspec.json.encode(_given_fields(thing)) + b"\n" for thing in some)
 
 
-def _said(thing: msgspec.Struct) -> dict[str, object]:
+def _given_fields(thing: msgspec.Struct) -> dict[str, object]:
     # Fields that a line leaves out do not change, so leave out fields without a value.
     return {name: value for name, value in msgspec.to_builtins(thing).items() if value not in (None, {})}
 

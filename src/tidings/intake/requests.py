@@ -89,9 +89,9 @@ class ReadEmail:
 
     def _notification(self, recipient: str) -> dict[str, Any]:
         # The same address is the same recipient, however the program writes it.
-        told = sha256(self.digest + recipient.casefold().encode()).hexdigest()[:32]
+        digest = sha256(self.digest + recipient.casefold().encode()).hexdigest()[:32]
         to = str(Mailbox(self.names.get(recipient.casefold(), ""), recipient))
-        return {"to": to, "request_id": f"{self.identity}/{told}"}
+        return {"to": to, "request_id": f"{self.identity}/{digest}"}
 
 
 def read_email(raw: bytes) -> ReadEmail:

@@ -119,7 +119,7 @@ def _traits(template: CompiledTemplate, channel: Channel) -> _Traits:
 
 @cache
 def _renderer() -> Renderer:
-    """The renderer of a process that renders for others."""
+    """The renderer in the process for heavy templates."""
     return Renderer()
 
 

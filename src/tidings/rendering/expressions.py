@@ -72,7 +72,7 @@ class Operand(NamedTuple):
 
     @property
     def path(self) -> Path | None:
-        """Where the value is from."""
+        """The path to the value, from its variable on."""
         return self.use.path if self.use else None
 
 
@@ -247,7 +247,7 @@ def _member(use: VariableUse | None, key: object) -> Operand:
 
 
 def _learn(left: Operand, operator: str, right: Operand) -> None:
-    """Find examples for variables in what they are compared or calculated with."""
+    """Take examples for variables from the other operands of a comparison or calculation."""
     for one, other in ((left, right), (right, left))[: 1 if operator == "in" else 2]:
         if one.use and (one.use.example is None or one.use.example is True):
             one.use.example = _alike(operator, other.literal)

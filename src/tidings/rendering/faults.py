@@ -29,9 +29,9 @@ class RenderError(ValueError):
 
 
 def without_place(message: str) -> tuple[int | None, str]:
-    """The line that a message on a source begins with, and the rest: people see the field beside it.
+    """Split an error message into its line number and its text, to show them beside the field.
 
-    A line of a partial is not one of the field that uses the partial, and stays in the message.
+    The line number of a partial stays in the text, because it is not a line of that field.
     """
     found = _PLACE.match(message)
     line, rest = (found[1], message[found.end() :]) if found else (None, message)
@@ -47,6 +47,6 @@ class PartialFault(NamedTuple):
 
 
 def in_partial(message: str) -> PartialFault | None:
-    """The partial and the line that a message without its place begins with."""
+    """Read the partial and its line number from a text of `without_place`; None if it names no partial."""
     found = _IN_PARTIAL.match(message)
     return PartialFault(found[1], int(found[2]), message[found.end() :]) if found else None

@@ -8,9 +8,9 @@ from typing import Literal
 from tidings.rendering.tags import TAG
 
 
-def names(message: str) -> frozenset[str]:
-    """A pattern for the names of the elements in `words`."""
-    return frozenset(message.split())
+def names(words: str) -> frozenset[str]:
+    """The names of elements in `words`, which are separated by spaces."""
+    return frozenset(words.split())
 
 
 VOID = names("area base br col embed hr img input link meta source track wbr")

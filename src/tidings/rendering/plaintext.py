@@ -129,9 +129,9 @@ class _Reader:
             return
         if text[0].isspace():
             self._out.space()
-        message = " ".join(text.split())
-        if message:
-            self._out.text(_plain(message))
+        words = " ".join(text.split())
+        if words:
+            self._out.text(_plain(words))
             if text[-1].isspace():
                 self._out.space()
 

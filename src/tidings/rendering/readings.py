@@ -1,4 +1,4 @@
-"""Lets an imported cell print as it was written, but count as what it means.
+"""Imported cells print as their text, but conditions and calculations use their typed value.
 
 The engine has no value that prints as `14,30` and is less than 20. So the source is changed: where it tests,
 calculates with or formats `person.total`, it reads a view of `person` that contains the meaning.

@@ -117,5 +117,5 @@ def _base(schema: object, outer: str) -> str:
     return urldefrag(urljoin(outer, own)).url if isinstance(own, str) else outer
 
 
-def _present(schema: Mapping[str, Any], message: tuple[str, ...]) -> Iterator[object]:
-    return (schema[word] for word in message if word in schema)
+def _present(schema: Mapping[str, Any], keywords: tuple[str, ...]) -> Iterator[object]:
+    return (schema[word] for word in keywords if word in schema)

@@ -51,10 +51,10 @@ def check_schema(schema: Mapping[str, Any], *, seconds: float = CPU_TIMEOUT) -> 
         return [_wrong(_schema_words(error.message), *error.instance_path)]
     except (RecursionError, ValueError):
         return [_wrong("the schema is nested too deeply")]
-    return [_wrong(message) for message in _too_dear(load, slow=taken > seconds)]
+    return [_wrong(message) for message in _exceeded_limits(load, slow=taken > seconds)]
 
 
-def _too_dear(load: SchemaLoad, *, slow: bool) -> Iterator[str]:
+def _exceeded_limits(load: SchemaLoad, *, slow: bool) -> Iterator[str]:
     if load.most > MAX_LOAD:
         yield f"the schema checks a value more than {MAX_LOAD:,} times. Refer to each definition less often"
     if slow:

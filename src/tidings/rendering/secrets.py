@@ -61,8 +61,8 @@ def _may_be_marked(schema: Mapping[str, Any], name: str) -> bool:
     """Whether a variable may contain marked values, without following references in the schema."""
     known = schema.get("properties", {}).get(name, {})
     others = {word: one for word, one in schema.items() if word not in {"properties", "$defs"}}
-    said = msgspec.json.encode([known, others])
-    return _MARK in said or b'"$ref"' in said or b'"$dynamicRef"' in said
+    encoded = msgspec.json.encode([known, others])
+    return _MARK in encoded or b'"$ref"' in encoded or b'"$dynamicRef"' in encoded
 
 
 def _values_at(value: Any, steps: Sequence[str], path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:  # noqa: ANN401 - any JSON

@@ -20,7 +20,7 @@ TAGS = re.compile(f"({TAG})", re.DOTALL)
 
 _RAW = re.compile(r"\{%[-+]?\s*+raw\b")
 
-# What mail programs and editors leave in tags: markup, entities and typographic quotes.
+# Email programs and editors leave markup, entities and typographic quotes in tags.
 # Each ends at the next brace, so that finding them takes linear time in a source that does not compile.
 _PASTED_TAG: Final = re.compile(r"\{\{[^{}]*+\}\}|\{%[^{}]*+\}")
 _SIGNS: Final = {
@@ -65,9 +65,9 @@ class Statement:
     """
 
     def __init__(self, tag: str) -> None:
-        message = tag[2:-2].strip("-+").split() if is_statement(tag) else []
-        self.word = message[0] if message else ""
-        self.rest = " ".join(message[1:])
+        words = tag[2:-2].strip("-+").split() if is_statement(tag) else []
+        self.word = words[0] if words else ""
+        self.rest = " ".join(words[1:])
 
 
 def is_statement(tag: str) -> bool:

@@ -10,7 +10,7 @@ from tidings.contracts.audiences import Audience, FilterPreview, Membership
 
 
 def show_list(audiences: Sequence[Audience]) -> None:
-    table([("ID", "NAME", "FILTER"), *((one.id, one.name, _said(one)) for one in audiences)])
+    table([("ID", "NAME", "FILTER"), *((one.id, one.name, _filter_text(one)) for one in audiences)])
 
 
 def show_audience(preview: FilterPreview) -> None:
@@ -27,7 +27,7 @@ def show_membership(membership: Membership) -> None:
         out(f"  {'met    ' if one.met else 'not met'}  {one.path}  {_json(one.condition)}")
 
 
-def _said(audience: Audience) -> str:
+def _filter_text(audience: Audience) -> str:
     return "- (a list)" if audience.filter is None else _json(audience.filter)
 
 

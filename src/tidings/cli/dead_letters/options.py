@@ -21,11 +21,7 @@ _MOMENT = "2026-01-31T12:00:00Z, or 30m, 2h, 7d ago."
 
 
 def parse_moment(text: str) -> datetime:
-    """Parse a time in RFC 3339, or an age such as 2h.
-
-    Raises:
-        CannotContinue: the text is neither.
-    """
+    """Parse a time in RFC 3339, or an age such as 2h."""
     ago = _AGO.fullmatch(text)
     if ago:
         return now() - timedelta(**{_UNITS[ago[2]]: int(ago[1])})
@@ -80,11 +76,7 @@ def patch_of(
     locale: str | None,
     expires_at: str | None,
 ) -> DeadLetterPatch:
-    """The changes in the options of `edit`.
-
-    Raises:
-        CannotContinue: there are none, or a value is malformed.
-    """
+    """The changes in the options of `edit`."""
     changes: dict[str, Any] = {}
     values = _object(merged, "--variables") | parse_variables(variables)
     if values:

@@ -111,9 +111,9 @@ def _marks(letter: DeadLetter) -> str:
 
 
 def _attempt(event: TimelineEvent) -> tuple[str, ...]:
-    message = " ".join(str(part) for part in (event.provider, event.reason, event.detail) if part)
+    details = " ".join(str(part) for part in (event.provider, event.reason, event.detail) if part)
     attempt = f"attempt {event.attempt}" if event.attempt else ""
-    return (f"  {moment(event.at)}", event.status, attempt, message)
+    return (f"  {moment(event.at)}", event.status, attempt, details)
 
 
 def _replay(one: ReplayedAs) -> tuple[str, ...]:

@@ -28,11 +28,7 @@ SCENES: Final = (sign_up, newsletter, outage, mistake, question)
 
 
 async def play(ready: Ready, readers: int, pause: Pause) -> StoryRecord:
-    """Play all scenes, with a newsletter to that many `readers`.
-
-    Raises:
-        CannotContinue: emails would reach real people, or a service is not responding.
-    """
+    """Play all scenes, with a newsletter to that many `readers`."""
     async with _opened(ready) as (tidings, outside):
         await _refuse_real_providers(tidings, ready)
         if await outside.others_faults():
@@ -54,11 +50,7 @@ async def play(ready: Ready, readers: int, pause: Pause) -> StoryRecord:
 
 
 async def remove(ready: Ready) -> None:
-    """Remove the data of earlier demos.
-
-    Raises:
-        CannotContinue: a service is not responding.
-    """
+    """Remove the data of earlier demos."""
     async with _opened(ready) as (tidings, outside):
         await outside.behave()
         with progress("per cent of the people", 100) as update:

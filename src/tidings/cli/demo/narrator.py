@@ -59,28 +59,28 @@ class Narrator:
     """Announces each scene, then prints its results."""
 
     def __init__(self, scenes: int, pause: Pause) -> None:
-        self._scenes = scenes
+        self._total = scenes
         self._pause = pause
         self._started_at = now()
-        self._told: list[StoryScene] = []
+        self._scenes: list[StoryScene] = []
         self._new: list[StoryLink] = []
         self._block = ""
 
     @property
     def record(self) -> StoryRecord:
         return StoryRecord(
-            tidings=__version__, started_at=self._started_at, finished_at=now(), scenes=list(self._told)
+            tidings=__version__, started_at=self._started_at, finished_at=now(), scenes=list(self._scenes)
         )
 
-    def begin(self, name: str, title: str, *message: str) -> None:
-        self._told.append(StoryScene(name, title, {}, []))
+    def begin(self, name: str, title: str, *paragraphs: str) -> None:
+        self._scenes.append(StoryScene(name, title, {}, []))
         self._start("title")
-        click.secho(f"{len(self._told)}/{self._scenes}  {title}", bold=True)
-        self.say(*message)
+        click.secho(f"{len(self._scenes)}/{self._total}  {title}", bold=True)
+        self.say(*paragraphs)
 
-    def say(self, *message: str) -> None:
+    def say(self, *paragraphs: str) -> None:
         """Print paragraphs."""
-        for paragraph in message:
+        for paragraph in paragraphs:
             self._start("words")
             click.echo(_wrapped(paragraph, INDENT))
 
@@ -89,26 +89,26 @@ class Narrator:
         self._start("command")
         click.echo(f"{INDENT}$ {click.style(command, bold=True)}")
 
-    def saw(self, message: str, **figures: Value) -> None:
-        """Print a result. The text has a placeholder for each figure, by its name."""
-        self._told[-1].figures.update(figures)
+    def saw(self, pattern: str, **figures: Value) -> None:
+        """Print a result. `pattern` has a placeholder for each figure, by its name."""
+        self._scenes[-1].figures.update(figures)
         self._start("figures", once=True)
         shown = {name: written(value) for name, value in figures.items()}
-        text, at = _wrapped(message.format(**shown), f"{INDENT}- ", f"{INDENT}  "), 0
-        for _, name, _, _ in Formatter().parse(message):
+        text, at = _wrapped(pattern.format(**shown), f"{INDENT}- ", f"{INDENT}  "), 0
+        for _, name, _, _ in Formatter().parse(pattern):
             if name and not isinstance(figures[name], str):
                 begin = text.index(shown[name], at)
                 bold, at = click.style(shown[name], bold=True), begin + len(shown[name])
                 text, at = text[:begin] + bold + text[at:], begin + len(bold)
         click.echo(text)
 
-    def show(self, name: str, message: str, url: str) -> None:
+    def show(self, name: str, label: str, url: str) -> None:
         """Print a link on its own line, so that it can be clicked and copied."""
-        link = StoryLink(name, message, url)
-        self._told[-1].links.append(link)
+        link = StoryLink(name, label, url)
+        self._scenes[-1].links.append(link)
         self._new.append(link)
         self._start("links", once=True)
-        click.echo(f"{INDENT}{click.style(f'{message:<{LABEL}}', fg='cyan')}{url}")
+        click.echo(f"{INDENT}{click.style(f'{label:<{LABEL}}', fg='cyan')}{url}")
 
     async def pause(self, then: str) -> None:
         """Pause, so that people can look at the links since the last pause."""
@@ -122,19 +122,19 @@ class Narrator:
         self._block = block
 
 
-def busy(message: str) -> AbstractContextManager[object]:
+def busy(label: str) -> AbstractContextManager[object]:
     """Show on a terminal that something takes a moment."""
     console = Console(stderr=True)
-    return console.status(message) if console.is_terminal else nullcontext()
+    return console.status(label) if console.is_terminal else nullcontext()
 
 
 @contextmanager
-def progress(message: str, total: int) -> Iterator[Callable[[int], None]]:
+def progress(label: str, total: int) -> Iterator[Callable[[int], None]]:
     """Show a progress bar on a terminal. Yields a function that updates it."""
     columns = (TextColumn(f"{INDENT}{{task.description}}"), BarColumn(), MofNCompleteColumn())
     console = Console(stderr=True)
     with Progress(*columns, console=console, transient=True, disable=not console.is_terminal) as bar:
-        task = bar.add_task(message, total=total)
+        task = bar.add_task(label, total=total)
         yield lambda done: bar.update(task, completed=min(done, total))
 
 

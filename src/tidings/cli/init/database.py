@@ -14,7 +14,7 @@ import click
 import msgspec
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.home import draw_secret
+from tidings.cli.home import generate_secret
 from tidings.cli.init.folder import SecretsFolder, folder_option
 from tidings.cli.options import SecretOption, run_async
 from tidings.cli.output import table
@@ -93,9 +93,6 @@ class DatabaseInit:
     """Creates the roles and schemas in the database of an administrator's `url`.
 
     Their passwords are in `folder`; missing ones are generated.
-
-    Raises:
-        CannotContinue: the URL contains no database, or a file in the folder no role.
     """
 
     def __init__(
@@ -118,11 +115,7 @@ class DatabaseInit:
         ]
 
     async def apply(self) -> None:
-        """Create missing roles and schemas, write the URLs, and print the result for each.
-
-        Raises:
-            CannotContinue: PostgreSQL rejects it, or an existing object belongs to others.
-        """
+        """Create missing roles and schemas, write the URLs, and print the result for each."""
         connection = await connect(self._url)
         try:
             async with connection.transaction():
@@ -189,7 +182,7 @@ class DatabaseInit:
     def _login(self, schema: str, role: str, *, new: bool) -> _Login:
         file = BROKER_FILE if schema == BROKER else f"{schema}_database_url"
         kept = self._folder.read(file)
-        url = kept or with_login(self._url, role, draw_secret(PASSWORD_LETTERS))
+        url = kept or with_login(self._url, role, generate_secret(PASSWORD_LETTERS))
         if not url.startswith(("postgres://", "postgresql://")):
             raise CannotContinue(
                 f"{self._folder.root / file} is not an address of PostgreSQL. Delete the file, or leave out "
@@ -199,7 +192,7 @@ class DatabaseInit:
         if not role:
             raise CannotContinue(f"{self._folder.root / file} is not a URL with a role. Restore the file.")
         if kept and new:
-            url = with_login(url, role, draw_secret(PASSWORD_LETTERS))
+            url = with_login(url, role, generate_secret(PASSWORD_LETTERS))
         password = urlsplit(url).password
         try:
             verifier = scram_verifier(unquote(password)) if password else None
@@ -219,8 +212,8 @@ class DatabaseInit:
 
     def _setup(self) -> str:
         logins: Sequence[dict[str, object]] = [msgspec.structs.asdict(login) for login in self._logins]
-        told = [{name: value for name, value in login.items() if name != "url"} for login in logins]
-        return msgspec.json.encode({"database": self._database, "logins": told}).decode()
+        without_urls = [{name: value for name, value in login.items() if name != "url"} for login in logins]
+        return msgspec.json.encode({"database": self._database, "logins": without_urls}).decode()
 
     def _write(self) -> None:
         for login in self._logins:

@@ -27,11 +27,7 @@ class SecretsFolder:
         self.root = root
 
     def make(self) -> None:
-        """Create the folder for this user alone. An existing folder does not change.
-
-        Raises:
-            CannotContinue: it cannot be created.
-        """
+        """Create the folder for this user alone. An existing folder does not change."""
         with self._explained("be created"):
             self.root.parent.mkdir(parents=True, exist_ok=True)
             with suppress(FileExistsError):
@@ -40,11 +36,7 @@ class SecretsFolder:
                 raise CannotContinue(f"{self.root} is not a folder. Choose another with --folder.")
 
     def read(self, name: str) -> str | None:
-        """A file's content, without the line break that an editor added; None if there is no such file.
-
-        Raises:
-            CannotContinue: the file cannot be read, or is empty.
-        """
+        """A file's content, without the line break that an editor added; None if there is no such file."""
         path = self.root / name
         with self._explained(f"be read ({name})"):
             try:
@@ -58,11 +50,7 @@ class SecretsFolder:
         return text.removesuffix("\n").removesuffix("\r")
 
     def add(self, name: str, text: str) -> bool:
-        """Write a new file; returns False if another process has created it meanwhile.
-
-        Raises:
-            CannotContinue: the folder cannot be written.
-        """
+        """Write a new file; returns False if another process has created it meanwhile."""
         with self._draft(text) as draft:
             try:
                 (self.root / name).hardlink_to(draft)
@@ -71,11 +59,7 @@ class SecretsFolder:
         return True
 
     def replace(self, name: str, text: str) -> None:
-        """Write a file, even if it exists.
-
-        Raises:
-            CannotContinue: the folder cannot be written.
-        """
+        """Write a file, even if it exists."""
         with self._draft(text) as draft:
             draft.replace(self.root / name)
 

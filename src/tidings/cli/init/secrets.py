@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.serialization import (
     load_pem_private_key,
 )
 
-from tidings.cli.home import draw_secret
+from tidings.cli.home import generate_secret
 from tidings.cli.init.folder import SecretsFolder, folder_option
 from tidings.cli.output import out, table
 from tidings.push.providers.webpush.keys import base64url, make_vapid_keys, public_point, read_private_key
@@ -29,12 +29,12 @@ TXT_BYTES = 255
 
 
 @dataclass(frozen=True, slots=True)
-class DrawnSecret:
+class GeneratedSecret:
     """A secret: its file, its readers and purpose, how it is generated, and what the user has to publish."""
 
     name: str
     use: str
-    draw: Callable[[], str]
+    generate: Callable[[], str]
     publication: Callable[[str], str] | None = None
     """Describes the public part for people, from the file's content.
 
@@ -47,7 +47,7 @@ def _hex() -> str:
 
 
 def _api_key() -> str:
-    return f"tdg_live_{draw_secret(40)}"
+    return f"tdg_live_{generate_secret(40)}"
 
 
 def _vapid_key() -> str:
@@ -80,12 +80,16 @@ def _dkim_publication(text: str) -> str:
     )
 
 
-DRAWN = (
-    DrawnSecret("service_secret", "all services: signs their requests to each other", _hex),
-    DrawnSecret("metrics_token", "all services and Prometheus: opens /metrics", _hex),
-    DrawnSecret("gateway_bootstrap_api_key", "the gateway: the first API key, with every scope", _api_key),
-    DrawnSecret("push_vapid_private_key", "push: signs Web Push to browsers", _vapid_key, _vapid_publication),
-    DrawnSecret("email_dkim_key", "email: signs every email", _dkim_key, _dkim_publication),
+GENERATED = (
+    GeneratedSecret("service_secret", "all services: signs their requests to each other", _hex),
+    GeneratedSecret("metrics_token", "all services and Prometheus: opens /metrics", _hex),
+    GeneratedSecret(
+        "gateway_bootstrap_api_key", "the gateway: the first API key, with every scope", _api_key
+    ),
+    GeneratedSecret(
+        "push_vapid_private_key", "push: signs Web Push to browsers", _vapid_key, _vapid_publication
+    ),
+    GeneratedSecret("email_dkim_key", "email: signs every email", _dkim_key, _dkim_publication),
 )
 
 
@@ -102,8 +106,8 @@ def secrets(*, root: Path) -> None:
     folder.make()
     rows: list[tuple[str, ...]] = []
     publications: list[str] = []
-    for one in DRAWN:
-        created = folder.read(one.name) is None and folder.add(one.name, one.draw())
+    for one in GENERATED:
+        created = folder.read(one.name) is None and folder.add(one.name, one.generate())
         variable = f"TIDINGS_{one.name.upper()}_FILE"
         rows.append((str(folder.root / one.name), "created" if created else "kept", variable, one.use))
         publications.extend(_publication(folder, one))
@@ -112,7 +116,7 @@ def secrets(*, root: Path) -> None:
         out(f"\n{text}")
 
 
-def _publication(folder: SecretsFolder, one: DrawnSecret) -> Iterator[str]:
+def _publication(folder: SecretsFolder, one: GeneratedSecret) -> Iterator[str]:
     text = folder.read(one.name)
     if one.publication is None or text is None:
         return

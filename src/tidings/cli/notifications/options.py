@@ -32,11 +32,7 @@ def schedule_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 def parse_variables(pairs: Sequence[str]) -> dict[str, str]:
-    """Values from `key=value` words.
-
-    Raises:
-        CannotContinue: a word has no `=`.
-    """
+    """Values from `key=value` words."""
     parsed = {}
     for pair in pairs:
         key, found, value = pair.partition("=")

@@ -92,8 +92,8 @@ def _event(event: TimelineEvent) -> tuple[str, ...]:
     attempt = f"attempt {event.attempt}" if event.attempt else ""
     until = f"until {moment(event.next_attempt_at)}" if event.next_attempt_at else None
     parts = (event.target, event.provider, event.reason, event.detail, until)
-    message = " ".join(str(part) for part in parts if part)
-    return (f"  {moment(event.at, exact=True)}", event.status, attempt, message)
+    details = " ".join(str(part) for part in parts if part)
+    return (f"  {moment(event.at, exact=True)}", event.status, attempt, details)
 
 
 def _show_decisions(steps: Sequence[ExplainedStep]) -> None:
@@ -109,10 +109,10 @@ def _at(step: ExplainedStep) -> str:
 
 def _decision(step: ExplainedStep) -> tuple[str, ...]:
     parts = (step.status, step.provider, step.reason, step.target, step.detail)
-    message = " ".join(str(part) for part in parts if part)
+    details = " ".join(str(part) for part in parts if part)
     if step.until:
-        message = ", ".join(part for part in (message, f"until {moment(step.until)}") if part)
-    return (step.step.ljust(NAME_WIDTH), step.verdict.ljust(VERDICT_WIDTH), message)
+        details = ", ".join(part for part in (details, f"until {moment(step.until)}") if part)
+    return (step.step.ljust(NAME_WIDTH), step.verdict.ljust(VERDICT_WIDTH), details)
 
 
 def _outlook(outlook: DryRun | ChannelOutlook) -> str:

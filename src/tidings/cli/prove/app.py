@@ -64,7 +64,7 @@ class ProofOptions:
 
         It shows only the type of a URL, because the rest may contain a password.
         """
-        said: dict[str, object] = {
+        options: dict[str, object] = {
             "broadcast" if self.broadcast else "notifications": self.notifications,
             "rate": f"{self.rate:g}",
             "kills": str(self.kills),
@@ -74,12 +74,12 @@ class ProofOptions:
             "database": self.urls.database,
             "cache": self.urls.cache,
         }
-        message = ["tidings prove"]
-        for name, value in said.items():
+        words = ["tidings prove"]
+        for name, value in options.items():
             if value:
                 kind, is_url, _ = str(value).partition("://")
-                message.append(f"--{name} {kind}://…" if is_url else f"--{name} {value}")
-        return " ".join(message)
+                words.append(f"--{name} {kind}://…" if is_url else f"--{name} {value}")
+        return " ".join(words)
 
 
 def run_proof(options: ProofOptions, console: Console) -> Report:
@@ -160,17 +160,17 @@ async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, 
         findings=findings,
         kills=kills,
         troubles=troubles,
-        accepted_per_second=by_second([one.at for one in run.callers.told.values()], started, took),
+        accepted_per_second=by_second([one.at for one in run.callers.responses.values()], started, took),
         arrived_per_second=by_second([one[0] for one in end.arrivals.values()], started, took),
     )
 
 
 def _compare(run: Run, recorded: Mapping[UUID, Notification]) -> Reconciliation:
     callers, end = run.callers, run.end
-    findings = compare(run.notifications, callers.told, recorded, end.arrivals, run.killer.kills)
+    findings = compare(run.notifications, callers.responses, recorded, end.arrivals, run.killer.kills)
     if not isinstance(callers, BroadcastSender):
         return findings
-    intended = {user: one.id for user, one in callers.told.items()}
+    intended = {user: one.id for user, one in callers.responses.items()}
     mailboxes = compare_mailboxes(callers.users, intended, recorded, end.mailboxes)
     return msgspec.structs.replace(findings, mailboxes=mailboxes)
 

@@ -22,13 +22,13 @@ LOOK_EVERY = 1.0
 class BroadcastSender:
     """A broadcast to new users.
 
-    `users` maps user ids to mailboxes, and `told` maps them to notifications. `accepted` is the number of
-    recipients that the broadcast has listed. If nothing changes for `stall` seconds, it will not finish.
+    `users` maps user ids to mailboxes, and `responses` maps them to notifications. `accepted` is the number
+    of recipients that the broadcast has listed. If nothing changes for `stall` seconds, it will not finish.
     """
 
     def __init__(self, tidings: Tidings, *, many: int, rate: float, run: str, stall: float) -> None:
         self.users: dict[str, str] = {}
-        self.told: dict[str, AcceptedRequest] = {}
+        self.responses: dict[str, AcceptedRequest] = {}
         self.accepted = 0
         self._tidings = tidings
         self._many = many
@@ -56,11 +56,7 @@ class BroadcastSender:
             raise CannotContinue(f"Only {len(self.users):,} of {self._many:,} users were stored")
 
     async def run(self) -> None:
-        """Send the broadcast, and wait until it is finished or stalls.
-
-        Raises:
-            CannotContinue: the gateway rejects the broadcast, so a retry would not help.
-        """
+        """Send the broadcast, and wait until it is finished or stalls."""
         self._id = await self._until_accepted()
         before, since = None, monotonic()
         while monotonic() - since < self._stall:
@@ -85,7 +81,7 @@ class BroadcastSender:
             if one.notification_id is not None:
                 known = recorded.get(one.notification_id)
                 at = known.accepted_at.timestamp() if known else 0.0
-                self.told[one.user_id] = AcceptedRequest(one.notification_id, at, 0, taken_before=False)
+                self.responses[one.user_id] = AcceptedRequest(one.notification_id, at, 0, taken_before=False)
 
     async def _until_accepted(self) -> UUID:
         while True:

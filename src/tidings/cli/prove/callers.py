@@ -38,7 +38,7 @@ class AcceptedRequest:
 
 
 class Callers:
-    """All callers that send requests. `told` maps the keys of the requests to their responses."""
+    """All callers that send requests. `responses` maps the keys of the requests to their responses."""
 
     def __init__(
         self, url: str, api_key: str, people: Sequence[UUID], *, many: int, rate: float, run: str
@@ -49,18 +49,14 @@ class Callers:
         self._many = many
         self._rate = rate
         self._run = run
-        self.told: dict[str, AcceptedRequest] = {}
+        self.responses: dict[str, AcceptedRequest] = {}
 
     @property
     def accepted(self) -> int:
-        return len(self.told)
+        return len(self.responses)
 
     async def run(self) -> None:
-        """Send all requests. Without a response, a request is retried with the same key until it is accepted.
-
-        Raises:
-            CannotContinue: a request is rejected, which a retry would not change.
-        """
+        """Send all requests. Without a response, a request is retried with its key until it is accepted."""
         timeout = aiohttp.ClientTimeout(total=RESPONSE_TIMEOUT)
         connector = aiohttp.TCPConnector(limit=0)
         started = monotonic()
@@ -77,8 +73,8 @@ class Callers:
 
     async def _until_taken(self, http: aiohttp.ClientSession, number: int) -> None:
         key, person = f"{self._run}-{number}", self._people[number % len(self._people)]
-        message = _text_message(number) if number % SMS_EVERY == 0 else _email(number)
-        body = msgspec.json.encode({"request_id": key, "user_id": str(person), **message})
+        fields = _text_message(number) if number % SMS_EVERY == 0 else _email(number)
+        body = msgspec.json.encode({"request_id": key, "user_id": str(person), **fields})
         for repeats in count():
             asked = time()
             try:
@@ -87,7 +83,7 @@ class Callers:
                 accepted = None
             if accepted is not None:
                 taken_before = repeats > 0 and accepted.accepted_at.timestamp() < asked
-                self.told[key] = AcceptedRequest(accepted.id, time(), repeats, taken_before)
+                self.responses[key] = AcceptedRequest(accepted.id, time(), repeats, taken_before)
                 return
             pause = min(FIRST_PAUSE * 2 ** min(repeats, 10), LONGEST_PAUSE)
             await asyncio.sleep(pause * random.uniform(0.5, 1.5))  # noqa: S311 - not all at once

@@ -12,7 +12,7 @@ EVERY_SECONDS = 20.0
 EMAILS_PER_SILENCE = 5_000
 FEWEST_SILENCES = 2
 """For the first mail server, and as many for the SMS gateway."""
-WORDS = {"be_away": "away", "refuse": "refuses"}
+WORDS = {"stop": "away", "refuse": "refuses"}
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,7 +39,7 @@ class InjectedFaults:
         self.past: list[Trouble] = []
         self._end = end
         self._seconds = seconds
-        self._draw = random.Random(f"{seed} mail servers")  # noqa: S311 - to be drawn again by the same seed
+        self._random = random.Random(f"{seed} mail servers")  # noqa: S311 - the seed repeats it
         self._silences = max(FEWEST_SILENCES, notifications // EMAILS_PER_SILENCE)
 
     @property
@@ -51,19 +51,19 @@ class InjectedFaults:
     async def run(self) -> None:
         """Create all faults, and leave all servers working."""
         async with asyncio.TaskGroup() as kinds:
-            kinds.create_task(self._be_unwell())
-            kinds.create_task(self._fall_silent())
+            kinds.create_task(self._create_outages())
+            kinds.create_task(self._withhold_responses())
 
-    async def _be_unwell(self) -> None:
+    async def _create_outages(self) -> None:
         count = max(3, round(self._seconds / EVERY_SECONDS))
         part, started = self._seconds / count, monotonic()
         servers = self._end.servers
         first = servers.mail[0]
-        ways = [("be_away", (first,)), ("refuse", (first, *servers.gateway)), ("be_away", servers.all)]
+        ways = [("stop", (first,)), ("refuse", (first, *servers.gateway)), ("stop", servers.all)]
         for number in range(count):
             order, failing = ways[number % len(ways)]
-            lasts = self._draw.uniform(0.1, 0.25) * part
-            begins = (number + self._draw.uniform(0.1, 0.6)) * part
+            lasts = self._random.uniform(0.1, 0.25) * part
+            begins = (number + self._random.uniform(0.1, 0.6)) * part
             await asyncio.sleep(started + begins - monotonic())
             names = tuple(server.name for server in failing)
             self.past.append(Trouble(WORDS[order], names, time(), lasts))
@@ -73,9 +73,9 @@ class InjectedFaults:
             for server in failing:
                 self._end.order(server, "work")
 
-    async def _fall_silent(self) -> None:
+    async def _withhold_responses(self) -> None:
         started = monotonic()
-        moments = sorted(self._draw.uniform(0.05, 0.9) * self._seconds for _ in range(self._silences))
+        moments = sorted(self._random.uniform(0.05, 0.9) * self._seconds for _ in range(self._silences))
         for number, moment in enumerate(moments):
             await asyncio.sleep(started + moment - monotonic())
             silent = self._end.servers.mail[0], *self._end.servers.gateway

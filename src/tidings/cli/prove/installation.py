@@ -17,7 +17,7 @@ from tidings.cli.engines.rabbitmq import NodePorts, RabbitMQ, rabbitmq_is_instal
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home, HomeState
 from tidings.cli.ports import LOOPBACK, Ports, is_free, plan_ports
-from tidings.cli.prove.apart import own_database, own_keys, own_queues
+from tidings.cli.prove.isolation import own_database, own_keys, own_queues
 from tidings.cli.prove.receiving import ReceivingServers
 from tidings.cli.prove.records import STALL_SECONDS, STALL_SECONDS_ELSEWHERE
 from tidings.cli.up.environment import service_environment
@@ -82,11 +82,7 @@ class OwnInstallation:
 
 
 def choose_ports(port_base: int | None) -> Ports:
-    """The ports from `port_base` on; without it, the first free block.
-
-    Raises:
-        CannotContinue: one of the requested ports is in use.
-    """
+    """The ports from `port_base` on; without it, the first free block."""
     if port_base is not None:
         taken = [port for port in range(port_base, port_base + BLOCK) if not is_free(port)]
         if taken:
@@ -107,11 +103,7 @@ def choose_ports(port_base: int | None) -> Ports:
 async def own_installation(
     urls: EngineUrls, ports: Ports, servers: ReceivingServers, console: Console, *, keep: bool
 ) -> AsyncIterator[OwnInstallation]:
-    """Start everything, and end it after the block. The folder is deleted unless it should be kept.
-
-    Raises:
-        CannotContinue: something cannot start, or a backing service contains data that must not be changed.
-    """
+    """Start everything, and end it after the block. The folder is deleted unless it should be kept."""
     home = Home(Path(tempfile.mkdtemp(prefix="tidings-prove-")))
     home.make()
     state = home.load_state()

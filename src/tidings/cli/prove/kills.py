@@ -35,7 +35,7 @@ class ProcessKiller:
         self._moments = {
             component: sorted(draw.uniform(0.05, 0.95) * seconds for _ in range(times))
             for component in components
-            for draw in [random.Random(f"{seed} {component}")]  # noqa: S311 - to be drawn again by the same seed
+            for draw in [random.Random(f"{seed} {component}")]  # noqa: S311 - the seed repeats it
         }
 
     @property

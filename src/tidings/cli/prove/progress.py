@@ -62,8 +62,8 @@ async def show(run: Run, console: Console) -> None:
     if not console.is_terminal:
         while True:
             await asyncio.sleep(LINE_EVERY)
-            message = (f"{name} {value}" for name, value in run.rows().items() if name != "phase")
-            console.out(f"{run.gone:4.0f} s  {run.rows()['phase']}: {'; '.join(message)}", highlight=False)
+            parts = (f"{name} {value}" for name, value in run.rows().items() if name != "phase")
+            console.out(f"{run.gone:4.0f} s  {run.rows()['phase']}: {'; '.join(parts)}", highlight=False)
     with Live(console=console, refresh_per_second=1 / VIEW_EVERY, transient=True) as live:
         while True:
             live.update(_view(run))

@@ -95,18 +95,18 @@ class Reconciliation(msgspec.Struct, frozen=True, kw_only=True):
             "{} finished twice": self.settled_twice,
             **(self.mailboxes.faults if self.mailboxes else {}),
         }
-        return [message.format(f"{count:,}") for message, count in counts.items() if count]
+        return [pattern.format(f"{count:,}") for pattern, count in counts.items() if count]
 
 
 def compare(
     requested: int,
-    told: Mapping[str, AcceptedRequest],
+    responses: Mapping[str, AcceptedRequest],
     recorded: Mapping[UUID, Notification],
     arrivals: Mapping[str, Sequence[float]],
     kills: Sequence[Kill],
 ) -> Reconciliation:
     """Compare the three records."""
-    ids = [one.id for one in told.values()]
+    ids = [one.id for one in responses.values()]
     known = [recorded[one] for one in ids if one in recorded]
     by_request = Counter(one.user_id if one.broadcast_id else one.request_id for one in recorded.values())
     return Reconciliation(
@@ -122,8 +122,8 @@ def compare(
             if str(one) not in arrivals
         ],
         duplicates=list(_duplicates(recorded, arrivals, kills)),
-        repeated=sum(one.repeats > 0 for one in told.values()),
-        taken_before=sum(one.taken_before for one in told.values()),
+        repeated=sum(one.repeats > 0 for one in responses.values()),
+        taken_before=sum(one.taken_before for one in responses.values()),
         doubled=sum(count > 1 for count in by_request.values()),
         settled_twice=sum(_ends(notification) > 1 for notification in known),
         recoveries=list(_recoveries(kills)),

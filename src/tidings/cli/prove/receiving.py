@@ -53,9 +53,9 @@ class ReceivingEnd:
         order = msgspec.convert({"port": server.port, "do": do}, Instruction)
         self._orders.write(msgspec.json.encode(order) + b"\n")
 
-    async def listen(self, told: asyncio.StreamReader) -> None:
+    async def listen(self, output: asyncio.StreamReader) -> None:
         """Record arriving messages until the servers end."""
-        async for line in told:
+        async for line in output:
             arrival = msgspec.json.decode(line, type=Arrival)
             if arrival.id in self._lost or len(self._lost) < self._to_lose:
                 self._lost.add(arrival.id)  # If Tidings sends it again, the copies are lost too.

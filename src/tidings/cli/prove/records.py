@@ -20,12 +20,12 @@ READERS = 16
 _OPEN = [status for status in Status if not status.settled]
 
 
-async def count_settled(tidings: Tidings, tell: Callable[[int], None]) -> None:
+async def count_settled(tidings: Tidings, report: Callable[[int], None]) -> None:
     """Report repeatedly how many notifications have finished, while the gateway responds."""
     while True:
         try:
             counts = (await tidings.statistics.read()).counts
-            tell(sum(count for status, count in counts.items() if Status(status).settled))
+            report(sum(count for status, count in counts.items() if Status(status).settled))
         except RemoteUnavailable:
             pass  # the gateway is also killed
         await asyncio.sleep(LOOK_EVERY)
@@ -48,7 +48,7 @@ async def until_settled(tidings: Tidings, settled: Callable[[], int], *, stall: 
         await asyncio.sleep(LOOK_EVERY)
 
 
-async def read_all(tidings: Tidings, tell: Callable[[int], None]) -> dict[UUID, Notification]:
+async def read_all(tidings: Tidings, report: Callable[[int], None]) -> dict[UUID, Notification]:
     """Read all notifications with their timelines, and report the progress."""
     ids = iter([notification.id async for notification in tidings.notifications.find()])
     found: dict[UUID, Notification] = {}
@@ -56,7 +56,7 @@ async def read_all(tidings: Tidings, tell: Callable[[int], None]) -> dict[UUID, 
     async def read(ids: Iterable[UUID]) -> None:
         for notification_id in ids:
             found[notification_id] = await tidings.notifications.read(notification_id)
-            tell(len(found))
+            report(len(found))
 
     async with asyncio.TaskGroup() as readers:
         for _ in range(READERS):

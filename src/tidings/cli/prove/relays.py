@@ -53,19 +53,19 @@ class Instruction(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     port: int
-    do: Literal["work", "be_away", "refuse", "keep", "drop"]
+    do: Literal["work", "stop", "refuse", "keep", "drop"]
 
 
 class Relay:
     """A server on loopback: a mail server, or the SMS gateway."""
 
-    def __init__(self, port: int, tell: Callable[[Arrival], None], *, is_gateway: bool) -> None:
+    def __init__(self, port: int, report: Callable[[Arrival], None], *, is_gateway: bool) -> None:
         self.refuses = False
         self._silences: list[bool] = []
         """One item for each of the next messages without a response: whether the message is stored anyway."""
         self._conversation = _HttpConversation if is_gateway else _SmtpConversation
         self._port = port
-        self._tell = tell
+        self._report = report
         self._server: asyncio.Server | None = None
         self._open: set[asyncio.Transport] = set()
 
@@ -75,8 +75,8 @@ class Relay:
             self._silences.append(order.do == "keep")
             return
         self.refuses = order.do == "refuse"
-        if order.do == "be_away":
-            self._go()
+        if order.do == "stop":
+            self._stop()
         elif self._server is None:
             loop = asyncio.get_running_loop()
             self._server = await loop.create_server(
@@ -87,10 +87,10 @@ class Relay:
         """Receive a message. Returns whether it gets a response."""
         keeps = self._silences.pop(0) if self._silences else None
         if keeps is not False:
-            self._tell(Arrival(id=notification, mailboxes=mailboxes, at=time()))
+            self._report(Arrival(id=notification, mailboxes=mailboxes, at=time()))
         return keeps is None
 
-    def _go(self) -> None:
+    def _stop(self) -> None:
         if self._server is not None:
             self._server.close()
             self._server = None
@@ -198,11 +198,11 @@ async def _serve(mail_ports: list[int], gateway_port: int) -> None:
     await loop.connect_read_pipe(lambda: asyncio.StreamReaderProtocol(orders), sys.stdin)
     out, _ = await loop.connect_write_pipe(asyncio.BaseProtocol, sys.stdout)
 
-    def tell(arrival: Arrival) -> None:
+    def report(arrival: Arrival) -> None:
         out.write(msgspec.json.encode(arrival) + b"\n")
 
-    relays = {port: Relay(port, tell, is_gateway=False) for port in mail_ports}
-    relays[gateway_port] = Relay(gateway_port, tell, is_gateway=True)
+    relays = {port: Relay(port, report, is_gateway=False) for port in mail_ports}
+    relays[gateway_port] = Relay(gateway_port, report, is_gateway=True)
     async for line in orders:
         order = msgspec.json.decode(line, type=Instruction)
         await relays[order.port].obey(order)

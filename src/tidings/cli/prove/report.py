@@ -152,7 +152,7 @@ def show_report(report: Report) -> None:
     ):
         if lines:
             out(f"\n{title}:")
-            table([(f"  {one}", message) for one, message in lines[:MOST_LINES]])
+            table([(f"  {one}", detail) for one, detail in lines[:MOST_LINES]])
             if len(lines) > MOST_LINES:
                 out(f"  and {len(lines) - MOST_LINES:,} more, in --json and --page")
     if found.recoveries:

@@ -30,7 +30,7 @@ def show_schedule(one: Schedule) -> None:
         "skipped": str(one.skipped),
         "last problem": problem and f"{moment(problem.at)}  {problem.detail} ({problem.code})",
     }
-    table([(f"  {name}", message) for name, message in lines.items() if message])
+    table([(f"  {name}", value) for name, value in lines.items() if value])
     show_warnings(one.warnings)
 
 

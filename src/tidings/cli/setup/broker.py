@@ -13,7 +13,7 @@ from tidings.contracts.queues import STATUS_QUEUE, WORK_QUEUES
 CONNECT_TIMEOUT = 5.0
 
 
-async def refuse_company(check: BrokerCheck) -> None:
+async def check_broker_is_free(check: BrokerCheck) -> None:
     """Check that no other Tidings consumes notifications from the broker. Returns if the broker is down.
 
     Raises:

@@ -23,19 +23,14 @@ _AT_WORK = """
 
 
 async def prepare(preparation: DatabaseSetup) -> None:
-    """Create the database, the roles and the schemas that are missing.
-
-    Raises:
-        CannotContinue: the server is not responding, its user lacks permissions, or another installation uses
-            the database.
-    """
+    """Create the database, the roles and the schemas that are missing."""
     url = preparation.database_url
     if preparation.server_url:
         await _create_database(preparation.server_url, urlsplit(url).path.lstrip("/"))
     ours = {role_name(schema, preparation.installation): schema for schema in preparation.passwords}
     connection = await connect(url)
     try:
-        await _refuse_company(connection, url, list(ours))
+        await _check_database_is_free(connection, url, list(ours))
         await provision(
             connection, {schema: (role, preparation.passwords[schema]) for role, schema in ours.items()}
         )
@@ -57,7 +52,7 @@ async def _create_database(server_url: str, name: str) -> None:
         await connection.close()
 
 
-async def _refuse_company(connection: asyncpg.Connection, url: str, ours: list[str]) -> None:
+async def _check_database_is_free(connection: asyncpg.Connection, url: str, ours: list[str]) -> None:
     """Reject a database that another installation uses: each would send the other's notifications."""
     for _ in range(LOOKS):
         others = await connection.fetch(_AT_WORK, ours)
@@ -72,11 +67,7 @@ async def _refuse_company(connection: asyncpg.Connection, url: str, ours: list[s
 
 
 async def connect(url: str) -> asyncpg.Connection:
-    """Open a connection, which the caller has to close.
-
-    Raises:
-        CannotContinue: PostgreSQL is not responding, or rejects the connection.
-    """
+    """Open a connection, which the caller has to close."""
     try:
         return await open_connection(url, timeout=CONNECT_TIMEOUT)
     except asyncpg.InvalidCatalogNameError as error:

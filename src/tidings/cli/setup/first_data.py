@@ -20,11 +20,7 @@ GONE = frozenset({HTTPStatus.NOT_FOUND, HTTPStatus.GONE})
 
 
 async def ensure_seeded(seeding: Seeding) -> str:
-    """Create the demonstration user and the ready-made templates, if they are missing; returns the user's id.
-
-    Raises:
-        CannotContinue: a service rejects the request.
-    """
+    """Create the demonstration user and the ready-made templates if missing; returns the user's id."""
     tokens = ServiceTokens("cli", seeding.service_secret)
 
     def service(session: aiohttp.ClientSession, name: str, url: str) -> ServiceHttp:

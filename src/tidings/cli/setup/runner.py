@@ -1,6 +1,6 @@
 """Runs a set-up job. Only the job's process imports this module, because its libraries are large."""
 
-from tidings.cli.setup.broker import refuse_company
+from tidings.cli.setup.broker import check_broker_is_free
 from tidings.cli.setup.database import prepare
 from tidings.cli.setup.first_data import ensure_seeded
 from tidings.cli.setup.jobs import BrokerCheck, DatabaseSetup, Job
@@ -12,6 +12,6 @@ async def run_job(job: Job) -> str | None:
         await prepare(job)
         return None
     if isinstance(job, BrokerCheck):
-        await refuse_company(job)
+        await check_broker_is_free(job)
         return None
     return await ensure_seeded(job)

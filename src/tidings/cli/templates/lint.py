@@ -44,7 +44,7 @@ def lint(*, only: tuple[str, ...], folder: Path) -> None:
     for warning in warnings:
         printer.warning(warning)
     counts = ((len(contents.files), "template"), (len(faults), "error"), (len(warnings), "warning"))
-    printer.say(", ".join(counted(count, noun) for count, noun in counts))
+    printer.print(", ".join(counted(count, noun) for count, noun in counts))
     exit_unless(not faults)
 
 
@@ -77,10 +77,10 @@ def _tried(template: LocalTemplate) -> Iterator[FileFault]:
 
 def _missing(template: LocalTemplate) -> Iterator[FileFault]:
     """Languages that one channel has and another lacks. Their readers get the default language."""
-    spoken = template.content.content
+    languages = template.content.content
     for channel in Channel:
-        said = {locale for locale, local in spoken.items() if getattr(local, channel) is not None}
-        lacking = [locale for locale in spoken if nearest_locale(locale, tuple(said)) is None]
-        if said and lacking:
+        present = {locale for locale, local in languages.items() if getattr(local, channel) is not None}
+        lacking = [locale for locale in languages if nearest_locale(locale, tuple(present)) is None]
+        if present and lacking:
             message = f"the {channel} is missing in {', '.join(lacking)}, but other channels have it"
             yield FileFault(f"{template.id}/{ABOUT}", message)

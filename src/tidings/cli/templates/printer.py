@@ -26,9 +26,9 @@ class Printer:
         self._out = Console(highlight=False, soft_wrap=True)
         self._err = Console(stderr=True, highlight=False, soft_wrap=True)
 
-    def say(self, message: str, style: str = "") -> None:
+    def print(self, line: str, style: str = "") -> None:
         """Print a line."""
-        self._out.print(Text(_CONTROLS.sub("\ufffd", message), style))
+        self._out.print(Text(_CONTROLS.sub("\ufffd", line), style))
 
     def faults(self, faults: Iterable[FileFault]) -> None:
         """Print each error on its own line, in a format that editors recognise."""
@@ -39,23 +39,23 @@ class Printer:
         """Print a probable mistake, with its file and line."""
         self.remark(self._placed(fault))
 
-    def remark(self, message: str) -> None:
+    def remark(self, line: str) -> None:
         """Print a line to stderr."""
-        self._err.print(Text(_CONTROLS.sub("\ufffd", message), "yellow"))
+        self._err.print(Text(_CONTROLS.sub("\ufffd", line), "yellow"))
 
     @contextmanager
-    def progress(self, message: str, total: int | None) -> Iterator[Callable[[], None]]:
+    def progress(self, label: str, total: int | None) -> Iterator[Callable[[], None]]:
         """Show a progress bar on a terminal, otherwise a line for each thousand.
 
         Call the yielded function after each step.
         """
         if not self._err.is_terminal:
             steps = count(1)
-            yield lambda: None if (done := next(steps)) % 1000 else self.remark(f"{message}: {done:,}")
+            yield lambda: None if (done := next(steps)) % 1000 else self.remark(f"{label}: {done:,}")
             return
         columns = (TextColumn("{task.description}"), BarColumn(), MofNCompleteColumn())
         with Progress(*columns, console=self._err, transient=True) as bar:
-            task = bar.add_task(message, total=total)
+            task = bar.add_task(label, total=total)
             yield lambda: bar.advance(task)
 
     def _placed(self, fault: FileFault) -> str:

@@ -88,11 +88,7 @@ async def render(
 
 
 def _from_files(root: Path, template_id: str, locale: str | None, variables: Mapping[str, str]) -> Rendered:
-    """The content from the files, without a server.
-
-    Raises:
-        CannotContinue: the files have errors, or the variables are invalid.
-    """
+    """The content from the files, without a server."""
     contents = Folder(root).read([template_id])
     faults = contents.faults
     if not faults:
@@ -111,7 +107,7 @@ def _print_or_write(rendered: Rendered, *, show: str, output: Path | None) -> No
     if output is not None:
         for path, text in _files(rendered).items():
             _write(output / path, text)
-            printer.say(str(output / path))
+            printer.print(str(output / path))
         return
     parts = _parts(rendered)
     wanted = {"subject", "text", *SHORT} & parts.keys() if show == "all" else {show}
@@ -129,8 +125,8 @@ def _parts(rendered: Rendered) -> dict[str, str]:
             "html": rendered.email.html,
         }
     for channel in SHORT:
-        if said := rendered.on(channel):
-            parts[channel] = msgspec.json.format(msgspec.json.encode(said)).decode()
+        if fields := rendered.on(channel):
+            parts[channel] = msgspec.json.format(msgspec.json.encode(fields)).decode()
     return {name: text for name, text in parts.items() if text is not None}
 
 

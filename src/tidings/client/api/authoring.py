@@ -220,8 +220,8 @@ class AuthoringClient:
         if_match: str | None = None,
     ) -> WithEtag[Template]:
         """Publish the draft as the next version."""
-        said = Publication(note=note, published_by=published_by) if note or published_by else None
-        return await self._write("POST", self._of(template_id, "/publish"), said, if_match)
+        publication = Publication(note=note, published_by=published_by) if note or published_by else None
+        return await self._write("POST", self._of(template_id, "/publish"), publication, if_match)
 
     async def discard_draft(self, template_id: str, *, if_match: str | None = None) -> None:
         """Delete the draft. If nothing was ever published, delete the template as well."""
@@ -275,8 +275,8 @@ def _tagged(answer: Answer, kind: type[T]) -> WithEtag[T]:
 
 
 def _version(content: TemplateContent, note: str | None, published_by: str | None) -> NewVersion:
-    said = {name: getattr(content, name) for name in TemplateContent.__struct_fields__}
-    return NewVersion(**said, note=note, published_by=published_by)
+    fields = {name: getattr(content, name) for name in TemplateContent.__struct_fields__}
+    return NewVersion(**fields, note=note, published_by=published_by)
 
 
 def _condition(if_match: str | None) -> dict[str, str]:

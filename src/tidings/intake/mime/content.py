@@ -13,7 +13,6 @@ from itertools import islice
 
 from tidings.contracts.email import MAX_TEXT_CHARS
 from tidings.intake.mime.charsets import text_of
-from tidings.intake.mime.flowed import joined_lines
 from tidings.intake.mime.images import with_own_ids
 from tidings.intake.mime.markup import hides_what_follows
 from tidings.intake.mime.parts import MAX_DEPTH, MAX_PARTS, EmailTooLarge, Part, UnreadableEmail
@@ -134,7 +133,7 @@ def _text(part: Part) -> str:
     text = text_of(data, charset).replace("\0", "").replace("\r\n", "\n")
     _check_length(text)
     if part.kind == "text/plain" and (part.parameter("format") or "").lower() == "flowed":
-        return joined_lines(text, delete_space=(part.parameter("delsp") or "").lower() == "yes")
+        return _joined_lines(text, delete_space=(part.parameter("delsp") or "").lower() == "yes")
     return text
 
 
@@ -238,3 +237,22 @@ def _content_type(part: Part) -> str | None:
     except ValueError:
         return None
     return written if len(written) <= _LONGEST_TYPE else None
+
+
+def _joined_lines(text: str, *, delete_space: bool) -> str:
+    """Join the lines of `format=flowed` (RFC 3676) into paragraphs. `delete_space` is its `DelSp`."""
+    lines: list[list[str]] = []
+    open_depth = -1
+    for line in text.split("\n"):
+        content = line.lstrip(">")
+        depth = len(line) - len(content)
+        content = content.removeprefix(" ")
+        flows = content.endswith(" ") and content != "-- "
+        if flows and delete_space:
+            content = content[:-1]
+        if open_depth == depth and content != "-- ":
+            lines[-1].append(content)
+        else:
+            lines.append([f"{'>' * depth} " if depth else "", content])
+        open_depth = depth if flows else -1
+    return "\n".join(map("".join, lines))

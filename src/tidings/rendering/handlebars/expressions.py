@@ -60,8 +60,8 @@ def parsed(text: str, line: int) -> Call:
     Raises:
         ConvertError: parentheses do not match, or an argument is named (`key=value`).
     """
-    message = _WORDS.findall(text)
-    call, rest = _call(message, line)
+    words = _WORDS.findall(text)
+    call, rest = _call(words, line)
     if rest:
         raise ConvertError(f"`{text}` has a ) too many", line)
     return call
@@ -111,10 +111,10 @@ def condition(value: Value, scope: NameScope, line: int) -> str:
     return made
 
 
-def _call(message: list[str], line: int) -> tuple[Call, list[str]]:
-    if not message or message[0] in "()=":
+def _call(words: list[str], line: int) -> tuple[Call, list[str]]:
+    if not words or words[0] in "()=":
         raise ConvertError("a tag without a name", line)
-    name, rest, given = message[0], message[1:], list[Value]()
+    name, rest, given = words[0], words[1:], list[Value]()
     while rest and rest[0] != ")":
         word, rest = rest[0], rest[1:]
         if word == "(":
@@ -176,8 +176,8 @@ def _insert(given: tuple[Value, ...], scope: NameScope, line: int) -> str:
         case (str() as path,):
             return scope.find(path, line).or_default()
         case (str() as path, str() as default) if default[0] in "\"'":
-            quote, message = default[0], default[1:-1].removeprefix("default=")
-            return scope.find(path, line).or_default(f"default({quote}{message}{quote}, true)")
+            quote, text = default[0], default[1:-1].removeprefix("default=")
+            return scope.find(path, line).or_default(f"default({quote}{text}{quote}, true)")
     raise ConvertError('`insert` takes a name and "default=…"', line)
 
 

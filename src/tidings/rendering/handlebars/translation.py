@@ -96,8 +96,8 @@ class _Translation:
         if self.dialect == "sendgrid" and _GO.match(piece.text):
             raise ConvertError(f"{piece.words} is Go, not Handlebars", piece.line)
         if piece.sigil == "!":
-            message = piece.text.removeprefix("--").removesuffix("--").strip()
-            return "" if "#}" in message else f"{{# {message} #}}"
+            comment = piece.text.removeprefix("--").removesuffix("--").strip()
+            return "" if "#}" in comment else f"{{# {comment} #}}"
         if piece.sigil == "/":
             return self._close(piece)
         if piece.sigil == ">":
@@ -202,8 +202,8 @@ class _Translation:
         return name
 
     def _else(self, piece: Token) -> str:
-        message = piece.text.removeprefix("else").strip()
-        call = parsed(message, piece.line) if message else None
+        rest = piece.text.removeprefix("else").strip()
+        call = parsed(rest, piece.line) if rest else None
         if not self.blocks:
             raise ConvertError(f"{piece.words} stands in no block", piece.line)
         block = self.blocks[-1]

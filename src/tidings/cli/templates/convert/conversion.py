@@ -69,7 +69,7 @@ def convert(
             continue
         for path, text in files.items():
             output.write(path, text)
-            printer.say(str(folder / path))
+            printer.print(str(folder / path))
         if not export.is_partial:
             written.append(export.id)
     faults += [fault for template_id in written for fault in _faults(output, template_id)]

@@ -47,8 +47,8 @@ def files_of(content: TemplateContent) -> dict[str, str]:
         if local.email:
             files |= _email_files(locale, local.email)
         for channel in SHORT:
-            if said := local.on(channel):
-                files[short_file(channel, locale)] = dump(_said(said))
+            if fields := local.on(channel):
+                files[short_file(channel, locale)] = dump(_without_defaults(fields))
     return files
 
 
@@ -155,14 +155,14 @@ def _yaml(name: str, text: str, kind: type[T]) -> T:
     return convert(name, {} if data is None else data, kind, partial(line_of, text))
 
 
-def _said(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
+def _without_defaults(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
     """Structs without the fields that have their default value, as authors write them."""
     if isinstance(value, list):
-        return [_said(item) for item in value]
+        return [_without_defaults(item) for item in value]
     if not isinstance(value, msgspec.Struct):
         return _sorted(value)
     given = {field.name: (getattr(value, field.name), field) for field in msgspec.structs.fields(value)}
-    return {name: _said(item) for name, (item, field) in given.items() if item != _default(field)}
+    return {name: _without_defaults(item) for name, (item, field) in given.items() if item != _default(field)}
 
 
 def _sorted(value: Any) -> Any:  # noqa: ANN401 - what JSON holds

@@ -38,11 +38,7 @@ class Folder:
         self.root = root
 
     def read(self, only: Collection[str] = ()) -> Contents:
-        """Read all templates, or those in `only`, with all partials.
-
-        Raises:
-            CannotContinue: the folder or a given template does not exist.
-        """
+        """Read all templates, or those in `only`, with all partials."""
         if not self.root.is_dir():
             raise CannotContinue(f"There is no folder {self.root}. Choose another with --folder.")
         contents = Contents()

@@ -107,10 +107,10 @@ def _same(name: str, before: dict[str, str], after: dict[str, str]) -> bool:
 
 def show_change(printer: Printer, change: Change) -> None:
     """Print a change with its unified diffs."""
-    printer.say(f"{change.path} {_KINDS[change.kind]}", "bold")
+    printer.print(f"{change.path} {_KINDS[change.kind]}", "bold")
     for file in change.files:
         for line in _unified(file):
-            printer.say(line, "bold" if line.startswith(("--- ", "+++ ")) else _STYLES.get(line[:1], ""))
+            printer.print(line, "bold" if line.startswith(("--- ", "+++ ")) else _STYLES.get(line[:1], ""))
 
 
 def _unified(file: FileChange) -> Iterator[str]:

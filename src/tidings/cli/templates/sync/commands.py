@@ -40,7 +40,7 @@ async def pull(*, only: tuple[str, ...], folder: Path, target: Target) -> None:
     run = TemplatePull(Folder(folder), Synced(folder, target.url))
     written = 0
     for line in run.run(server):
-        printer.say(line)
+        printer.print(line)
         written += 1
     printer.faults(run.faults)
     files = counted(written, "file")

@@ -92,13 +92,13 @@ class TemplatePush:
         if overwritten:
             return [overwritten]
         try:
-            etag, message = await self._make(change)
+            etag, result = await self._make(change)
         except RemoteProblem as refused:
             if refused.problem.code == _CHANGED_MEANWHILE:
                 return [FileFault(change.path, _PULL_FIRST)]
             return self._faults(change, refused.problem)
         self._synced.record(change.path, etag)
-        self._printer.say(f"{change.path}: {message}", "green")
+        self._printer.print(f"{change.path}: {result}", "green")
         return []
 
     async def _make(self, change: Change) -> tuple[str | None, str]:

@@ -34,11 +34,7 @@ class Synced:
             self._tags[path] = etag
 
     def save(self) -> None:
-        """Write the file, if there is anything to store.
-
-        Raises:
-            CannotContinue: the file cannot be written.
-        """
+        """Write the file, if there is anything to store."""
         if self._tags:
             text = msgspec.json.format(msgspec.json.encode(self._all, order="sorted")).decode()
             Folder(self._file.parent).write(FILE, f"{text}\n")
