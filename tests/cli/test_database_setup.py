@@ -53,7 +53,7 @@ async def run(url, statements, schema="public"):
 
 
 async def set_up(url, installation=None):
-    """What `up` does for a home with that name; returns it."""
+    """Prepare the database as `up` does for this installation; returns its name."""
     installation = installation or secrets.token_hex(4)
     passwords = dict.fromkeys(OWNERS, "secret")
     setup = DatabaseSetup(database_url=url, server_url=None, installation=installation, passwords=passwords)
@@ -70,7 +70,7 @@ async def works_in(database, installation):
 
 @pytest.mark.parametrize("restored", [True, False])
 async def test_installations_one_after_another(database, restored):
-    """Each works with what the others made, and with what a dump brought that was restored without roles."""
+    """Each can change the objects of the others, and those of a dump that was restored without roles."""
     homes = []
     if not restored:
         homes.append(await set_up(database))

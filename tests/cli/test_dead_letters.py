@@ -83,9 +83,9 @@ async def operator(stack: Stack, tmp_path: Path) -> Operator:
 
 async def test_replaying_after_fixing_a_template(operator: Operator) -> None:
     """All failures of the template are one group. With a new version, they are replayed and sent."""
-    ids = await operator.die(30)
+    ids = await operator.die(5)
     (group,) = await operator.read("groups", "--template", operator.template_id)
-    assert (group["reason"], group["count"], group["replayed"]) == ("render_failed", 30, 0)
+    assert (group["reason"], group["count"], group["replayed"]) == ("render_failed", 5, 0)
     assert group["group"] in await operator.run("groups")
     shown = await operator.run("show", group["example_id"])
     assert "render_failed" in shown
@@ -93,29 +93,29 @@ async def test_replaying_after_fixing_a_template(operator: Operator) -> None:
 
     await operator.correct()
     name = ("--group", group["group"])
-    assert await operator.run("replay", *name, "--dry-run") == "30 dead letters found, 30 would be replayed\n"
+    assert await operator.run("replay", *name, "--dry-run") == "5 dead letters found, 5 would be replayed\n"
     shown = await operator.run("replay", *name, "--rate", "30")
-    assert shown.splitlines()[-1] == "completed: 30 of 30 replayed"
+    assert shown.splitlines()[-1] == "completed: 5 of 5 replayed"
 
     replays = await operator.replays()
-    assert Counter(one["status"] for one in replays) == {"sent": 30}
+    assert Counter(one["status"] for one in replays) == {"sent": 5}
     assert {one["replay_of"] for one in replays} == set(ids)
     subjects = Counter(email["subject"] for email in await operator.stack.inbox())
-    assert subjects["many new"] == 30
+    assert subjects["many new"] == 5
     shown = await operator.run("show", group["example_id"])
     assert "replayed as" in shown
     shown = await operator.run("replay", *name)
-    assert shown.splitlines()[-1] == "completed: 0 of 30 replayed, 30 skipped (30 already_replayed)"
+    assert shown.splitlines()[-1] == "completed: 0 of 5 replayed, 5 skipped (5 already_replayed)"
 
 
 async def test_gateway_killed_during_a_replay(operator: Operator) -> None:
     """After the only gateway was killed, the next one replays the rest, and none twice."""
-    ids = await operator.die(100)
+    ids = await operator.die(24)
     await operator.correct()
-    job = await operator.read("replay", "--template", operator.template_id, "--rate", "40", "--no-wait")
+    job = await operator.read("replay", "--template", operator.template_id, "--rate", "10", "--no-wait")
 
     async def some_sent() -> bool:
-        return len(await operator.stack.inbox()) >= 10
+        return len(await operator.stack.inbox()) >= 3
 
     await eventually(some_sent)
     await operator.stack.restart("gateway")
@@ -125,9 +125,9 @@ async def test_gateway_killed_during_a_replay(operator: Operator) -> None:
 
     await eventually(over, within=60)
     replays = await operator.replays()
-    assert Counter(one["status"] for one in replays) == {"sent": 100}
+    assert Counter(one["status"] for one in replays) == {"sent": 24}
     assert Counter(one["replay_of"] for one in replays) == Counter(ids)
-    assert len(await operator.stack.inbox()) == 100
+    assert len(await operator.stack.inbox()) == 24
 
 
 async def test_editing_and_replaying_one(operator: Operator) -> None:

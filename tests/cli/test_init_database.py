@@ -80,11 +80,14 @@ def urls(folder: Path) -> dict[str, str]:
 async def works(folder: Path) -> None:
     """Check that each role can migrate its schema, and cannot read the others."""
     for service, url in urls(folder).items():
-        await run(url, f"create table {service}.here (id int); drop table {service}.here")
-        for other in SERVICES:
-            if other != service:
+        connection = await connect(url)
+        try:
+            await connection.execute(f"create table {service}.here (id int); drop table {service}.here")
+            for other in sorted(set(SERVICES) - {service}):
                 with pytest.raises(asyncpg.InsufficientPrivilegeError):
-                    await run(url, f"create table {other}.here (id int)")
+                    await connection.execute(f"create table {other}.here (id int)")
+        finally:
+            await connection.close()
 
 
 @pytest.mark.parametrize("is_superuser", [True, False])

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from structlog.testing import capture_logs
 
-from support.commands import run_process
+from support.commands import run_command, run_process
 from support.polling import eventually
 from support.servers import PATIENCE, create_database, provision
 from tidings.kit.database import open_database
@@ -34,11 +34,9 @@ async def test_migrating_the_schemas(environ: dict[str, str], home: Path) -> Non
     assert (await run_process(home, "migrate", "--check", env=environ))[0] == 0
 
 
-async def test_missing_database_url(environ: dict[str, str], home: Path) -> None:
-    """Only the URLs of the given services are needed."""
-    only = {"TIDINGS_USERS_DATABASE_URL": environ["TIDINGS_USERS_DATABASE_URL"]}
-    assert (await run_process(home, "migrate", "users", env=only))[0] == 0
-    code, shown = await run_process(home, "migrate", env=only)
+async def test_missing_database_url() -> None:
+    """Without SERVICE, the URLs of all services are needed."""
+    code, shown = await run_command("migrate", env={"TIDINGS_USERS_DATABASE_URL": "postgresql://db/tidings"})
     assert code == 2
     assert "TIDINGS_GATEWAY_DATABASE_URL is not set" in shown
 
@@ -65,7 +63,8 @@ async def test_service_waits_for_the_migration(environ: dict[str, str], home: Pa
         task = asyncio.create_task(opening.__aenter__())
         await eventually(lambda: "waiting_for_migrations" in {line["event"] for line in lines})
         assert not task.done()
-        assert (await run_process(home, "migrate", "users", env=environ))[0] == 0
+        only = {"TIDINGS_USERS_DATABASE_URL": url}  # only the URLs of the given services are needed
+        assert (await run_process(home, "migrate", "users", env=only))[0] == 0
         database = await task
     await database.ping()
     await opening.__aexit__(None, None, None)

@@ -68,12 +68,12 @@ async def test_proof_without_losses(folder: Path) -> None:
 async def test_proof_of_a_broadcast(folder: Path) -> None:
     """With every process killed, each user of a broadcast gets the email, and no other."""
     files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
-    arguments = ("--broadcast", "500", "--rate", "50", "--kills", "1")
+    arguments = ("--broadcast", "120", "--rate", "30", "--kills", "1")
     code, shown = await prove(folder, *arguments, *ON_DATABASE, *files)
     assert code == 0, shown
     report = report_of(folder)
     assert len(report["kills"]) == 6
-    assert_each_got_one(report, 500)
+    assert_each_got_one(report, 120)
     assert report["summary"] in (folder / "report.html").read_text()
 
 

@@ -228,7 +228,7 @@ async def test_exports_of_sendgrid_and_postmark_become_templates(tmp_path: Path)
     assert (code, "<body><p></p></body>" in shown) == (0, True)
 
 
-async def test_partials_are_included_with_what_they_are_given(tmp_path: Path) -> None:
+async def test_converted_partials_get_their_values(tmp_path: Path) -> None:
     """A partial is a file of its own, whose name becomes an id; its values are bound where it is included."""
     (tmp_path / "EmailTitle.hbs").write_text("<h1>{{title}}{{{mark}}}</h1>{{#if sub}}{{sub}}{{/if}}")
     (tmp_path / "hi.hbs").write_text(

@@ -61,7 +61,7 @@ CONTENT = _mapping(
 
 
 @given(CONTENT)
-def test_files_say_what_the_template_says(content: TemplateContent) -> None:
+def test_templates_survive_a_round_trip_through_files(content: TemplateContent) -> None:
     """Any template comes back from its files as it was, and its files from the template byte for byte."""
     files = files_of(content)
     again = content_of({name: text.encode().decode() for name, text in files.items()})
@@ -70,7 +70,7 @@ def test_files_say_what_the_template_says(content: TemplateContent) -> None:
 
 
 def test_other_line_ends_become_unix_ones(tmp_path: Path) -> None:
-    """A file saved with other line ends says the same as one without."""
+    """Other line ends do not change the content of a file."""
     (tmp_path / "hello").mkdir()
     (tmp_path / "hello" / "template.yaml").write_bytes(b"default_locale: en\r\n")
     (tmp_path / "hello" / "email.en.txt").write_bytes(b"---\r\nsubject: Hello\r\n---\r\nOne\r\nTwo\rThree")
@@ -82,7 +82,7 @@ def test_other_line_ends_become_unix_ones(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
-def test_a_byte_order_mark_is_no_part_of_a_text(tmp_path: Path, encoding: str) -> None:
+def test_byte_order_mark_is_ignored(tmp_path: Path, encoding: str) -> None:
     """Notepad and PowerShell begin files with one, and Windows puts files of its own beside them."""
     texts = {
         "hello/template.yaml": "default_locale: en\n",
@@ -129,8 +129,8 @@ FAULTY: list[tuple[Mapping[str, str], str]] = [
 
 
 @pytest.mark.parametrize(("files", "words"), FAULTY)
-def test_faults_have_their_place(files: Mapping[str, str], words: str) -> None:
-    """A file that says nothing useful is named with the line and what to do."""
+def test_file_errors_name_the_line(files: Mapping[str, str], words: str) -> None:
+    """The error for an invalid file names the line and what to do."""
     with pytest.raises(Faulty) as faulty:
         content_of(files)
     assert words in str(faulty.value)
@@ -175,6 +175,8 @@ PLACED = {
         ("$.content.de", None, ("template.yaml", None)),
     ],
 )
-def test_places(path: str, line: int | None, place: tuple[str, int | None]) -> None:
+def test_server_errors_are_mapped_to_files(
+    path: str, line: int | None, place: tuple[str, int | None]
+) -> None:
     """Faults that a server finds in a template are shown at their place in the files."""
     assert place_of(PLACED, path, line) == place

@@ -25,8 +25,8 @@ def _htmls(template: LocalTemplate) -> Iterator[str]:
         yield email.html
 
 
-def test_which_there_are() -> None:
-    """The seven that every product needs are there."""
+def test_list_of_ready_made_templates() -> None:
+    """There are seven ready-made templates."""
     assert set(CONTENTS.templates) == {
         *("welcome", "email-verification", "password-reset", "one-time-code"),
         *("invoice", "security-alert", "digest"),
@@ -53,7 +53,7 @@ async def test_nothing_is_loaded_from_elsewhere(template: LocalTemplate) -> None
 
 
 async def test_readable_in_the_dark(template: LocalTemplate) -> None:
-    """Clients are told that both colour schemes are fine, and find the rules for the dark one."""
+    """Emails declare both colour schemes, and contain the rules for the dark one."""
     for html in _htmls(template):
         assert '<meta name="color-scheme" content="light dark"' in html
         assert "@media (prefers-color-scheme: dark)" in html
@@ -67,7 +67,7 @@ async def test_screen_readers_know_the_language(template: LocalTemplate) -> None
 
 
 def test_colours_have_enough_contrast() -> None:
-    """Words stand out from what is behind them by 4.5 to 1, by day and in the dark (WCAG 2.2, 1.4.3)."""
+    """Text has a contrast of 4.5 to 1 with its background, in both colour schemes (WCAG 2.2, 1.4.3)."""
     light = [("#333b48", "#ffffff"), ("#5b6472", "#ffffff"), ("#5b6472", "#f1f3f6"), ("#1d4ed8", "#f1f3f6")]
     dark = [("#e4e7ec", "#1b2028"), ("#a9b2c0", "#101318"), ("#93b4ff", "#1b2028"), ("#ffffff", "#262d38")]
     pairs = [*light, *dark, ("#ffffff", "#1d4ed8"), ("#14181f", "#eef1f6")]

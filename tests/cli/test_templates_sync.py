@@ -162,8 +162,8 @@ async def test_round_trip(authoring: AuthoringClient, content: TemplateContent) 
         assert (await _pushing(authoring, Path(second), template_id)).plan() == []
 
 
-async def test_a_push_says_why(authoring: AuthoringClient, template_id: str, tmp_path: Path) -> None:
-    """Its note stands in the history of each template that it publishes, the first version as later ones."""
+async def test_push_stores_its_note(authoring: AuthoringClient, template_id: str, tmp_path: Path) -> None:
+    """The note appears in the history of each published template, also for the first version."""
     for subject in ("First", "Second"):
         _write(tmp_path, template_id, _email(subject))
         push = await _pushing(authoring, tmp_path, note=subject)
@@ -171,7 +171,7 @@ async def test_a_push_says_why(authoring: AuthoringClient, template_id: str, tmp
     assert [one.note async for one in authoring.versions(template_id)] == ["Second", "First"]
 
 
-async def test_pull_keeps_what_says_the_same(
+async def test_pull_keeps_equivalent_files(
     authoring: AuthoringClient, template_id: str, tmp_path: Path
 ) -> None:
     """A file with comments and a layout of its own stays as it is when the server says the same."""
@@ -184,7 +184,7 @@ async def test_pull_keeps_what_says_the_same(
     assert _texts(tmp_path) == before
 
 
-async def test_pull_removes_what_the_server_no_longer_has(
+async def test_pull_removes_obsolete_files(
     authoring: AuthoringClient, template_id: str, tmp_path: Path
 ) -> None:
     """A language that was dropped on the server is dropped here."""

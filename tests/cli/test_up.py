@@ -13,7 +13,7 @@ import asyncpg
 import psutil
 import pytest
 
-from support.commands import folder_for_homes, run_command, run_process
+from support.commands import folder_for_homes, run_command
 from support.polling import eventually
 from support.ports import free_port
 from support.stack import QUICK_RETRIES, Stack
@@ -121,7 +121,7 @@ async def test_first_user_has_a_device(stack: Stack) -> None:
 
 async def test_second_up_on_the_same_home(stack: Stack) -> None:
     """The error names the process that uses the home folder."""
-    code, shown = await run_process(stack.home.parent, "up", "--home", str(stack.home))
+    code, shown = await run_command("up", "--home", str(stack.home))
     assert code == 1
     assert f"pid {stack.pid}" in shown
     assert stack.gateway in shown
@@ -130,7 +130,7 @@ async def test_second_up_on_the_same_home(stack: Stack) -> None:
 async def test_ports_in_use(stack: Stack, tmp_path: Path) -> None:
     """The error names each port with its service and the solution, before anything starts."""
     home, base = str(tmp_path / "other"), str(stack.port_base)
-    code, shown = await run_process(tmp_path, "up", "--home", home, "--port-base", base)
+    code, shown = await run_command("up", "--home", home, "--port-base", base)
     assert code == 1
     assert f"Port {stack.port_base} is in use. The gateway service needs it" in shown
     assert "--port-base" in shown
@@ -220,7 +220,7 @@ async def test_restarts_keep_data(stack: Stack, tmp_path: Path) -> None:
     env = {**QUICK_RETRIES, "TIDINGS_EMAIL_PROVIDERS_FILE": str(one_of_two_down(tmp_path, stack.port_base))}
     last = await Stack.start(home, port_base=stack.port_base, env=env)
     try:
-        await eventually(lambda: not any(map(psutil.Process.is_running, processes)), within=GONE_SECONDS)
+        await eventually(lambda: not any(map(goes_on, processes)), within=GONE_SECONDS)
         assert (await last.notification(sent["id"]))["status"] == "sent"
         assert "email starts anyway: away: " in last.output
         assert "console starts anyway" not in last.output
