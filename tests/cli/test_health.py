@@ -9,7 +9,7 @@ from support.ports import free_port
 from support.servers import SERVICE_SECRET
 from support.serving import serving
 from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 
 
 async def _no_database() -> None:
@@ -20,9 +20,7 @@ async def _no_database() -> None:
 async def environ() -> AsyncIterator[dict[str, str]]:
     """The variables of a user service without a database. Its ports are free."""
     app = build_app(
-        name="users",
-        version="0",
-        routes=[],
+        HttpApi(name="users", version="0", routes=[]),
         authenticator=Authenticator(ServiceTokens("users", SERVICE_SECRET)),
         checks={"database": _no_database},
         provides=[],

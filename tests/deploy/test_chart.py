@@ -14,7 +14,7 @@ from deploy.custom_resources import SPECS
 from deploy.variables import SERVICES, known_variables, variables_in
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import WORK_QUEUES
-from tidings.gateway.app import PUBLIC_API
+from tidings.gateway.routes import PUBLIC_API
 from tidings.kit.settings import load_settings
 
 CHART = Path(__file__).parents[2] / "deploy" / "chart"

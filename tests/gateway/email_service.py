@@ -17,7 +17,7 @@ from support.ports import free_port
 from support.servers import ASKED_AGAIN, PATIENCE, SERVICE_SECRET, ValkeyNode, provision
 from support.serving import serving
 from support.world import World, fresh_address
-from tidings.delivery.worker import channel_app, consuming, open_runtime
+from tidings.delivery.worker import channel_api, channel_app, consuming, open_runtime
 from tidings.email.app import channel_maker, open_files
 from tidings.email.sending_domains import sending_domains_route
 from tidings.email.settings import EmailSettings
@@ -96,7 +96,9 @@ async def email_service(
         make = channel_maker(settings, providers, outbound, renderer)
         runtime = await stack.enter_async_context(open_runtime("email", settings, providers, make))
         await stack.enter_async_context(consuming(runtime, settings))
-        app = channel_app(runtime, settings, routes=[sending_domains_route(["mail.example.com"])])
+        app = channel_app(
+            runtime, settings, channel_api("email", [sending_domains_route(["mail.example.com"])])
+        )
         url = await stack.enter_async_context(serving(app, settings.port))
         yield EmailService(url, simulator)
 

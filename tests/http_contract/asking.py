@@ -52,7 +52,7 @@ class Api:
         if operation.creates_what_it_names:
             others = [one for one in self.operations if one.path == operation.path and one.method != "PUT"]
             return operation.names_in_path[-1] if others else None
-        if operation.method != "POST" or "200" in operation.told["responses"]:
+        if operation.method != "POST" or "200" in operation.spec["responses"]:
             return None
         below = [one.path.removeprefix(f"{operation.path}/") for one in self.operations]
         named = (rest.strip("{}") for rest in below if re.fullmatch(r"{\w+}", rest))

@@ -22,7 +22,7 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.app import open_inbox
 from tidings.inbox.settings import InboxSettings
 from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.ids import now
 
 API_KEY = "tdg_live_" + "k" * 32
@@ -70,9 +70,7 @@ async def email_url():
     tokens = ServiceTokens("email", SERVICE_SECRET)
     routes = [sending_domains_route(["shop.example"])]
     app = build_app(
-        name="email",
-        version="1",
-        routes=routes,
+        HttpApi(name="email", version="1", routes=routes),
         authenticator=Authenticator(tokens),
         checks={},
         provides=[],

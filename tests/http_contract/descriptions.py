@@ -9,11 +9,11 @@ METHODS = ("get", "put", "post", "patch", "delete")
 
 @dataclass(frozen=True)
 class Operation:
-    """An operation. `told` is its description."""
+    """An operation. `spec` is its description."""
 
     method: str
     path: str
-    told: dict[str, Any]
+    spec: dict[str, Any]
     security: list[dict[str, list[str]]]
 
     def __str__(self):
@@ -37,17 +37,17 @@ class Operation:
     @property
     def creates_what_it_names(self):
         """Whether a request for an unknown id creates it."""
-        return self.method == "PUT" and self.path.endswith("}") and "201" in self.told["responses"]
+        return self.method == "PUT" and self.path.endswith("}") and "201" in self.spec["responses"]
 
     @property
     def statuses_of_success(self):
         """The statuses of a successful response."""
-        return {status for status in self.told["responses"] if status.startswith("2")}
+        return {status for status in self.spec["responses"] if status.startswith("2")}
 
     @property
     def deletes_twice(self):
         """Whether deleting something twice is not an error."""
-        return "This is not a valid id" in self.told["responses"]["404"]["description"]
+        return "This is not a valid id" in self.spec["responses"]["404"]["description"]
 
     @property
     def is_list(self):
@@ -57,20 +57,20 @@ class Operation:
     @property
     def newest_first(self):
         """Whether a list is sorted newest first, and not by id."""
-        return "newest first" in f"{self.told['summary']} {self.told['description']}"
+        return "newest first" in f"{self.spec['summary']} {self.spec['description']}"
 
     def parameter(self, name):
         """The schema of a parameter, if there is one with this name."""
-        return next((one["schema"] for one in self.told.get("parameters", []) if one["name"] == name), None)
+        return next((one["schema"] for one in self.spec.get("parameters", []) if one["name"] == name), None)
 
     def codes(self, status):
         """The codes that problems of a status may have, in the order of the description."""
-        contents = self.told["responses"].get(str(status), {}).get("content", {})
+        contents = self.spec["responses"].get(str(status), {}).get("content", {})
         return [example["code"] for content in contents.values() for example in examples_of(content)]
 
     def bodies(self):
         """All example bodies, with their media types."""
-        contents = self.told.get("requestBody", {}).get("content", {})
+        contents = self.spec.get("requestBody", {}).get("content", {})
         return [
             (media_type, body) for media_type, content in contents.items() for body in examples_of(content)
         ]

@@ -14,7 +14,7 @@ NUMBERS = (2**63, -(2**63) - 1, 1e308)
 
 def hostile_queries(operation):
     """Each query parameter with each value that could cause an error."""
-    for parameter in operation.told.get("parameters", []):
+    for parameter in operation.spec.get("parameters", []):
         if parameter["in"] == "query":
             schema = json.dumps(parameter["schema"])
             # Nothing must be deleted from the year 1 on, because other tests need the data.
@@ -28,7 +28,7 @@ def hostile_bodies(operation, schemas):
     """The first example in JSON with one value replaced, and with each optional text added."""
     for media_type, body in operation.bodies()[:1]:
         if media_type == "application/json" and isinstance(body, dict):
-            schema = operation.told["requestBody"]["content"][media_type]["schema"]
+            schema = operation.spec["requestBody"]["content"][media_type]["schema"]
             known = schemas.get(schema.get("$ref", "").rpartition("/")[2], schema).get("properties", {})
             absent = [name for name in known if name not in body and '"string"' in json.dumps(known[name])]
             changes = [(f"$.{name}", body | {name: "a\0b"}) for name in absent]

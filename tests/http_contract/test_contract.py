@@ -62,11 +62,11 @@ async def test_operations_and_bodies_are_documented(api, subtests):
     """Each operation has a summary, and each body that is text has an example that matches its schema."""
     for operation in api.operations:
         with subtests.test(str(operation)):
-            assert operation.told["summary"]
-            answers = operation.told["responses"]
+            assert operation.spec["summary"]
+            answers = operation.spec["responses"]
             for status, answer in answers.items():
                 assert status < "400" or answer["content"].keys() == {"application/problem+json"}
-            for body in (operation.told.get("requestBody", {}), *answers.values()):
+            for body in (operation.spec.get("requestBody", {}), *answers.values()):
                 for content in body.get("content", {}).values():
                     assert examples_of(content) or content["schema"].get("format") == "binary"
                     for example in examples_of(content):
@@ -80,7 +80,7 @@ async def test_examples_are_not_random(api):
 
 async def test_operation_names(api):
     """Generated clients have functions named by a verb and its object, which never clash with types."""
-    names = [one.told["operationId"] for one in operations_in(api.document)]
+    names = [one.spec["operationId"] for one in operations_in(api.document)]
     assert len(names) == len(set(names))
     assert [name for name in names if not re.fullmatch("[a-z]+([A-Z][a-z]+){1,3}", name)] == []
     types = api.document["components"]["schemas"].keys()
@@ -94,7 +94,7 @@ async def test_lowest_success_status_has_main_response(api):
         bodies = {}
         for status in operation.statuses_of_success:
             bodies[status] = [
-                one["schema"] for one in operation.told["responses"][status].get("content", {}).values()
+                one["schema"] for one in operation.spec["responses"][status].get("content", {}).values()
             ]
         assert all(bodies[status] == bodies[min(bodies)] for status in bodies.keys() - {"2XX"}), str(
             operation
@@ -120,7 +120,7 @@ async def test_responses_require_all_their_fields(api, subtests):
     """A field that can be null is never missing, so clients need not check for that."""
     schemas = api.document["components"]["schemas"]
     for operation in api.operations:
-        for answer in operation.told["responses"].values():
+        for answer in operation.spec["responses"].values():
             for content in answer.get("content", {}).values():
                 named = content["schema"].get("$ref", "").rpartition("/")[2]
                 required = schemas[named]["required"] if named else ()
@@ -253,7 +253,7 @@ async def test_head_requests(api, subtests):
     for path, operation in {one.path: one for one in every}.items():
         reading = next((one for one in every if one.path == path and one.method == "GET"), None)
         with subtests.test(path):
-            head = await api.ask(replace(operation, method="HEAD", told={}), EVERYTHING, ids=api.ids)
+            head = await api.ask(replace(operation, method="HEAD", spec={}), EVERYTHING, ids=api.ids)
             assert head.content == b""
             if reading is None:
                 assert head.status_code == httpx.codes.METHOD_NOT_ALLOWED

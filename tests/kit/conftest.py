@@ -12,7 +12,7 @@ from litestar.params import FromPath, FromQuery, JSONBody
 from support.servers import SERVICE_SECRET, client_of
 from tidings.kit.auth import Authenticator, Principal, ServiceTokens, requires
 from tidings.kit.errors import Conflict, FieldFault, Unavailable
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.telemetry import trace_headers
 
 MAX_BODY_BYTES = 10_000
@@ -74,13 +74,15 @@ async def known_key(key: str) -> Principal | None:
 def app() -> Litestar:
     tokens = ServiceTokens("example", SERVICE_SECRET)
     return build_app(
-        name="example",
-        version="1.2.3",
-        routes=[echo, guarded, trace, numbered, preflight, refused, unavailable, crash],
+        HttpApi(
+            name="example",
+            version="1.2.3",
+            routes=[echo, guarded, trace, numbered, preflight, refused, unavailable, crash],
+            max_body_bytes=MAX_BODY_BYTES,
+        ),
         authenticator=Authenticator(tokens, known_key),
         checks={},
         provides=[],
-        max_body_bytes=MAX_BODY_BYTES,
     )
 
 

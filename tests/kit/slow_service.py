@@ -17,7 +17,7 @@ from litestar.types import HTTPScope
 
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import serve
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.http.shortcuts import PlainRequest, ShortResponse
 from tidings.kit.settings import HttpSettings, load_settings
 
@@ -52,9 +52,7 @@ async def main() -> None:
     settings = load_settings(HttpSettings, "slow", os.environ)
     authenticator = Authenticator(ServiceTokens("slow", settings.service_secret))
     app = build_app(
-        name="slow",
-        version="1",
-        routes=[slow, take],
+        HttpApi(name="slow", version="1", routes=[slow, take]),
         authenticator=authenticator,
         checks={},
         provides=[],

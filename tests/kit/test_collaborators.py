@@ -7,7 +7,7 @@ from litestar.exceptions import ImproperlyConfiguredException
 
 from support.servers import client_of
 from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 
 
 class Greeting:
@@ -42,11 +42,13 @@ async def read_both(greeting: NamedDependency[Farewell], length: NamedDependency
     return f"{greeting.text} {length}"
 
 
-def app_of(*routes, provides=()) -> Litestar:
+def api_of(*routes) -> HttpApi:
+    return HttpApi(name="example", version="1", routes=routes)
+
+
+def app_of(api, provides=()) -> Litestar:
     authenticator = Authenticator(ServiceTokens("example", "x" * 32))
-    return build_app(
-        name="example", version="1", routes=routes, authenticator=authenticator, checks={}, provides=provides
-    )
+    return build_app(api, authenticator=authenticator, checks={}, provides=provides)
 
 
 @pytest.mark.parametrize(
@@ -54,20 +56,32 @@ def app_of(*routes, provides=()) -> Litestar:
 )
 async def test_collaborators_are_found_by_type(routes) -> None:
     """Handlers and their dependencies get them. A missing optional one is None."""
-    async with client_of(app_of(*routes, provides=[Greeting()])) as client:
+    async with client_of(app_of(api_of(*routes), provides=[Greeting()])) as client:
         assert (await client.get("/greeting")).text == "hello"
         assert (await client.get("/length")).text == "5 None"
+
+
+async def test_applications_share_routes_but_not_collaborators() -> None:
+    """Two applications with the same routes run side by side, each with its own collaborators."""
+    api, german = api_of(read_greeting), Greeting()
+    german.text = "hallo"
+    first, second = app_of(api, [Greeting()]), app_of(api, [german])
+    assert first.routes is second.routes
+    async with client_of(first) as one, client_of(second) as other:
+        assert [(await http.get("/greeting")).text for http in (one, other)] == ["hello", "hallo"]
 
 
 def test_missing_collaborator_stops_start() -> None:
     """An application does not start without a collaborator that a handler needs."""
     with pytest.raises(ImproperlyConfiguredException, match="greeting"):
-        app_of(read_greeting)
+        app_of(api_of(read_greeting))
 
 
 async def test_one_name_for_two_types() -> None:
     """Two handlers can use the same name for different collaborators."""
-    async with client_of(app_of(read_greeting, read_other, provides=[Greeting(), Farewell()])) as client:
+    async with client_of(
+        app_of(api_of(read_greeting, read_other), provides=[Greeting(), Farewell()])
+    ) as client:
         assert (await client.get("/greeting")).text == "hello"
         assert (await client.get("/other")).text == "goodbye"
 
@@ -75,4 +89,4 @@ async def test_one_name_for_two_types() -> None:
 def test_name_with_two_types_in_one_handler_stops_start() -> None:
     """Litestar finds dependencies by name, so a handler and its dependencies must agree on its type."""
     with pytest.raises(TypeError, match=r"'greeting' is a Farewell in .*read_both, and also a Greeting"):
-        app_of(read_both, provides=[Greeting(), Farewell()])
+        app_of(api_of(read_both), provides=[Greeting(), Farewell()])

@@ -8,7 +8,7 @@ import pytest
 
 from support.servers import SERVICE_SECRET, client_of
 from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.http.service import Check, build_app
+from tidings.kit.http.service import Check, HttpApi, build_app
 
 
 async def well() -> None:
@@ -25,9 +25,7 @@ async def hanging() -> None:
 
 async def ready(checks: Mapping[str, Check], optional: Mapping[str, Check]) -> httpx.Response:
     app = build_app(
-        name="example",
-        version="1",
-        routes=[],
+        HttpApi(name="example", version="1", routes=[]),
         authenticator=Authenticator(ServiceTokens("example", SERVICE_SECRET)),
         checks=checks,
         optional_checks=optional,

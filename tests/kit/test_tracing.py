@@ -19,7 +19,7 @@ from support.servers import SERVICE_SECRET, client_of
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unavailable
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.telemetry import service_at_work, trace_headers
 from tidings.kit.tracing.export import open_tracing
 from tidings.kit.tracing.spans import SpanKind, remote_span, span
@@ -179,9 +179,7 @@ async def person(address: FromPath[str]) -> str:
 def new_app() -> Litestar:
     tokens = ServiceTokens("example", SERVICE_SECRET)
     return build_app(
-        name="example",
-        version="1",
-        routes=[person],
+        HttpApi(name="example", version="1", routes=[person]),
         authenticator=Authenticator(tokens),
         checks={},
         provides=[],

@@ -1,6 +1,9 @@
-"""The template service as it is deployed, on real servers, used over HTTP."""
+"""The template service as it is deployed, on real servers, used over HTTP.
 
-from collections.abc import AsyncIterator, Awaitable, Callable
+The modules share one installation, so a test only looks at templates and partials with its own ids.
+"""
+
+from collections.abc import AsyncIterator, Callable
 from functools import partial
 from itertools import count
 from typing import Any
@@ -8,26 +11,30 @@ from typing import Any
 import httpx
 import pytest
 
-from support.servers import PATIENCE, SERVICE_SECRET, client_of
+from support.servers import PATIENCE, SERVICE_SECRET, client_of, create_database, provision
 from tidings.templates.app import open_app
 from tidings.templates.settings import TemplatesSettings
 
-ServiceDatabase = Callable[[str], Awaitable[str]]
+
+@pytest.fixture(scope="session")
+async def templates_database(postgres_admin_url: str) -> str:
+    """The superuser's DSN of the service's database."""
+    return await create_database(postgres_admin_url)
 
 
-@pytest.fixture(scope="module")
-async def templates_settings(service_database: ServiceDatabase, valkey_url: str) -> TemplatesSettings:
+@pytest.fixture(scope="session")
+async def templates_settings(templates_database: str, valkey_url: str) -> TemplatesSettings:
     """The service's settings, as the environment would set them."""
     return TemplatesSettings(
         port=0,
         service_secret=SERVICE_SECRET,
-        database_url=await service_database("templates"),
+        database_url=await provision(templates_database, "templates"),
         cache_url=valkey_url,
         database_seconds=PATIENCE,
     )
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture(scope="session")
 async def templates(
     templates_settings: TemplatesSettings, service_token: Callable[..., str]
 ) -> AsyncIterator[httpx.AsyncClient]:
@@ -41,9 +48,9 @@ async def templates(
 
 @pytest.fixture(scope="session")
 def fresh_id() -> Callable[[], str]:
-    """Returns ids that no template in any module has, because the modules share the Valkey."""
+    """Returns new ids, of which none contains another."""
     numbers = count()
-    return lambda: f"template-{next(numbers)}"
+    return lambda: f"template-{next(numbers):05}"
 
 
 @pytest.fixture(scope="session")

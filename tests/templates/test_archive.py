@@ -8,18 +8,18 @@ import httpx
 Body = Callable[..., dict[str, Any]]
 
 
-async def ids(templates: httpx.AsyncClient, **params: str) -> set[str]:
-    answer = await templates.get("/templates", params={"limit": "200", **params})
+async def is_listed(templates: httpx.AsyncClient, template_id: str, **params: str) -> bool:
+    answer = await templates.get("/templates", params={"search": template_id, **params})
     assert answer.status_code == 200, answer.text
-    return {template["id"] for template in answer.json()["templates"]}
+    return template_id in {template["id"] for template in answer.json()["templates"]}
 
 
 async def test_archived_template_is_listed_separately(templates: httpx.AsyncClient, template_id: str) -> None:
     """Only the list of archived templates contains it. Archiving it again changes nothing."""
     for _ in range(2):
         assert (await templates.delete(f"/templates/{template_id}")).status_code == 204
-    assert template_id not in await ids(templates)
-    assert template_id in await ids(templates, archived="true")
+    assert not await is_listed(templates, template_id)
+    assert await is_listed(templates, template_id, archived="true")
 
 
 async def test_archived_template_can_still_be_read(templates: httpx.AsyncClient, template_id: str) -> None:
@@ -61,7 +61,7 @@ async def test_restoring_an_archived_template(
     for _ in range(2):
         restored = await templates.post(f"{path}/restore")
         assert (restored.status_code, restored.json()) == (200, before)
-    assert template_id in await ids(templates)
+    assert await is_listed(templates, template_id)
     assert (await templates.post(f"{path}/publish")).json()["version"] == 2
 
 

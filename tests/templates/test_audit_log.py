@@ -118,10 +118,10 @@ async def test_published_versions_are_audited(templates: httpx.AsyncClient) -> N
     await templates.post(f"{path}/publish")
     await templates.post(f"{path}/rollback", json={"version": 1})
     await templates.post(f"{path}/duplicate", json={"id": f"copy-{template_id}"})
-    said = [(entry["action"], entry["detail"]) for entry in await entries(templates, subject=template_id)]
+    logged = [(entry["action"], entry["detail"]) for entry in await entries(templates, subject=template_id)]
     (copy,) = await entries(templates, subject=f"copy-{template_id}")
     assert copy["detail"] == {"version": 1, "copy_of": template_id}
-    assert said == [
+    assert logged == [
         ("template.published", {"version": 3, "rolled_back_to": 1}),
         ("template.published", {"version": 2, "from_draft": True}),
         ("template.draft_saved", {}),
@@ -158,19 +158,19 @@ async def test_unchanged_templates_add_no_entry(
 async def test_old_audit_entries_are_deleted(
     templates: httpx.AsyncClient,
     templates_settings: TemplatesSettings,
-    module_database: str,
+    templates_database: str,
     service_token: Callable[..., str],
 ) -> None:
     """Entries older than `audit_retention_days` are deleted, and their number is logged."""
-    await add_old_entries(module_database, "templates", days=40, count=3)
+    await add_old_entries(templates_database, "templates", days=40, count=3)
     assert len(await entries(templates, actor="old")) == 3
     keeping = msgspec.structs.replace(templates_settings, audit_retention_days=30)
 
-    async def told() -> bool:
+    async def is_logged() -> bool:
         return bool(await entries(templates, action="audit_entries.dropped"))
 
     async with open_app(keeping) as app, client_of(app, partial(service_token, "templates")):
-        await eventually(told)
+        await eventually(is_logged)
     [entry] = await entries(templates, action="audit_entries.dropped")
     assert (entry["actor"], entry["detail"]["entries"]) == ("tidings", 3)
     assert await entries(templates, actor="old") == []

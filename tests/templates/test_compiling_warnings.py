@@ -37,7 +37,7 @@ def test_unused_variables_are_reported() -> None:
 
 
 def test_generated_text_forms_are_reported() -> None:
-    """An author who gave no text form is told that one was made."""
+    """If an email has no text, a warning says that it was generated."""
     assert warnings(compiled(html=LINK)) == {"$.content.en.email.text": "missing_text"}
 
 
@@ -86,13 +86,13 @@ def test_ordinary_text_is_not_a_merge_tag() -> None:
     assert warnings(compiled(html=html + LINK, text=html + LINK)) == {}
 
 
-@pytest.mark.parametrize(("size", "told"), [(102_400, False), (102_401, True)])
-def test_html_that_gmail_clips_is_reported(size: int, told: bool) -> None:
+@pytest.mark.parametrize(("size", "is_reported"), [(102_400, False), (102_401, True)])
+def test_html_that_gmail_clips_is_reported(size: int, is_reported: bool) -> None:
     """The limit is counted in bytes of the rendered html."""
     email = RenderedEmail(subject="s", html="é" * (size // 2) + "x" * (size % 2))
     result = Rendered(template_id="t", version=1, locales={Channel.EMAIL: "en"}, email=email)
     found = render_warnings(compiled(text=LINK), result, {}, required_category=False)
-    assert [warning.code for warning in found] == ["html_too_large"] * told
+    assert [warning.code for warning in found] == ["html_too_large"] * is_reported
 
 
 def test_oversized_pushes_are_reported() -> None:

@@ -139,7 +139,7 @@ async def test_reviewed_draft_is_what_is_published(
     assert answer.json()["version"] == 3
 
 
-async def test_of_two_writers_one_is_told(
+async def test_one_of_two_writers_is_rejected(
     templates: httpx.AsyncClient, template_id: str, email: Body
 ) -> None:
     """Of writers that read the same and write at once, exactly one succeeds."""

@@ -110,8 +110,8 @@ async def test_difference_of_very_long_texts(
     lines = [f"line {number}" for number in range(5_000)]
     await templates.put(f"/templates/{template_id}", json=email("v1", text="\n".join(reversed(lines))))
     difference = fields(await diff(templates, template_id, **{"from": "1", "to": "2"}))
-    told = difference["content.en.email.text"].split("\n")
-    assert told[:3] == ["@@ -1,1 +1,5000 @@", "-Text", "+line 4999"]
+    hunks = difference["content.en.email.text"].split("\n")
+    assert hunks[:3] == ["@@ -1,1 +1,5000 @@", "-Text", "+line 4999"]
 
 
 async def test_difference_to_unknown_version(templates: httpx.AsyncClient, template_id: str) -> None:

@@ -1,12 +1,25 @@
 """Listing, filtering and searching templates."""
 
+from functools import partial
 from typing import Any
 
 import httpx
+import msgspec
 import pytest
+
+from support.servers import client_of
+from tidings.templates.app import open_app
 
 EMAIL = {"email": {"subject": "Your Invoice is here", "text": "t"}}
 PUSH = {"push": {"title": "Paid"}}
+
+
+@pytest.fixture(scope="module")
+async def templates(templates_settings, service_database, service_token):
+    """An installation without the templates of other modules."""
+    settings = msgspec.structs.replace(templates_settings, database_url=await service_database("templates"))
+    async with open_app(settings) as app, client_of(app, partial(service_token, "templates")) as client:
+        yield client
 
 
 @pytest.fixture(scope="module")

@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Any
 
 import httpx
+import msgspec
 import pytest
 import schemathesis
 from hypothesis import HealthCheck, Phase, given, settings
@@ -38,9 +39,10 @@ CHECKS = [
 
 
 @pytest.fixture(scope="module")
-async def url(templates_settings: TemplatesSettings) -> AsyncIterator[str]:
-    """The service on its own port."""
-    async with open_app(templates_settings) as app, serving(app, free_port()) as url:
+async def url(templates_settings: TemplatesSettings, service_database) -> AsyncIterator[str]:
+    """The service on its own port, with a database that only generated requests change."""
+    own = msgspec.structs.replace(templates_settings, database_url=await service_database("templates"))
+    async with open_app(own) as app, serving(app, free_port()) as url:
         yield url
 
 

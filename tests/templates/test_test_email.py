@@ -1,13 +1,14 @@
 """Test emails to a single address, through the email service."""
 
 from collections.abc import AsyncIterator, Callable
+from functools import partial
 from typing import Any
 
 import httpx
 import msgspec
 import pytest
 
-from client.remote import Remote, Reply, problem, running_server
+from client.remote import Remote, RemoteServer, Reply, problem, running_server
 from support.ports import free_port
 from support.servers import SERVICE_SECRET, client_of
 from tidings.kit.auth import ServiceTokens
@@ -21,20 +22,26 @@ CONTENT = {
 SENT = Reply({"sent": True, "provider": "smtp", "detail": "250 OK"})
 
 
-@pytest.fixture
-async def email_service() -> AsyncIterator[Remote]:
+@pytest.fixture(scope="module")
+async def server() -> AsyncIterator[RemoteServer]:
     """A real server that replaces the email service."""
     async with running_server() as server:
-        yield server.fresh()
+        yield server
 
 
 @pytest.fixture
+def email_service(server: RemoteServer) -> Remote:
+    """The email service, without the requests of earlier tests."""
+    return server.fresh()
+
+
+@pytest.fixture(scope="module")
 async def templates(
-    templates_settings: TemplatesSettings, email_service: Remote, service_token: Callable[..., str]
+    templates_settings: TemplatesSettings, server: RemoteServer, service_token: Callable[..., str]
 ) -> AsyncIterator[httpx.AsyncClient]:
     """A client of the service that uses that email service."""
-    settings = msgspec.structs.replace(templates_settings, email_url=email_service.url)
-    async with open_app(settings) as app, client_of(app, service_token("templates")) as client:
+    settings = msgspec.structs.replace(templates_settings, email_url=server.fresh().url)
+    async with open_app(settings) as app, client_of(app, partial(service_token, "templates")) as client:
         yield client
 
 
@@ -91,7 +98,7 @@ async def test_test_email_needs_scope_to_send(
 async def test_test_email_with_test_key(
     templates: httpx.AsyncClient, email_service: Remote, path: str
 ) -> None:
-    """The email service is told to use no real provider."""
+    """The request to the email service asks for the sandbox."""
     email_service.replies(SENT)
     token = ServiceTokens("gateway", SERVICE_SECRET).sign("templates", sandbox=True)
     answer = await templates.post(

@@ -6,7 +6,7 @@ CURLY = "{{ name }}: it\u2019s here, żó! "
 
 
 @pytest.fixture
-def said(templates, fresh_id):
+def render(templates, fresh_id):
     """Publishes a template with this text message, and renders it with its sample."""
 
     async def publish_and_render(text, **manner):
@@ -20,31 +20,31 @@ def said(templates, fresh_id):
     return publish_and_render
 
 
-async def test_typographic_characters_are_replaced(said):
+async def test_typographic_characters_are_replaced(render):
     """Plain characters replace them, so that the message fits in one part."""
-    rendered = (await said("It\u2019s here \u2013 {{ name }}\u2026" + "x" * 100)).json()
+    rendered = (await render("It\u2019s here \u2013 {{ name }}\u2026" + "x" * 100)).json()
     assert rendered["sms"]["text"] == "It's here - Ada..." + "x" * 100
     assert (rendered["sms"]["parts"], rendered["warnings"]) == (1, [])
 
 
-async def test_warning_about_several_parts(said):
+async def test_warning_about_several_parts(render):
     """The warning contains the number of parts, and the characters that cause them and cannot be replaced."""
-    rendered = (await said(CURLY * 4)).json()
+    rendered = (await render(CURLY * 4)).json()
     assert (rendered["sms"]["parts"], rendered["sms"]["costly_characters"]) == (2, "żó")
     (warning,) = rendered["warnings"]
     assert (warning["code"], warning["field"]) == ("several_parts", "$.content.en.sms.text")
     assert "2 parts, because of `żó`" in warning["message"]
 
 
-async def test_typographic_characters_can_be_kept(said):
+async def test_typographic_characters_can_be_kept(render):
     """With `replace_characters: false`, they stay, and the message needs more parts."""
-    rendered = (await said("It\u2019s here" + "x" * 100, replace_characters=False)).json()
+    rendered = (await render("It\u2019s here" + "x" * 100, replace_characters=False)).json()
     assert (rendered["sms"]["text"][:9], rendered["sms"]["parts"]) == ("It\u2019s here", 2)
 
 
-async def test_text_with_too_many_parts(said):
+async def test_text_with_too_many_parts(render):
     """A text with more parts than allowed is rejected. The error contains both numbers."""
-    answer = await said("{{ name }}" + "x" * 400, max_parts=2)
+    answer = await render("{{ name }}" + "x" * 400, max_parts=2)
     (error,) = answer.json()["errors"]
     assert (answer.status_code, error["field"]) == (422, "$.content.en.sms.text")
     assert "3 parts. The limit is 2" in error["message"]
@@ -60,7 +60,7 @@ async def test_publishing_shows_the_parts(templates, fresh_id, length, words):
     assert words in warning["message"]
 
 
-async def test_links_count_with_their_real_length(said):
+async def test_links_count_with_their_real_length(render):
     """A link for the recipient in a preview is as long as a real one."""
-    rendered = (await said("{{ name }}: {{ preferences_url }}" + "x" * 80)).json()
+    rendered = (await render("{{ name }}: {{ preferences_url }}" + "x" * 80)).json()
     assert rendered["sms"]["parts"] == 2

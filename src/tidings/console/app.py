@@ -53,7 +53,7 @@ from tidings.console.templates import previews as template_previews
 from tidings.console.variables import api as variables
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import Service, run_process, serving
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 
 PAGES = [
     *access.routes,
@@ -102,18 +102,12 @@ async def open_app(settings: ConsoleSettings) -> AsyncIterator[Litestar]:
         pages = Pages(inbox_url=settings.inbox_url, openid=openid is not None)
         contexts = RequestContexts(session, settings, pages, findings.alerts)
         app = build_app(
-            name="console",
-            version=tidings.__version__,
-            routes=[_pages()],
+            API,
             authenticator=Authenticator(ServiceTokens("console", *settings.service_secrets)),
             checks={},
             optional_checks={"gateway": contexts.ping},
             provides=[pages, contexts, settings, findings, openid, DestinationFinder()],
-            max_body_bytes=MAX_BODY_BYTES,
         )
-        # Without a route, nothing else turns the error into a page.
-        app.exception_handlers[NotFoundException] = show_fault
-        app.after_exception.append(find_person)
         app.state.pages, app.state.console, app.state.contexts = pages, settings, contexts
         yield app
 
@@ -134,6 +128,15 @@ def _pages() -> Router:
     )
 
 
+API = HttpApi(
+    name="console",
+    version=tidings.__version__,
+    routes=[_pages()],
+    max_body_bytes=MAX_BODY_BYTES,
+    # Without a route, nothing else turns the error into a page.
+    exception_handlers={NotFoundException: show_fault},
+    after_exception=[find_person],
+)
 SERVICE = Service("console", ConsoleSettings, serving(open_app))
 
 

@@ -13,11 +13,8 @@ from tidings.delivery.worker import channel_app, consuming, open_runtime
 from tidings.inbox.arrivals.channel import InboxChannel
 from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
 from tidings.inbox.arrivals.store import ArrivalStore
-from tidings.inbox.browser import browser_routes
 from tidings.inbox.engagement.store import ReportStore
 from tidings.inbox.engagement.worker import ReportsDue, publish_reports
-from tidings.inbox.items.api import OWN_ROUTES
-from tidings.inbox.items.back_end_api import BACK_END_ROUTES
 from tidings.inbox.items.store import ItemStore
 from tidings.inbox.retention.store import RemovalStore
 from tidings.inbox.retention.worker import (
@@ -29,9 +26,9 @@ from tidings.inbox.retention.worker import (
     follow_erasures,
     hide_expired,
 )
+from tidings.inbox.routes import API
 from tidings.inbox.settings import InboxSettings
-from tidings.inbox.streams.changes import CHANGE_ROUTES, open_changes
-from tidings.kit.audit import api as audit
+from tidings.inbox.streams.changes import open_changes
 from tidings.kit.audit.retention import keeping_audit_log
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.background import background, repeat
@@ -39,8 +36,6 @@ from tidings.kit.database import open_database
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.rendering.bounded import open_renderer
-
-ROUTES = [*browser_routes(), *CHANGE_ROUTES, *OWN_ROUTES, *BACK_END_ROUTES, *audit.ROUTES]
 
 
 @asynccontextmanager
@@ -79,7 +74,7 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
             yield channel_app(
                 runtime,
                 settings,
-                ROUTES,
+                API,
                 look_at_database(
                     database,
                     settings.database_url,

@@ -15,7 +15,9 @@ from tidings.intake.settings import IntakeSettings
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.http.process import Service, run_process, serving
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
+
+API = HttpApi(name="intake", version=tidings.__version__, routes=[read_findings])
 
 
 @asynccontextmanager
@@ -32,9 +34,7 @@ async def open_app(settings: IntakeSettings) -> AsyncIterator[Litestar]:
         sending = Sending(session, settings.gateway_url)
         await stack.enter_async_context(serve_smtp(settings, sending, certificates))
         yield build_app(
-            name="intake",
-            version=tidings.__version__,
-            routes=[read_findings],
+            API,
             authenticator=Authenticator(ServiceTokens("intake", *settings.service_secrets)),
             checks={},
             provides=[Examination("intake", [check.look] if check else [])],

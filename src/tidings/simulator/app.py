@@ -6,15 +6,15 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
-from litestar import Litestar, Router
+from litestar import Litestar
 
 import tidings
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import Service, run_process, serve
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.simulator.api import api_routes
-from tidings.simulator.bell.api import bell_routes
-from tidings.simulator.demo.api import demo_routes
+from tidings.simulator.bell import api as bell
+from tidings.simulator.demo.api import PushService, demo_routes
 from tidings.simulator.emails import EmailJournal
 from tidings.simulator.faults import Faults
 from tidings.simulator.pages.api import page_routes
@@ -42,6 +42,22 @@ from tidings.simulator.webhooks.storms import Storms
 # FCM accepts 4 KiB per message, and the API only a little more. A larger body must be a mistake.
 MAX_BODY_BYTES = 1024 * 1024
 
+API = HttpApi(
+    name="simulator",
+    version=tidings.__version__,
+    routes=[
+        page_routes(),
+        api_routes(),
+        phone_routes(),
+        *provider_routes(),
+        webhook_routes(),
+        sns_routes(),
+        *demo_routes(),
+        *bell.routes,
+    ],
+    max_body_bytes=MAX_BODY_BYTES,
+)
+
 
 class EventReporting:
     """The parts that report events. `own_url` is the simulator's address, `rsa_pem` its private key."""
@@ -52,10 +68,6 @@ class EventReporting:
         self.sender = WebhookSender(sendgrid_key, sns)
         self._storms = Storms(self.sender)
         self.provides = [self.sender, sendgrid_key, sns, self._storms]
-
-    def routes(self) -> list[Router]:
-        """The simulator's own API for events, and the pages of SNS."""
-        return [webhook_routes(), sns_routes()]
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator[None]:
@@ -110,17 +122,7 @@ def _build(
     limits = {"max_entries": settings.max_messages, "max_bytes": sys.maxsize}
     text_messages = SmsJournal(**limits, size=lambda _: 0)
     return build_app(
-        name="simulator",
-        version=tidings.__version__,
-        routes=[
-            page_routes(),
-            api_routes(),
-            phone_routes(),
-            *provider_routes(),
-            *webhooks.routes(),
-            *demo_routes(settings.push_url),
-            *bell_routes(settings),
-        ],
+        API,
         authenticator=Authenticator(ServiceTokens("simulator", *settings.service_secrets)),
         checks={},
         provides=[
@@ -130,13 +132,14 @@ def _build(
             text_messages,
             ReplyJournal(**limits, size=lambda _: 0),
             OptOuts(),
+            PushService(settings.push_url),
+            settings,
             ProviderDesk(emails, faults, webhooks.sender.announce),
             SmsDesk(text_messages, faults, SmsReports(webhooks.sender)),
             *webhooks.provides,
             *provider_memories(account),
             InboxPages(f"{settings.host}:{settings.smtp_port}"),
         ],
-        max_body_bytes=MAX_BODY_BYTES,
     )
 
 

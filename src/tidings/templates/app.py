@@ -6,45 +6,30 @@ from functools import partial
 
 from litestar import Litestar
 
-from tidings import __version__
 from tidings.client.internal.credentials import open_credential_checks
-from tidings.kit.audit import api as audit
 from tidings.kit.audit.retention import keeping_audit_log
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.cache import Cache, open_redis
 from tidings.kit.database import open_storage
-from tidings.kit.diagnosis.api import diagnose
 from tidings.kit.diagnosis.configuration import look_at_settings
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import build_app, production_checks
-from tidings.templates.catalogue import api as catalogue
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases
 from tidings.templates.catalogue.store import TemplateStore
 from tidings.templates.diagnosis import look_at_secrets
-from tidings.templates.partials import api as partials
 from tidings.templates.partials.store import PartialStore
-from tidings.templates.previews import api as previews
 from tidings.templates.previews.client import open_trials
 from tidings.templates.previews.previews import Previews
 from tidings.templates.processes import open_processes
-from tidings.templates.publishing import api as publishing
 from tidings.templates.publishing.publisher import TemplatePublisher
 from tidings.templates.publishing.store import WritingStore
+from tidings.templates.routes import API, API_WITHOUT_TRIALS
 from tidings.templates.settings import TemplatesSettings
-
-ROUTES = [
-    *catalogue.ROUTES,
-    *publishing.ROUTES,
-    *previews.ROUTES,
-    *partials.ROUTES,
-    *audit.ROUTES,
-    diagnose,
-]
 
 
 @asynccontextmanager
@@ -76,9 +61,7 @@ async def open_app(settings: TemplatesSettings) -> AsyncIterator[Litestar]:
             ],
         )
         yield build_app(
-            name="templates",
-            version=__version__,
-            routes=[*ROUTES, *(previews.TRIAL_ROUTES if trials else ())],
+            API if trials else API_WITHOUT_TRIALS,
             authenticator=Authenticator(tokens, checks.key, checks.access_token),
             checks={"postgresql": database.ping},
             optional_checks={"redis": cache.ping, **concerns},

@@ -10,7 +10,7 @@ from tidings.contracts.templates import Partial, Template
 from tidings.kit.http import entity_tags
 from tidings.kit.http.entity_tags import is_known, not_modified, require_tag
 
-_BESIDE = frozenset({"note", "published_by", "warnings"})
+_NOT_TAGGED = frozenset({"note", "published_by", "warnings"})
 
 
 def tag_of(value: Template | Partial) -> str:
@@ -18,8 +18,8 @@ def tag_of(value: Template | Partial) -> str:
     if not isinstance(value, Template):
         return entity_tags.tag_of(value)
     # These fields only change together with others, and files in git contain tags from before they existed.
-    message = {name: part for name, part in msgspec.structs.asdict(value).items() if name not in _BESIDE}
-    return entity_tags.tag_of(message, prefix=f"{value.version}-")
+    fields = {name: part for name, part in msgspec.structs.asdict(value).items() if name not in _NOT_TAGGED}
+    return entity_tags.tag_of(fields, prefix=f"{value.version}-")
 
 
 def tagged(
@@ -39,9 +39,5 @@ def fresh(value: Template | Partial, if_none_match: str | None) -> Response[Any]
 
 
 def require_match(if_match: str | None, current: Template | Partial | None) -> None:
-    """Check the caller's `If-Match`, if there is one, against the stored content.
-
-    Raises:
-        PreconditionFailed: `changed_meanwhile`.
-    """
+    """Check the caller's `If-Match`, if there is one, against the stored content."""
     require_tag(if_match, None if current is None else tag_of(current))

@@ -9,11 +9,7 @@ PARTIAL = Resource("partial", code="unknown_partial")
 
 
 def template_id_in(text: str) -> str:
-    """The template id in a path.
-
-    Raises:
-        NotFound: the id is malformed.
-    """
+    """The template id in a path."""
     if not is_slug(text):
         raise TEMPLATE.missing(text)
     return text

@@ -10,8 +10,6 @@ from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
 from litestar.params import BodyKwarg
 
-from tidings.kit.http.problems import refusals
-
 AT = "2026-01-31T12:00:00Z"
 
 CONTENT: dict[str, Any] = {
@@ -93,20 +91,21 @@ def body(example: Mapping[str, Any]) -> BodyKwarg:
     return BodyKwarg(media_type=RequestEncodingType.JSON, examples=[Example(value=dict(example))])
 
 
-def answer(kind: type[msgspec.Struct], example: Mapping[str, Any], message: str) -> ResponseSpec:
-    return ResponseSpec(kind, description=message, examples=[Example(value=msgspec.convert(example, kind))])
+def response(kind: type[msgspec.Struct], example: Mapping[str, Any], description: str) -> ResponseSpec:
+    return ResponseSpec(
+        kind, description=description, examples=[Example(value=msgspec.convert(example, kind))]
+    )
 
 
-def answers(
+def responses(
     kind: type[msgspec.Struct],
     example: Mapping[str, Any],
-    refused: Mapping[int, str],
     *,
     status: HTTPStatus = HTTPStatus.OK,
-    words: str = "Done",
+    description: str = "Done",
     conditional: bool = False,
 ) -> dict[int, ResponseSpec]:
-    """How an operation answers: with `kind`, with 304 where a read is `conditional`, and with refusals."""
-    found = answer(kind, example, words)
+    """The responses of an operation that succeeds: `kind`, and 304 if it is a `conditional` read."""
+    found = response(kind, example, description)
     unmodified = {304: ResponseSpec(None, description="`If-None-Match` names the current version")}
-    return {int(status): found, **(unmodified if conditional else {}), **refusals(refused)}
+    return {int(status): found, **(unmodified if conditional else {})}

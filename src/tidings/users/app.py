@@ -6,83 +6,46 @@ from functools import partial
 
 from litestar import Litestar
 
-from tidings import __version__
 from tidings.client.internal.credentials import open_credential_checks
-from tidings.kit.audit import api as audit
 from tidings.kit.audit.retention import keeping_audit_log
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.background import background, repeat
 from tidings.kit.cache import Cache, open_redis
 from tidings.kit.database import Database, open_storage
-from tidings.kit.diagnosis.api import diagnose
 from tidings.kit.diagnosis.configuration import look_at_settings
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import build_app, production_checks
-from tidings.users.audiences import api as audiences
-from tidings.users.audiences import slices
 from tidings.users.audiences.emptying import empty_deleted_lists
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.slices import AudienceSlices
 from tidings.users.audiences.store import AudienceStore
-from tidings.users.categories import api as categories
 from tidings.users.categories.store import CategoryStore
-from tidings.users.contacts import api as contacts
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactCache, ContactFinder
 from tidings.users.contacts.store import ContactStore
-from tidings.users.devices import api as devices
 from tidings.users.devices.retention import delete_old_removals
 from tidings.users.devices.store import DeviceStore
-from tidings.users.imports import api as imports
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.workbooks import open_workbooks
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people import api as people
-from tidings.users.people import erasures, time_zone_changes
 from tidings.users.people.erasures import ErasureStore
-from tidings.users.people.search import SEARCH_ROUTES, UserFinder
+from tidings.users.people.search import UserFinder
 from tidings.users.people.store import UserStore
 from tidings.users.people.time_zone_changes import MoveStore
 from tidings.users.phone_numbers import PhoneNumbers
-from tidings.users.preferences import api as preferences
 from tidings.users.preferences.store import PreferencesStore
-from tidings.users.recipients import api as recipients
 from tidings.users.recipients.store import RecipientStore
-from tidings.users.replies import api as replies
 from tidings.users.replies.store import CLEANING_SECONDS, ReplyStore
-from tidings.users.senders import api as senders
+from tidings.users.routes import API
 from tidings.users.senders.store import SenderStore
 from tidings.users.settings import UsersSettings
-from tidings.users.suppressions import api as suppressions
 from tidings.users.suppressions.store import SuppressionStore
-from tidings.users.unsubscribe import api as unsubscribe
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 
 SPREAD_SECONDS = 60.0
 """How often to look for opt-outs that processes of the first release have stored."""
-
-ROUTES = [
-    *SEARCH_ROUTES,
-    *people.ROUTES,
-    *erasures.ROUTES,
-    *time_zone_changes.ROUTES,
-    *imports.ROUTES,
-    *devices.ROUTES,
-    *contacts.ROUTES,
-    *recipients.ROUTES,
-    *preferences.ROUTES,
-    *categories.ROUTES,
-    *senders.ROUTES,
-    *audiences.ROUTES,
-    *slices.ROUTES,
-    *suppressions.ROUTES,
-    *replies.ROUTES,
-    *audit.ROUTES,
-    diagnose,
-    *unsubscribe.ROUTES,
-]
 
 
 @asynccontextmanager
@@ -121,9 +84,7 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
             repeat(reply_store.delete_old, seconds=CLEANING_SECONDS, failed="old_replies_wait"),
         ):
             yield build_app(
-                name="users",
-                version=__version__,
-                routes=ROUTES,
+                API,
                 authenticator=Authenticator(tokens, checks.key, checks.access_token),
                 checks={"postgresql": database.ping},
                 optional_checks={"redis": Cache(redis, "users:").ping, **concerns},

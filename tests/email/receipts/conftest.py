@@ -53,7 +53,7 @@ from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker
 from tidings.kit.cache import open_redis
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.outbound import Outbound, open_outbound
 
 RETRY_DELAYS = (0.2, 0.4)
@@ -235,9 +235,7 @@ def publish(broker: Broker) -> PublishReceipts:
 async def http(webhooks: Mapping[str, Webhook], publish: PublishReceipts) -> AsyncIterator[httpx.AsyncClient]:
     """The email service, as the Internet can reach it without a credential."""
     app = build_app(
-        name="email",
-        version="1",
-        routes=webhook_routes(),
+        HttpApi(name="email", version="1", routes=webhook_routes()),
         authenticator=Authenticator(ServiceTokens("email", SERVICE_SECRET)),
         checks={},
         provides=[ProviderWebhooks(webhooks, publish)],

@@ -36,7 +36,7 @@ from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge, Broker, Delay, Delivery, Message, Reject
 from tidings.kit.cache import open_redis
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.ids import now
 
 EMAILS = 500
@@ -136,9 +136,7 @@ async def test_webhook_is_rejected_while_broker_is_down(
     posted = sendgrid.sign([{**event, "notification_id": str(uuid4())}], now())
     async with open_broker(nowhere, topology(), publish_limit=0.2) as lost:
         app = build_app(
-            name="email",
-            version="1",
-            routes=webhook_routes(),
+            HttpApi(name="email", version="1", routes=webhook_routes()),
             authenticator=Authenticator(ServiceTokens("email", SERVICE_SECRET)),
             checks={},
             provides=[ProviderWebhooks(webhooks, receipts_publisher(lost, Channel.EMAIL))],

@@ -36,7 +36,7 @@ from tidings.contracts.users import (
     UserPatch,
 )
 from tidings.gateway.proxy.services import service_of
-from tidings.inbox.items.back_end_api import BACK_END_ROUTES
+from tidings.inbox.items import back_end_api
 
 ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
 AT = datetime(2026, 1, 31, 12, tzinfo=UTC)
@@ -233,7 +233,7 @@ async def test_every_operation_has_a_method(gateway: httpx.AsyncClient, world: W
     # People in your application call the other routes of the inbox service, without this client.
     described |= {
         f"{method} {re.sub(r'{[^}]*}', '{}', f'/v1{path}')}"
-        for route in BACK_END_ROUTES
+        for route in back_end_api.routes
         for path in route.paths
         for method in route.http_methods
     }

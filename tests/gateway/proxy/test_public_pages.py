@@ -5,6 +5,7 @@ from uuid import UUID
 
 import httpx
 import pytest
+from structlog.testing import capture_logs
 
 from gateway.conftest import OpenGateway
 from support.ports import free_port
@@ -85,6 +86,17 @@ async def test_only_public_pages_are_forwarded(recipient: httpx.AsyncClient, tok
     """No token leads to the service's paths that need a credential."""
     for path in (f"/unsubscribe/{token}", f"/preferences/{token}"):
         assert (await recipient.get(path)).status_code == 404
+
+
+@pytest.mark.parametrize("method", ["GET", "OPTIONS"])
+async def test_signed_paths_are_not_logged(recipient: httpx.AsyncClient, person: UUID, method: str) -> None:
+    """The access log contains the route instead of the path, which is a credential."""
+    path = preferences_path(SERVICE_SECRET, person)
+    with capture_logs() as lines:
+        await recipient.request(method, path)
+    logged = {line["path"] for line in lines if line["event"] == "request"}
+    assert "/preferences/{token}" in logged
+    assert path not in logged
 
 
 async def test_limit_on_form_size(recipient: httpx.AsyncClient, person: UUID) -> None:

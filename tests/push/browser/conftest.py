@@ -19,7 +19,7 @@ from tidings.kit.ids import now
 from tidings.push.browser.api import routes
 from tidings.push.providers.webpush.keys import make_vapid_keys
 from tidings.simulator.api import list_pushes
-from tidings.simulator.demo.api import demo_routes
+from tidings.simulator.demo.api import PushService, demo_routes
 from tidings.simulator.providers.webpush.subscriptions import Browsers, subscription_routes
 from tidings.simulator.pushes import ArrivedPush, PushJournal
 
@@ -155,13 +155,14 @@ async def _push_service() -> AsyncIterator[str]:
 def _app_of(simulator: Simulator) -> Litestar:
     return Litestar(
         [
-            *demo_routes(simulator.push_url),
+            *demo_routes(),
             subscription_routes(),
             Router("/api", route_handlers=[list_pushes]),
             take_report,
             shop,
         ],
         dependencies={
+            "push_service": Provide(lambda: PushService(simulator.push_url), sync_to_thread=False),
             "pushes": Provide(lambda: simulator.pushes, sync_to_thread=False),
             "subscriptions": Provide(lambda: simulator.subscriptions, sync_to_thread=False),
             "reports": Provide(lambda: simulator.reports, sync_to_thread=False),

@@ -3,14 +3,13 @@
 import json
 from typing import Any
 
-from litestar import Litestar
-
 from push.browser.conftest import Site
 from support.polling import eventually
 from support.ports import free_port
-from support.servers import client_of
-from tidings.kit.http.problems import render_problem
-from tidings.simulator.demo.api import demo_routes
+from support.servers import SERVICE_SECRET, client_of
+from tidings.kit.auth import Authenticator, ServiceTokens
+from tidings.kit.http.service import HttpApi, build_app
+from tidings.simulator.demo.api import PushService, demo_routes
 
 PUSH = {"title": "Order 7", "body": "It is on its way", "notification_id": "n-7", "tag": "n-7"}
 
@@ -69,10 +68,10 @@ async def test_demo_unsubscribes(site: Site) -> None:
 async def test_demo_without_push_service() -> None:
     """The page names the missing setting, or the address that is not responding."""
     nowhere = f"http://127.0.0.1:{free_port()}"
+    api = HttpApi(name="simulator", version="1", routes=demo_routes())
+    authenticator = Authenticator(ServiceTokens("simulator", SERVICE_SECRET))
     for push_url, message in ((None, "TIDINGS_SIMULATOR_PUSH_URL"), (nowhere, nowhere)):
-        app = Litestar(
-            demo_routes(push_url), exception_handlers={Exception: render_problem}, logging_config=None
-        )
+        app = build_app(api, authenticator=authenticator, checks={}, provides=[PushService(push_url)])
         async with client_of(app) as http:
             assert (await http.get("/demo/")).status_code == 200
             answer = await http.get("/demo/sw.js")

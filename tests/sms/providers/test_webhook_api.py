@@ -13,7 +13,7 @@ from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
 from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.diagnosis.incidents import MANY
-from tidings.kit.http.service import build_app
+from tidings.kit.http.service import HttpApi, build_app
 from tidings.sms.providers.registry import open_webhooks
 
 
@@ -37,9 +37,7 @@ def app(published: list[Receipt], rejected: RejectedWebhooks) -> Litestar:
         published.extend(events)
 
     return build_app(
-        name="sms",
-        version="1",
-        routes=webhook_routes(),
+        HttpApi(name="sms", version="1", routes=webhook_routes()),
         authenticator=Authenticator(ServiceTokens("sms", SERVICE_SECRET)),
         checks={},
         provides=[ProviderWebhooks(open_webhooks(GATEWAYS, resources()), publish, rejected)],

@@ -25,7 +25,7 @@ _SHARED = (
     "h2.connection",
     "redis.asyncio",
     "tomllib",
-    "uvicorn.lifespan.on",
+    "uvicorn.lifespan.off",
     "uvicorn.protocols.http.httptools_impl",
     "uvloop",
     "tidings.client.api.authoring",
@@ -82,16 +82,7 @@ def preload() -> None:
 
 def _make_an_application() -> None:
     # The framework imports many of its modules only when the first application is created.
-    auth, service = import_module("tidings.kit.auth"), import_module("tidings.kit.http.service")
-    tokens = auth.ServiceTokens("preload", "")
-    service.build_app(
-        name="preload",
-        version="0",
-        routes=[],
-        authenticator=auth.Authenticator(tokens),
-        checks={},
-        provides=[],
-    )
+    _ = import_module("tidings.kit.http.service").HttpApi(name="preload", version="0", routes=[]).built
 
 
 class Zygote:

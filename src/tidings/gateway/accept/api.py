@@ -3,12 +3,11 @@
 from dataclasses import dataclass
 from typing import Annotated, Any
 
-from litestar import Request, Response, post
+from litestar import Request, Response
 from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.exceptions.http_exceptions import RequestEntityTooLarge
 from litestar.params import HeaderParameter, JSONBody, QueryParameter, SkipValidation
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.explaining import DryRun
 from tidings.contracts.notifications import Accepted, NewNotification
@@ -23,7 +22,8 @@ from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.json_bodies import read_as
-from tidings.kit.http.problems import refusals, render_problem
+from tidings.kit.http.problems import render_problem
+from tidings.kit.http.routes import Routes
 
 PATH = "/v1/notifications"
 SCOPE = "notifications:write"
@@ -79,21 +79,18 @@ class Sending:
     dry_runs: DryRuns
 
 
-@post(
-    PATH,
-    guards=[requires(SCOPE)],
+routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
+
+
+@routes.post(
     status_code=202,
-    tags=["notifications"],
     summary="Send a notification",
-    responses={
-        200: DRY_RUN_ANSWER,
-        202: examples.ACCEPTED_ANSWER,
-        **refusals({403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 503: AWAY}),
-    },
+    responses={200: DRY_RUN_ANSWER, 202: examples.ACCEPTED_ANSWER},
     operation_class=example_of(requests=examples.REQUESTS),
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: explain_size},
     opt={COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 503: AWAY},
 )
 async def send_notification(
     data: SkipValidation[JSONBody[NewNotification]],
@@ -127,6 +124,3 @@ def accepted_headers(accepted: Accepted, *, replayed: bool) -> dict[str, str]:
     if replayed:
         headers["idempotent-replayed"] = "true"
     return headers
-
-
-ROUTES: list[ControllerRouterHandler] = [send_notification]

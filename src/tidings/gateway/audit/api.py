@@ -7,10 +7,8 @@ from typing import Annotated, Literal, get_args
 from uuid import UUID
 
 import msgspec
-from litestar import get
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.gateway.credentials.sessions.people import PeopleStore
@@ -31,7 +29,7 @@ from tidings.kit.auth import requires
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
 LoggingService = Literal["gateway", "users", "templates", "inbox"]
 Log = Literal[LoggingService, "all"]
@@ -111,19 +109,17 @@ Partial = Annotated[
 ]
 
 
-@get(
-    "/v1/audit-log",
-    guards=[requires("audit-log:read")],
-    tags=["audit log"],
+routes = Routes("/v1/audit-log", guards=[requires("audit-log:read")], tags=["audit log"])
+
+
+@routes.get(
     summary="List changes, newest first",
     operation_class=example_of(answer=EXAMPLE),
-    responses=refusals(
-        REFUSALS
-        | {
-            503: "`database_unavailable`, or `users_unavailable`, `templates_unavailable` or "
-            "`inbox_unavailable` for their logs, unless the list may be `partial`"
-        }
-    ),
+    errors={
+        **REFUSALS,
+        503: "`database_unavailable`, or `users_unavailable`, `templates_unavailable` or "
+        "`inbox_unavailable` for their logs, unless the list may be `partial`",
+    },
 )
 async def list_audit_entries(
     *,
@@ -159,6 +155,3 @@ def _ids_in(page: AuditEntries) -> set[UUID]:
         with suppress(ValueError):
             found.add(UUID(text))
     return found
-
-
-ROUTES: list[ControllerRouterHandler] = [list_audit_entries]

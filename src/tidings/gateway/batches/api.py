@@ -3,12 +3,11 @@
 from dataclasses import dataclass
 from typing import Annotated, Any
 
-from litestar import Request, Response, post
+from litestar import Request, Response
 from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.exceptions.http_exceptions import RequestEntityTooLarge
 from litestar.params import HeaderParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
 from tidings.gateway.accept.acceptance import Acceptance
@@ -21,7 +20,8 @@ from tidings.gateway.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
 from tidings.gateway.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
-from tidings.kit.http.problems import refusals, render_problem
+from tidings.kit.http.problems import render_problem
+from tidings.kit.http.routes import Routes
 
 BatchKey = Annotated[
     str | None,
@@ -53,28 +53,23 @@ class BatchSending:
     dry_batches: DryBatches
 
 
-@post(
-    "/v1/notifications/batch",
-    guards=[requires("notifications:write")],
+routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write")], tags=["notifications"])
+
+
+@routes.post(
     status_code=202,
-    tags=["notifications"],
     summary="Send up to 1,000 notifications",
-    responses={
-        200: examples.DRY_BATCH_ANSWER,
-        202: examples.BATCH_ANSWER,
-        **refusals(
-            {
-                413: "`body_too_large`: Split the batch, and give large files by `url`",
-                422: "`invalid_request`: The batch as a whole cannot be read. With `all_or_nothing`, also "
-                "the errors of a notification",
-                403: "`missing_scope`, and with `all_or_nothing` also `sender_not_allowed`",
-                503: "`database_unavailable`: Send the batch again with the same keys",
-            }
-        ),
-    },
+    responses={200: examples.DRY_BATCH_ANSWER, 202: examples.BATCH_ANSWER},
     request_max_body_size=MAX_BODY_BYTES,
     exception_handlers={RequestEntityTooLarge: explain_size},
     opt={COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    errors={
+        413: "`body_too_large`: Split the batch, and give large files by `url`",
+        422: "`invalid_request`: The batch as a whole cannot be read. With `all_or_nothing`, also "
+        "the errors of a notification",
+        403: "`missing_scope`, and with `all_or_nothing` also `sender_not_allowed`",
+        503: "`database_unavailable`: Send the batch again with the same keys",
+    },
 )
 async def send_batch(
     data: Annotated[NewBatch, examples.BATCH_BODY],
@@ -102,6 +97,3 @@ async def send_batch(
     return Response(
         await accept(batches.acceptance, data, key, request.user, usage, size=size), status_code=202
     )
-
-
-BATCH_ROUTES: list[ControllerRouterHandler] = [send_batch]

@@ -4,13 +4,11 @@ from http import HTTPStatus
 from typing import Annotated
 
 import msgspec
-from litestar import Request, Response, delete, get, post
-from litestar.datastructures import State
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
 from litestar.params import FromPath, HeaderParameter, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.broadcasts import (
     Broadcast,
@@ -38,19 +36,14 @@ from tidings.gateway.explain.outages import OutageFinder
 from tidings.gateway.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
 from tidings.gateway.limits.middleware import usage_of
 from tidings.gateway.providers.client import ProviderReader
-from tidings.kit.auth import Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 
-READ = [requires("notifications:read")]
-WRITE = [requires("notifications:write")]
-TAGS = ["broadcasts"]
 BROADCAST = Resource("broadcast", code="unknown_broadcast")
-PATH = "/v1/broadcasts"
-ONE = PATH + "/{broadcast_id:str}"
 UNKNOWN = "`unknown_broadcast`: The broadcast does not exist or belongs to another API key"
 ENDED = "`broadcast_ended`"
 DOWN = "`database_unavailable`"
@@ -65,10 +58,7 @@ INVALID = (
 )
 TOO_LARGE = "`body_too_large`: Put the text into a template, which is stored only once"
 
-Caller = Request[Principal, None, State]
-Keeping = NamedDependency[BroadcastStore]
-Planning = NamedDependency[BroadcastPlanner]
-Working = NamedDependency[BroadcastWorkers]
+Store = NamedDependency[BroadcastStore]
 Outages = NamedDependency[OutageFinder]
 Key = Annotated[
     str | None,
@@ -89,10 +79,17 @@ Because = Annotated[
 ]
 
 
-@post(
-    PATH,
-    guards=WRITE,
-    tags=TAGS,
+routes = Routes(
+    "/v1/broadcasts",
+    guards=[requires("notifications:read")],
+    write_guards=[requires("notifications:write")],
+    tags=["broadcasts"],
+    not_found=UNKNOWN,
+    errors={503: DOWN},
+)
+
+
+@routes.post(
     status_code=202,
     summary="Send a broadcast",
     operation_class=example_of(request=examples.NEW),
@@ -107,17 +104,17 @@ Because = Annotated[
             description="The broadcast is committed",
             examples=[Example(value=examples.BROADCAST)],
         ),
-        **refusals({403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: AWAY}),
     },
     opt={HAS_KEYS_OF_ITS_OWN: True},
+    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: AWAY},
 )
 async def send_broadcast(
     *,
     data: JSONBody[NewBroadcast],
-    request: Caller,
-    broadcasts: Keeping,
-    broadcast_planner: Planning,
-    broadcast_workers: Working,
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
+    broadcast_workers: NamedDependency[BroadcastWorkers],
     provider_reader: NamedDependency[ProviderReader],
     idempotency_key: Key = None,
 ) -> Response[Broadcast | BroadcastPlan]:
@@ -148,26 +145,22 @@ async def send_broadcast(
     return _accepted(earlier.broadcast, request.user, replayed=True)
 
 
-@post(
-    PATH + "/test",
-    guards=WRITE,
-    tags=TAGS,
+@routes.post(
+    "/test",
     status_code=202,
     summary="Send a broadcast to yourself first",
     operation_class=example_of(request=examples.NEW_TEST, answer=examples.TESTED),
-    responses=refusals(
-        {
-            403: SENDER_NOT_ALLOWED,
-            413: TOO_LARGE,
-            422: f"{CONTENT} or `unknown_user`: `errors` lists each invalid field",
-            503: AWAY,
-        }
-    ),
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        413: TOO_LARGE,
+        422: f"{CONTENT} or `unknown_user`: `errors` lists each invalid field",
+        503: AWAY,
+    },
 )
 async def test_broadcast(
     data: JSONBody[NewBroadcastTest],
-    request: Caller,
-    broadcast_planner: Planning,
+    request: AuthenticatedRequest,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
     acceptance: NamedDependency[Acceptance],
 ) -> Accepted:
     """Sends the notification of a broadcast to one recipient, immediately."""
@@ -176,18 +169,15 @@ async def test_broadcast(
     return msgspec.structs.replace(accepted, warnings=warnings)
 
 
-@get(
-    PATH,
-    guards=READ,
-    tags=TAGS,
+@routes.get(
     summary="List broadcasts, newest first",
     operation_class=example_of(answer=examples.BROADCASTS),
-    responses=refusals({400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`", 503: DOWN}),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_broadcasts(
     *,
-    request: Caller,
-    broadcasts: Keeping,
+    request: AuthenticatedRequest,
+    broadcasts: Store,
     outage_finder: Outages,
     status: InState = None,
     cursor: Cursor = None,
@@ -201,19 +191,14 @@ async def list_broadcasts(
     return Broadcasts(broadcasts=await with_outages(page, outage_finder), next_cursor=next_cursor)
 
 
-@get(
-    ONE,
-    guards=READ,
-    tags=TAGS,
-    summary="Read a broadcast",
-    operation_class=example_of(answer=examples.BROADCAST),
-    responses=refusals({404: UNKNOWN, 503: DOWN}),
+@routes.get(
+    "/{broadcast_id:str}", summary="Read a broadcast", operation_class=example_of(answer=examples.BROADCAST)
 )
 async def read_broadcast(
     broadcast_id: FromPath[str],
-    request: Caller,
-    broadcasts: Keeping,
-    broadcast_planner: Planning,
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
     outage_finder: Outages,
 ) -> Broadcast:
     """Returns a broadcast with its progress: the number of recipients by outcome."""
@@ -221,21 +206,17 @@ async def read_broadcast(
     return await with_newer_template(found, broadcast_planner.templates)
 
 
-@get(
-    ONE + "/recipients",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{broadcast_id:str}/recipients",
     summary="List the recipients of a broadcast",
     operation_class=example_of(answer=examples.RECIPIENTS),
-    responses=refusals(
-        {400: "`malformed_request` or `bad_cursor`", 404: UNKNOWN, 422: "`invalid_request`", 503: DOWN}
-    ),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_broadcast_recipients(
     *,
     broadcast_id: FromPath[str],
-    request: Caller,
-    broadcasts: Keeping,
+    request: AuthenticatedRequest,
+    broadcasts: Store,
     broadcast_recipients: NamedDependency[RecipientStore],
     outcome: Outcome = None,
     reason: Because = None,
@@ -256,17 +237,18 @@ async def list_broadcast_recipients(
     return BroadcastRecipients(recipients=page, next_cursor=next_cursor)
 
 
-@post(
-    ONE + "/pause",
+@routes.post(
+    "/{broadcast_id:str}/pause",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=TAGS,
     summary="Pause a broadcast",
     operation_class=example_of(answer=examples.BROADCAST),
-    responses=refusals({404: UNKNOWN, 409: ENDED, 503: DOWN}),
+    errors={409: ENDED},
 )
 async def pause_broadcast(
-    broadcast_id: FromPath[str], request: Caller, broadcasts: Keeping, broadcast_workers: Working
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_workers: NamedDependency[BroadcastWorkers],
 ) -> Broadcast:
     """Stops sending within a few seconds, until you resume the broadcast. Pausing it twice is not an error.
 
@@ -278,21 +260,19 @@ async def pause_broadcast(
     return await _going_on(broadcasts, broadcast_id, request.user)
 
 
-@post(
-    ONE + "/resume",
+@routes.post(
+    "/{broadcast_id:str}/resume",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=TAGS,
     summary="Resume a broadcast",
     operation_class=example_of(answer=examples.BROADCAST),
-    responses=refusals({403: SENDER_NOT_ALLOWED, 404: UNKNOWN, 409: ENDED, 503: AWAY}),
+    errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 503: AWAY},
 )
 async def resume_broadcast(
     broadcast_id: FromPath[str],
-    request: Caller,
-    broadcasts: Keeping,
-    broadcast_planner: Planning,
-    broadcast_workers: Working,
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
+    broadcast_workers: NamedDependency[BroadcastWorkers],
 ) -> Broadcast:
     """Continues with the recipients who have not got the notification yet."""
     found = await _found(broadcasts, broadcast_id, request.user)
@@ -303,17 +283,18 @@ async def resume_broadcast(
     return await _going_on(broadcasts, broadcast_id, request.user)
 
 
-@delete(
-    ONE,
+@routes.delete(
+    "/{broadcast_id:str}",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=TAGS,
     summary="Stop a broadcast",
     operation_class=example_of(answer=examples.STOPPED),
-    responses=refusals({404: UNKNOWN, 409: "`broadcast_ended`: It has already finished", 503: DOWN}),
+    errors={409: "`broadcast_ended`: It has already finished"},
 )
 async def stop_broadcast(
-    broadcast_id: FromPath[str], request: Caller, broadcasts: Keeping, broadcast_workers: Working
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_workers: NamedDependency[BroadcastWorkers],
 ) -> Broadcast:
     """Stops a broadcast permanently, and cancels waiting notifications. Stopping it twice is not an error."""
     found = await _found(broadcasts, broadcast_id, request.user)
@@ -323,18 +304,6 @@ async def stop_broadcast(
     if found.status is BroadcastStatus.FINISHED:
         raise Conflict(f"The broadcast {broadcast_id} has already finished", code="broadcast_ended")
     return _shown(found, request.user)
-
-
-BROADCAST_ROUTES: list[ControllerRouterHandler] = [
-    send_broadcast,
-    test_broadcast,
-    list_broadcasts,
-    read_broadcast,
-    list_broadcast_recipients,
-    pause_broadcast,
-    resume_broadcast,
-    stop_broadcast,
-]
 
 
 def _check_repeated(earlier: StoredBroadcast, data: NewBroadcast, key: str) -> None:
@@ -349,7 +318,7 @@ def _check_repeated(earlier: StoredBroadcast, data: NewBroadcast, key: str) -> N
 def _accepted(
     broadcast: Broadcast, caller: Principal, *, replayed: bool = False
 ) -> Response[Broadcast | BroadcastPlan]:
-    headers = {"Location": f"{PATH}/{broadcast.id}"}
+    headers = {"Location": f"{routes.path}/{broadcast.id}"}
     if replayed:
         headers["Idempotent-Replayed"] = "true"
     return Response(_shown(broadcast, caller), status_code=202, headers=headers)

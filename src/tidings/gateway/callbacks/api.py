@@ -3,12 +3,10 @@
 from http import HTTPStatus
 
 import msgspec
-from litestar import Request, Response, delete, get, patch, post, put
-from litestar.datastructures import State
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.callbacks import (
     CallbackEndpoint,
@@ -22,40 +20,36 @@ from tidings.contracts.callbacks import (
 )
 from tidings.gateway.callbacks import examples
 from tidings.gateway.callbacks.app import Callbacks
-from tidings.gateway.callbacks.delivery_api import DELIVERY_ROUTES
 from tidings.gateway.callbacks.rules import ENDPOINT, check_address, found_for, owner_of
 from tidings.gateway.callbacks.signing import new_secret
 from tidings.gateway.callbacks.store import MOST_ENDPOINTS
 from tidings.gateway.credentials.reach import owner_for
-from tidings.kit.auth import Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
-READ = [requires("callbacks:read")]
-WRITE = [requires("callbacks:write")]
-TAGS = ["callbacks"]
 UNKNOWN = "`unknown_callback_endpoint`: The endpoint does not exist or belongs to another API key"
 INVALID = "`invalid_request` or `forbidden_address`: `errors` lists each invalid field"
-PATH = "/v1/callback-endpoints"
-ONE = PATH + "/{endpoint_id:str}"
-
-Using = NamedDependency[Callbacks]
-Asking = Request[Principal, None, State]
 
 
-@post(
-    PATH,
-    guards=WRITE,
-    tags=TAGS,
+routes = Routes(
+    "/v1/callback-endpoints",
+    guards=[requires("callbacks:read")],
+    write_guards=[requires("callbacks:write")],
+    tags=["callbacks"],
+)
+
+
+@routes.post(
     summary="Add a callback endpoint",
     operation_class=example_of(request=examples.NEW, answer=examples.WITH_SECRET),
-    responses=refusals({409: "`too_many_callback_endpoints`", 422: INVALID}),
+    errors={409: "`too_many_callback_endpoints`", 422: INVALID},
 )
 async def add_callback_endpoint(
-    data: JSONBody[NewCallbackEndpoint], request: Asking, callbacks: Using
+    data: JSONBody[NewCallbackEndpoint], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> Response[CallbackEndpointWithSecret]:
     """Sends events about your API key's notifications to a URL. Only this response has the secret."""
     check_address(data.url, callbacks.policy.hosts)
@@ -67,22 +61,21 @@ async def add_callback_endpoint(
     if added is None:
         raise _too_many()
     await callbacks.subscriptions.try_refresh()
-    return Response(_with_secret(added, secret), headers={"Location": f"{PATH}/{added.id}"})
+    return Response(_with_secret(added, secret), headers={"Location": f"{routes.path}/{added.id}"})
 
 
-@put(
-    PATH + "/named/{name:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.put(
+    "/named/{name:str}",
     summary="Add or change a named endpoint",
     operation_class=example_of(request=examples.NAMED, answer=examples.PUT),
-    responses={
-        201: ResponseSpec(PutCallbackEndpoint, description="The endpoint was created"),
-        **refusals({409: "`too_many_callback_endpoints`", 422: INVALID}),
-    },
+    responses={201: ResponseSpec(PutCallbackEndpoint, description="The endpoint was created")},
+    errors={409: "`too_many_callback_endpoints`", 422: INVALID},
 )
 async def put_callback_endpoint(
-    name: EndpointName, data: JSONBody[NamedCallbackEndpoint], request: Asking, callbacks: Using
+    name: EndpointName,
+    data: JSONBody[NamedCallbackEndpoint],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
 ) -> Response[PutCallbackEndpoint]:
     """Call this whenever your application starts: however many processes do, there is only one endpoint."""
     check_address(data.url, callbacks.policy.hosts)
@@ -93,20 +86,20 @@ async def put_callback_endpoint(
     endpoint, is_new = found
     await callbacks.subscriptions.try_refresh()
     callbacks.dispatcher.wake()
-    headers = {"Location": f"{PATH}/{endpoint.id}"}
+    headers = {"Location": f"{routes.path}/{endpoint.id}"}
     return Response(endpoint, status_code=HTTPStatus.CREATED if is_new else HTTPStatus.OK, headers=headers)
 
 
-@get(
-    PATH,
-    guards=READ,
-    tags=TAGS,
+@routes.get(
     summary="List endpoints, newest first",
     operation_class=example_of(answer=examples.ENDPOINTS),
-    responses=refusals({400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"}),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_callback_endpoints(
-    request: Asking, callbacks: Using, cursor: Cursor = None, limit: PageSize = 50
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
+    cursor: Cursor = None,
+    limit: PageSize = 50,
 ) -> CallbackEndpoints:
     """Lists your API key's endpoints and their health. The scope `*` lists all endpoints."""
     found = await callbacks.endpoints.page(
@@ -116,31 +109,30 @@ async def list_callback_endpoints(
     return CallbackEndpoints(endpoints=page, next_cursor=next_cursor)
 
 
-@get(
-    ONE,
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{endpoint_id:str}",
     summary="Read an endpoint",
     operation_class=example_of(answer=examples.ENDPOINT),
-    responses=refusals({404: UNKNOWN}),
+    errors={404: UNKNOWN},
 )
 async def read_callback_endpoint(
-    endpoint_id: FromPath[str], request: Asking, callbacks: Using
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpoint:
     """Returns an endpoint without its secret."""
     return await found_for(request.user, callbacks.endpoints, endpoint_id)
 
 
-@patch(
-    ONE,
-    guards=WRITE,
-    tags=TAGS,
+@routes.patch(
+    "/{endpoint_id:str}",
     summary="Change an endpoint",
     operation_class=example_of(request=examples.PATCH, answer=examples.ENDPOINT),
-    responses=refusals({404: UNKNOWN, 422: INVALID}),
+    errors={404: UNKNOWN, 422: INVALID},
 )
 async def change_callback_endpoint(
-    endpoint_id: FromPath[str], data: JSONBody[CallbackEndpointPatch], request: Asking, callbacks: Using
+    endpoint_id: FromPath[str],
+    data: JSONBody[CallbackEndpointPatch],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
 ) -> CallbackEndpoint:
     """Fields that you leave out do not change. Events for a disabled endpoint are kept as `missed`."""
     if isinstance(data.url, str):
@@ -148,34 +140,30 @@ async def change_callback_endpoint(
     return await _changed(endpoint_id, data, request.user, callbacks)
 
 
-@post(
-    ONE + "/resume",
+@routes.post(
+    "/{endpoint_id:str}/resume",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=TAGS,
     summary="Resume an endpoint",
     operation_class=example_of(answer=examples.ENDPOINT),
-    responses=refusals({404: UNKNOWN}),
+    errors={404: UNKNOWN},
 )
 async def resume_callback_endpoint(
-    endpoint_id: FromPath[str], request: Asking, callbacks: Using
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpoint:
     """Sends new events to a suspended or disabled endpoint again. `recover` also sends missed events."""
     resumed = CallbackEndpointPatch(enabled=True)
     return await _changed(endpoint_id, resumed, request.user, callbacks, action="callback_endpoint.resumed")
 
 
-@post(
-    ONE + "/rotate-secret",
+@routes.post(
+    "/{endpoint_id:str}/rotate-secret",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=TAGS,
     summary="Replace an endpoint's secret",
     operation_class=example_of(answer=examples.WITH_SECRET),
-    responses=refusals({404: UNKNOWN}),
+    errors={404: UNKNOWN},
 )
 async def rotate_callback_secret(
-    endpoint_id: FromPath[str], request: Asking, callbacks: Using
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpointWithSecret:
     """Only this response contains the new secret. For 24 hours, both secrets sign callbacks."""
     secret = new_secret()
@@ -189,8 +177,10 @@ async def rotate_callback_secret(
     return _with_secret(ENDPOINT.found(rotated, endpoint_id), secret)
 
 
-@delete(ONE, guards=WRITE, tags=TAGS, summary="Delete an endpoint", responses=refusals({404: UNKNOWN}))
-async def remove_callback_endpoint(endpoint_id: FromPath[str], request: Asking, callbacks: Using) -> None:
+@routes.delete("/{endpoint_id:str}", summary="Delete an endpoint", errors={404: UNKNOWN})
+async def remove_callback_endpoint(
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+) -> None:
     """Stops all callbacks to the endpoint, including those that are waiting."""
     removed = await callbacks.endpoints.remove(
         ENDPOINT.id_of(endpoint_id), owner_for(request.user), actor=request.user.owner
@@ -198,19 +188,6 @@ async def remove_callback_endpoint(endpoint_id: FromPath[str], request: Asking, 
     if not removed:
         raise ENDPOINT.missing(endpoint_id)
     await callbacks.subscriptions.try_refresh()
-
-
-CALLBACK_ROUTES: list[ControllerRouterHandler] = [
-    add_callback_endpoint,
-    put_callback_endpoint,
-    list_callback_endpoints,
-    read_callback_endpoint,
-    change_callback_endpoint,
-    resume_callback_endpoint,
-    rotate_callback_secret,
-    remove_callback_endpoint,
-    *DELIVERY_ROUTES,
-]
 
 
 async def _changed(

@@ -4,11 +4,8 @@ from datetime import datetime
 from http import HTTPStatus
 from typing import Annotated
 
-from litestar import Request, get, post
-from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.callbacks import (
     CallbackBacklog,
@@ -28,23 +25,18 @@ from tidings.gateway.callbacks import examples
 from tidings.gateway.callbacks.app import Callbacks
 from tidings.gateway.callbacks.outbox import endpoint_body
 from tidings.gateway.callbacks.rules import DELIVERY, ENDPOINT, found_for
-from tidings.kit.auth import Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.datetimes import storable_time
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
-TAGS = ["callbacks"]
 UNKNOWN = "`unknown_callback_endpoint`: The endpoint does not exist or belongs to another API key"
 UNKNOWN_DELIVERY = "`unknown_callback_endpoint` or `unknown_callback_delivery`"
-ONE = "/v1/callback-endpoints/{endpoint_id:str}"
-ONE_DELIVERY = ONE + "/deliveries/{delivery_id:str}"
 MOST_RECOVERED = 5_000
 
-Using = NamedDependency[Callbacks]
-Asking = Request[Principal, None, State]
 Status = Annotated[DeliveryStatus | None, QueryParameter(description="Only deliveries in this state")]
 
 Since = Annotated[
@@ -52,19 +44,26 @@ Since = Annotated[
 ]
 
 
-@get(
-    ONE + "/deliveries",
+routes = Routes(
+    "/v1/callback-endpoints/{endpoint_id:str}",
     guards=[requires("callbacks:read")],
-    tags=TAGS,
+    write_guards=[requires("callbacks:write")],
+    tags=["callbacks"],
+    not_found=UNKNOWN,
+)
+
+
+@routes.get(
+    "/deliveries",
     summary="List deliveries to an endpoint, newest first",
     operation_class=example_of(answer=examples.DELIVERIES),
-    responses=refusals({400: "`malformed_request` or `bad_cursor`", 404: UNKNOWN, 422: "`invalid_request`"}),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_callback_deliveries(
     *,
     endpoint_id: FromPath[str],
-    request: Asking,
-    callbacks: Using,
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
     status: Status = None,
     cursor: Cursor = None,
     limit: PageSize = 50,
@@ -78,16 +77,17 @@ async def list_callback_deliveries(
     return CallbackDeliveries(deliveries=page, next_cursor=next_cursor)
 
 
-@get(
-    ONE_DELIVERY,
-    guards=[requires("callbacks:read")],
-    tags=TAGS,
+@routes.get(
+    "/deliveries/{delivery_id:str}",
     summary="Read a delivery",
     operation_class=example_of(answer=examples.DELIVERY_DETAIL),
-    responses=refusals({404: UNKNOWN_DELIVERY}),
+    errors={404: UNKNOWN_DELIVERY},
 )
 async def read_callback_delivery(
-    endpoint_id: FromPath[str], delivery_id: FromPath[str], request: Asking, callbacks: Using
+    endpoint_id: FromPath[str],
+    delivery_id: FromPath[str],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
 ) -> CallbackDeliveryDetail:
     """Returns one event, the body that is sent, and the endpoint's responses."""
     endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
@@ -95,17 +95,18 @@ async def read_callback_delivery(
     return DELIVERY.found(found, delivery_id)
 
 
-@post(
-    ONE_DELIVERY + "/resend",
+@routes.post(
+    "/deliveries/{delivery_id:str}/resend",
     status_code=HTTPStatus.OK,
-    guards=[requires("callbacks:write")],
-    tags=TAGS,
     summary="Send one event again",
     operation_class=example_of(answer=examples.RESENT),
-    responses=refusals({404: UNKNOWN_DELIVERY, 409: "`callback_endpoint_stopped`"}),
+    errors={404: UNKNOWN_DELIVERY, 409: "`callback_endpoint_stopped`"},
 )
 async def resend_callback_delivery(
-    endpoint_id: FromPath[str], delivery_id: FromPath[str], request: Asking, callbacks: Using
+    endpoint_id: FromPath[str],
+    delivery_id: FromPath[str],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
 ) -> CallbackDelivery:
     """Sends the event now, whatever its state. Its `webhook-id` stays the same, and its attempts restart."""
     endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
@@ -117,16 +118,18 @@ async def resend_callback_delivery(
     return DELIVERY.found(resent, delivery_id)
 
 
-@get(
-    ONE + "/backlog",
-    guards=[requires("callbacks:read")],
-    tags=TAGS,
+@routes.get(
+    "/backlog",
     summary="Count undelivered events",
     operation_class=example_of(answer=examples.BACKLOG),
-    responses=refusals({404: UNKNOWN, 422: "`invalid_request` or `naive_time`"}),
+    errors={422: "`invalid_request` or `naive_time`"},
 )
 async def count_callback_backlog(
-    *, endpoint_id: FromPath[str], request: Asking, callbacks: Using, since: Since = None
+    *,
+    endpoint_id: FromPath[str],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
+    since: Since = None,
 ) -> CallbackBacklog:
     """Counts the events that `recover` with the same `since` would send, and those still waiting."""
     since = storable_time("since", since) if since else None
@@ -134,16 +137,15 @@ async def count_callback_backlog(
     return await callbacks.deliveries.backlog(endpoint.id, since, most=MOST_RECOVERED)
 
 
-@post(
-    ONE + "/test",
+@routes.post(
+    "/test",
     status_code=HTTPStatus.OK,
-    guards=[requires("callbacks:write")],
-    tags=TAGS,
     summary="Send a test event",
     operation_class=example_of(answer=examples.TESTED),
-    responses=refusals({404: UNKNOWN}),
 )
-async def post_test_callback(endpoint_id: FromPath[str], request: Asking, callbacks: Using) -> CallbackTest:
+async def post_test_callback(
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+) -> CallbackTest:
     """Sends a signed `callback_endpoint.test` once, and returns the endpoint's response."""
     endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
     url, keys = ENDPOINT.found(await callbacks.endpoints.keys(endpoint.id), endpoint_id)
@@ -153,19 +155,18 @@ async def post_test_callback(endpoint_id: FromPath[str], request: Asking, callba
     return CallbackTest(taken=posted.taken, event_id=event_id, attempt=posted.attempt)
 
 
-@post(
-    ONE + "/recover",
+@routes.post(
+    "/recover",
     status_code=HTTPStatus.OK,
-    guards=[requires("callbacks:write")],
-    tags=TAGS,
     summary="Send failed and missed events again",
     operation_class=example_of(request=examples.SINCE, answer=examples.RECOVERED),
-    responses=refusals(
-        {404: UNKNOWN, 409: "`callback_endpoint_stopped`", 422: "`invalid_request` or `naive_time`"}
-    ),
+    errors={409: "`callback_endpoint_stopped`", 422: "`invalid_request` or `naive_time`"},
 )
 async def recover_callback_endpoint(
-    endpoint_id: FromPath[str], data: JSONBody[Recovery], request: Asking, callbacks: Using
+    endpoint_id: FromPath[str],
+    data: JSONBody[Recovery],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
 ) -> Recovered:
     """Sends up to 5,000 events from `since` on, with the same ids. Their attempts restart.
 
@@ -187,13 +188,3 @@ def _check_active(endpoint: CallbackEndpoint) -> None:
             f"The endpoint is {endpoint.status}. Call POST /v1/callback-endpoints/{endpoint.id}/resume first",
             code="callback_endpoint_stopped",
         )
-
-
-DELIVERY_ROUTES: list[ControllerRouterHandler] = [
-    list_callback_deliveries,
-    read_callback_delivery,
-    resend_callback_delivery,
-    count_callback_backlog,
-    post_test_callback,
-    recover_callback_endpoint,
-]

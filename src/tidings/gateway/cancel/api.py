@@ -1,11 +1,8 @@
 """The HTTP side of cancelling: one notification, or many."""
 
 import msgspec
-from litestar import Request, post
-from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.cancels import CancelAnswer, NewCancel, NewCancels
 from tidings.contracts.notifications import Notification, NotificationFilter
@@ -13,37 +10,33 @@ from tidings.gateway.cancel import examples
 from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.search.filters import between
 from tidings.gateway.search.store import NOTIFICATION, ReadingStore
-from tidings.kit.auth import Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
-Cancelling = NamedDependency[Canceller]
-Caller = Request[Principal, None, State]
 _WAYS = ("group_id", "schedule_id", "request_ids", "filter")
 
 
-@post(
-    "/v1/notifications/{notification_id:str}/cancel",
-    guards=[requires("notifications:write")],
+routes = Routes("/v1/notifications", guards=[requires("notifications:write")], tags=["notifications"])
+
+
+@routes.post(
+    "/{notification_id:str}/cancel",
     status_code=200,
-    tags=["notifications"],
     summary="Cancel a notification",
     operation_class=example_of(request=examples.NEW_CANCEL, answer=examples.CANCELLED),
-    responses=refusals(
-        {
-            404: "`unknown_notification`",
-            409: "`already_sending` or `already_settled`: `detail` names the notification's state",
-            422: "`invalid_request`: `errors` lists each invalid field",
-            503: "`database_unavailable` or `cache_unavailable`: The notification may still be sent. Try "
-            "again",
-        }
-    ),
+    errors={
+        404: "`unknown_notification`",
+        409: "`already_sending` or `already_settled`: `detail` names the notification's state",
+        422: "`invalid_request`: `errors` lists each invalid field",
+        503: "`database_unavailable` or `cache_unavailable`: The notification may still be sent. Try again",
+    },
 )
 async def cancel_notification(
     notification_id: FromPath[str],
-    request: Caller,
-    canceller: Cancelling,
+    request: AuthenticatedRequest,
+    canceller: NamedDependency[Canceller],
     reading: NamedDependency[ReadingStore],
     data: JSONBody[NewCancel | None] = None,
 ) -> Notification:
@@ -58,22 +51,18 @@ async def cancel_notification(
     return NOTIFICATION.found(await reading.notification(known_id), notification_id)
 
 
-@post(
-    "/v1/notifications/cancel",
-    guards=[requires("notifications:write")],
+@routes.post(
+    "/cancel",
     status_code=200,
-    tags=["notifications"],
     summary="Cancel up to 1,000 notifications",
     operation_class=example_of(request=examples.NEW_CANCELS, answer=examples.ANSWER),
-    responses=refusals(
-        {
-            422: "`invalid_request`, `naive_time` or `filter_required`: `errors` lists each invalid field",
-            503: "`database_unavailable`: The notifications may still be sent. Try again",
-        }
-    ),
+    errors={
+        422: "`invalid_request`, `naive_time` or `filter_required`: `errors` lists each invalid field",
+        503: "`database_unavailable`: The notifications may still be sent. Try again",
+    },
 )
 async def cancel_notifications(
-    data: JSONBody[NewCancels], request: Caller, canceller: Cancelling
+    data: JSONBody[NewCancels], request: AuthenticatedRequest, canceller: NamedDependency[Canceller]
 ) -> CancelAnswer:
     """Cancels the notifications of a group, a schedule, `request_ids` or a `filter`, each separately.
 
@@ -99,6 +88,3 @@ def _checked(wanted: NotificationFilter, caller: Principal) -> NotificationFilte
         raise Unprocessable(message, code="filter_required")
     since, until = between(wanted.since, wanted.until)
     return msgspec.structs.replace(wanted, since=since, until=until)
-
-
-CANCEL_ROUTES: list[ControllerRouterHandler] = [cancel_notification, cancel_notifications]

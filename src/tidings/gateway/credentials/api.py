@@ -4,11 +4,9 @@ from datetime import UTC, datetime
 from typing import Annotated
 from uuid import UUID
 
-from litestar import Request, Response, delete, get, post
-from litestar.datastructures import State
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.keys import (
     ApiKey,
@@ -23,15 +21,12 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.credentials.management import KeyManagement, issued
 from tidings.gateway.credentials.store import KeyStore
 from tidings.gateway.credentials.verification import KeyOrSessionChecks
-from tidings.kit.auth import Principal, authenticated, only_services, requires
+from tidings.kit.auth import AuthenticatedRequest, authenticated, only_services, requires
 from tidings.kit.errors import NotFound
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
-READ = [requires("api-keys:read")]
-WRITE = [requires("api-keys:write")]
-TAGS = ["api keys"]
 SHOWN_ONCE = {"Cache-Control": "no-store"}
 INVALID = "`invalid_request`: `errors` lists each invalid field"
 UNKNOWN = "`unknown_api_key`: No API key has this id"
@@ -54,27 +49,31 @@ EXAMPLE = ApiKey(
 )
 ISSUED = issued(EXAMPLE, "tdg_live_Jx3k and 39 characters more")
 
-Caller = Request[Principal, None, State]
 Management = NamedDependency[KeyManagement]
 Force = Annotated[bool, QueryParameter(description="Revoke the key even if no other key can create keys")]
 
 
-@post(
+routes = Routes(
     "/v1/api-keys",
-    guards=WRITE,
-    tags=TAGS,
+    guards=[requires("api-keys:read")],
+    write_guards=[requires("api-keys:write")],
+    tags=["api keys"],
+    not_found=UNKNOWN,
+    errors={503: UNAVAILABLE},
+)
+
+
+@routes.post(
     summary="Create an API key",
     operation_class=example_of(request=NEW, answer=ISSUED),
-    responses=refusals(
-        {
-            403: f"{CANNOT_GRANT}. `sender_not_allowed`: The key cannot use the sender of `smtp_category`",
-            422: f"`unknown_sender`, `unknown_category`, or {INVALID}",
-            503: f"{UNAVAILABLE} or `users_unavailable`",
-        }
-    ),
+    errors={
+        403: f"{CANNOT_GRANT}. `sender_not_allowed`: The key cannot use the sender of `smtp_category`",
+        422: f"`unknown_sender`, `unknown_category`, or {INVALID}",
+        503: f"{UNAVAILABLE} or `users_unavailable`",
+    },
 )
 async def create_api_key(
-    data: JSONBody[NewApiKey], request: Caller, key_management: Management
+    data: JSONBody[NewApiKey], request: AuthenticatedRequest, key_management: Management
 ) -> Response[IssuedApiKey]:
     """Only this response contains the secret, because Tidings stores only its hash.
 
@@ -85,16 +84,16 @@ async def create_api_key(
     return Response(made, status_code=201, headers=headers)
 
 
-@get(
-    "/v1/api-keys",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
     summary="List API keys, newest first",
     operation_class=example_of(answer=ApiKeys(api_keys=[EXAMPLE])),
-    responses=refusals({400: "`malformed_request` or `bad_cursor`", 422: INVALID, 503: UNAVAILABLE}),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_api_keys(
-    request: Caller, key_store: NamedDependency[KeyStore], cursor: Cursor = None, limit: PageSize = 50
+    request: AuthenticatedRequest,
+    key_store: NamedDependency[KeyStore],
+    cursor: Cursor = None,
+    limit: PageSize = 50,
 ) -> ApiKeys:
     """Lists all keys without their secrets, even revoked and expired ones. A test key sees test keys only."""
     found = await key_store.page(before=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox)
@@ -102,52 +101,36 @@ async def list_api_keys(
     return ApiKeys(api_keys=page, next_cursor=next_cursor)
 
 
-@get(
-    "/v1/api-keys/current",
+@routes.get(
+    "/current",
     guards=[authenticated],
-    tags=TAGS,
     summary="Read your own API key",
     operation_class=example_of(answer=EXAMPLE),
-    responses=refusals({403: "`api_key_required`: You have signed in without an API key", 503: UNAVAILABLE}),
+    errors={403: "`api_key_required`: You have signed in without an API key"},
 )
-async def read_current_api_key(request: Caller, key_management: Management) -> ApiKey:
+async def read_current_api_key(request: AuthenticatedRequest, key_management: Management) -> ApiKey:
     """Returns the API key of the request without its secret, also for an access token or a session."""
     return await key_management.current(request.user)
 
 
-@get(
-    "/v1/api-keys/{key_id:uuid}",
-    guards=READ,
-    tags=TAGS,
-    summary="Read an API key",
-    operation_class=example_of(answer=EXAMPLE),
-    responses=refusals({404: UNKNOWN, 503: UNAVAILABLE}),
-)
-async def read_api_key(key_id: FromPath[UUID], request: Caller, key_management: Management) -> ApiKey:
+@routes.get("/{key_id:uuid}", summary="Read an API key", operation_class=example_of(answer=EXAMPLE))
+async def read_api_key(
+    key_id: FromPath[UUID], request: AuthenticatedRequest, key_management: Management
+) -> ApiKey:
     """Returns a key without its secret, even if it was revoked or has expired."""
     return await key_management.read(key_id, request.user)
 
 
-@post(
-    "/v1/api-keys/{key_id:uuid}/rotate",
-    guards=WRITE,
+@routes.post(
+    "/{key_id:uuid}/rotate",
     status_code=200,
-    tags=TAGS,
     summary="Replace an API key's secret",
     operation_class=example_of(request=KeyRotation(overlap_seconds=3_600), answer=ISSUED),
-    responses=refusals(
-        {
-            403: CANNOT_GRANT,
-            404: UNKNOWN,
-            409: "`ended_api_key`: The key was revoked or has expired",
-            422: INVALID,
-            503: UNAVAILABLE,
-        }
-    ),
+    errors={403: CANNOT_GRANT, 409: "`ended_api_key`: The key was revoked or has expired", 422: INVALID},
 )
 async def rotate_api_key(
     key_id: FromPath[UUID],
-    request: Caller,
+    request: AuthenticatedRequest,
     key_management: Management,
     data: JSONBody[KeyRotation | None] = None,
 ) -> Response[IssuedApiKey]:
@@ -157,23 +140,17 @@ async def rotate_api_key(
     )
 
 
-@delete(
-    "/v1/api-keys/{key_id:uuid}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.delete(
+    "/{key_id:uuid}",
     summary="Revoke an API key",
-    responses=refusals(
-        {
-            403: "`missing_scope` or `cannot_grant`: A test key cannot revoke a live key",
-            404: UNKNOWN,
-            409: "`last_api_key`: No other key can create keys",
-            422: INVALID,
-            503: UNAVAILABLE,
-        }
-    ),
+    errors={
+        403: "`missing_scope` or `cannot_grant`: A test key cannot revoke a live key",
+        409: "`last_api_key`: No other key can create keys",
+        422: INVALID,
+    },
 )
 async def revoke_api_key(
-    key_id: FromPath[UUID], request: Caller, key_management: Management, *, force: Force = False
+    key_id: FromPath[UUID], request: AuthenticatedRequest, key_management: Management, *, force: Force = False
 ) -> None:
     """The key stops working at gateways within 10 s, and at other services within 40 s.
 
@@ -182,12 +159,12 @@ async def revoke_api_key(
     await key_management.revoke(key_id, request.user, force=force)
 
 
-@post(
-    "/internal/api-keys/check",
-    guards=[requires("api-keys:check"), only_services],
-    status_code=200,
-    include_in_schema=False,
+internal_routes = Routes(
+    "/internal/api-keys/check", guards=[requires("api-keys:check"), only_services], include_in_schema=False
 )
+
+
+@internal_routes.post(status_code=200)
 async def check_key(
     data: JSONBody[KeyCheck], credential_checks: NamedDependency[KeyOrSessionChecks]
 ) -> KeyOwner:
@@ -201,14 +178,3 @@ async def check_key(
         sandbox=principal.sandbox,
         senders=list(principal.senders),
     )
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    create_api_key,
-    list_api_keys,
-    read_current_api_key,
-    read_api_key,
-    rotate_api_key,
-    revoke_api_key,
-    check_key,
-]

@@ -3,11 +3,9 @@
 from datetime import timedelta
 
 import jwt
-from litestar import Request, Response, get, post
-from litestar.datastructures import State
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
-from litestar.types import ControllerRouterHandler
 from msgspec import UNSET, UnsetType
 
 from tidings.contracts.keys import AccessToken, NewAccessToken, VerificationKey, VerificationKeys
@@ -17,10 +15,17 @@ from tidings.gateway.credentials.recipient_tokens import TokenRecipients, warnin
 from tidings.gateway.credentials.secrets import SECRET_CLAIM, SecretSeal, digest_of
 from tidings.gateway.credentials.signing_keys import SigningKeys
 from tidings.kit.access_tokens import ALGORITHM, AUDIENCE, ISSUER
-from tidings.kit.auth import ACCESS_TOKEN, Principal, authenticated, credential_in, requires
+from tidings.kit.auth import (
+    ACCESS_TOKEN,
+    AuthenticatedRequest,
+    Principal,
+    authenticated,
+    credential_in,
+    requires,
+)
 from tidings.kit.errors import Forbidden, invalid_field
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id, now
 
 
@@ -77,7 +82,6 @@ class TokenExchange:
         )
 
 
-TAGS = ["access tokens"]
 UNAVAILABLE = "`database_unavailable`"
 
 NEW = {
@@ -93,28 +97,27 @@ KEY = VerificationKey(
     kid="01990c3e-9b21-7c3e-8d75-3e2f1a4b5c6d", x="11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"
 )
 
-Caller = Request[Principal, None, State]
 Keys = NamedDependency[SigningKeys]
 
 
-@post(
+routes = Routes(guards=[authenticated], tags=["access tokens"])
+
+
+@routes.post(
     "/v1/tokens",
-    guards=[authenticated],
     status_code=200,
-    tags=TAGS,
     summary="Create an access token",
     operation_class=example_of(requests=NEW, answer=EXAMPLE),
-    responses=refusals(
-        {
-            403: "`api_key_required` or `cannot_grant`: A token cannot have more permissions than its API "
-            "key",
-            422: "`unknown_user`, or `invalid_request`: `errors` lists each invalid field",
-            503: "`database_unavailable` or `users_unavailable`",
-        }
-    ),
+    errors={
+        403: "`api_key_required` or `cannot_grant`: A token cannot have more permissions than its API key",
+        422: "`unknown_user`, or `invalid_request`: `errors` lists each invalid field",
+        503: "`database_unavailable` or `users_unavailable`",
+    },
 )
 async def issue_access_token(
-    data: JSONBody[NewAccessToken], request: Caller, token_exchange: NamedDependency[TokenExchange]
+    data: JSONBody[NewAccessToken],
+    request: AuthenticatedRequest,
+    token_exchange: NamedDependency[TokenExchange],
 ) -> Response[AccessToken]:
     """Exchanges an API key for a short-lived JWT (EdDSA), for places such as a browser.
 
@@ -124,22 +127,19 @@ async def issue_access_token(
     return Response(token, headers={"Cache-Control": "no-store"})
 
 
-@post(
+@routes.post(
     "/v1/tokens/rotate-keys",
     guards=[requires("api-keys:write")],
     status_code=200,
-    tags=TAGS,
     summary="Sign access tokens with a new key",
     operation_class=example_of(answer=KEY),
-    responses=refusals(
-        {
-            403: "`missing_scope` or `cannot_grant`: A test key cannot do this, because the tokens of live "
-            "keys are signed with the same key",
-            503: UNAVAILABLE,
-        }
-    ),
+    errors={
+        403: "`missing_scope` or `cannot_grant`: A test key cannot do this, because the tokens of live "
+        "keys are signed with the same key",
+        503: UNAVAILABLE,
+    },
 )
-async def rotate_signing_keys(request: Caller, signing_keys: Keys) -> VerificationKey:
+async def rotate_signing_keys(request: AuthenticatedRequest, signing_keys: Keys) -> VerificationKey:
     """Replaces the signing key, which also happens automatically every 30 days.
 
     Tokens that were signed earlier work until they expire. Other gateways use the new key within a minute.
@@ -151,20 +151,13 @@ async def rotate_signing_keys(request: Caller, signing_keys: Keys) -> Verificati
     return await signing_keys.rotate(request.user.owner)
 
 
-@get(
+@routes.get(
     "/.well-known/jwks.json",
-    tags=TAGS,
     summary="Read the public keys for access tokens",
     operation_class=example_of(answer=VerificationKeys(keys=[KEY])),
     security=[{}],
+    guards=[],
 )
 async def read_verification_keys(signing_keys: Keys) -> Response[VerificationKeys]:
     """Returns a JSON Web Key Set (RFC 7517). If a token names a key that is not in the set, read it again."""
     return Response(await signing_keys.published(), headers={"Cache-Control": "public, max-age=60"})
-
-
-TOKEN_ROUTES: list[ControllerRouterHandler] = [
-    issue_access_token,
-    rotate_signing_keys,
-    read_verification_keys,
-]

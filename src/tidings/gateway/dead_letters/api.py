@@ -2,11 +2,9 @@
 
 from typing import Annotated
 
-from litestar import Request, Response, delete, get, patch, post
-from litestar.datastructures import State
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 from msgspec import structs
 
 from tidings.contracts.dead_letters import (
@@ -28,15 +26,12 @@ from tidings.gateway.dead_letters.filters import BY_QUERY
 from tidings.gateway.dead_letters.reader import DeadLetterReader
 from tidings.gateway.dead_letters.replays.replayer import Replayer, ReplayTerms
 from tidings.gateway.dead_letters.store import DeadLetterStore
-from tidings.kit.auth import Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import Unprocessable
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
-READ = [requires("dead-letters:read")]
-WRITE = [requires("dead-letters:write")]
-TAGS = ["dead letters"]
 INVALID = "`invalid_request` or `naive_time`: `errors` lists each invalid field"
 UNKNOWN = "`unknown_dead_letter`"
 CHANGED = "`dead_letter_changed`"
@@ -48,25 +43,29 @@ UNDELIVERABLE = (
 )
 
 Letters = NamedDependency[DeadLetterStore]
-StatisticsQuery = NamedDependency[DeadLetterFilter]
-Caller = Request[Principal, None, State]
+Filter = NamedDependency[DeadLetterFilter]
 Everything = Annotated[bool, QueryParameter(description="Delete all dead letters if there is no filter")]
 
 
-@get(
+routes = Routes(
     "/v1/dead-letters",
-    guards=READ,
-    tags=TAGS,
+    guards=[requires("dead-letters:read")],
+    write_guards=[requires("dead-letters:write")],
+    tags=["dead letters"],
+    not_found=UNKNOWN,
+    errors={503: "`database_unavailable`"},
+)
+
+
+@routes.get(
     summary="List dead letters, newest first",
     dependencies=BY_QUERY,
     operation_class=example_of(answer=examples.LETTERS),
-    responses=refusals(
-        {400: "`malformed_request` or `bad_cursor`", 422: INVALID, 503: "`database_unavailable`"}
-    ),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_dead_letters(
-    wanted: StatisticsQuery,
-    request: Caller,
+    wanted: Filter,
+    request: AuthenticatedRequest,
     dead_letters: Letters,
     cursor: Cursor = None,
     limit: PageSize = 50,
@@ -79,58 +78,43 @@ async def list_dead_letters(
     return DeadLetters(dead_letters=page, next_cursor=next_cursor)
 
 
-@get(
-    "/v1/dead-letters/groups",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/groups",
     summary="Group dead letters by cause, largest groups first",
     dependencies=BY_QUERY,
     operation_class=example_of(answer=examples.GROUPS),
-    responses=refusals({422: INVALID, 503: "`database_unavailable`"}),
+    errors={422: INVALID},
 )
 async def group_dead_letters(
-    wanted: StatisticsQuery, request: Caller, dead_letters: Letters, limit: PageSize = 50
+    wanted: Filter, request: AuthenticatedRequest, dead_letters: Letters, limit: PageSize = 50
 ) -> DeadLetterGroups:
     """The dead letters of a group share the reason, provider, template and, apart from ids, the detail."""
     found = await dead_letters.groups(wanted, limit=limit + 1, only_tests=request.user.sandbox)
     return DeadLetterGroups(groups=found[:limit], more=len(found) > limit)
 
 
-@get(
-    "/v1/dead-letters/{letter_id:str}",
-    guards=READ,
-    tags=TAGS,
-    summary="Read a dead letter",
-    operation_class=example_of(answer=examples.DETAIL),
-    responses=refusals({404: UNKNOWN, 503: "`database_unavailable`"}),
+@routes.get(
+    "/{letter_id:str}", summary="Read a dead letter", operation_class=example_of(answer=examples.DETAIL)
 )
 async def read_dead_letter(
-    letter_id: FromPath[str], request: Caller, dead_letter_reader: NamedDependency[DeadLetterReader]
+    letter_id: FromPath[str],
+    request: AuthenticatedRequest,
+    dead_letter_reader: NamedDependency[DeadLetterReader],
 ) -> DeadLetterDetail:
     """Returns the original message, which never changes, with its edits, attempts and replays."""
     return await dead_letter_reader.read(DEAD_LETTER.id_of(letter_id), only_tests=request.user.sandbox)
 
 
-@patch(
-    "/v1/dead-letters/{letter_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.patch(
+    "/{letter_id:str}",
     summary="Edit a dead letter",
     operation_class=example_of(request=examples.PATCH, answer=examples.DETAIL),
-    responses=refusals(
-        {
-            403: SENDER_NOT_ALLOWED,
-            404: UNKNOWN,
-            409: CHANGED,
-            422: UNDELIVERABLE,
-            503: "`database_unavailable`",
-        }
-    ),
+    errors={403: SENDER_NOT_ALLOWED, 409: CHANGED, 422: UNDELIVERABLE},
 )
 async def edit_dead_letter(
     letter_id: FromPath[str],
     data: JSONBody[DeadLetterPatch],
-    request: Caller,
+    request: AuthenticatedRequest,
     editor: NamedDependency[DeadLetterEditor],
     dead_letter_reader: NamedDependency[DeadLetterReader],
 ) -> DeadLetterDetail:
@@ -147,26 +131,21 @@ async def edit_dead_letter(
     return structs.replace(letter, message=None, body=None, edits=None, attempts=[])
 
 
-@post(
-    "/v1/dead-letters/{letter_id:str}/replay",
-    guards=WRITE,
-    tags=TAGS,
+@routes.post(
+    "/{letter_id:str}/replay",
     status_code=202,
     summary="Replay a dead letter",
     operation_class=example_of(request=examples.NEW_REPLAY, answer=examples.REPLAYED),
-    responses=refusals(
-        {
-            403: SENDER_NOT_ALLOWED,
-            404: UNKNOWN,
-            409: "`already_replayed`, `already_sent`, `already_cancelled` or `dead_letter_changed`",
-            422: UNDELIVERABLE,
-            503: "`database_unavailable` or `templates_unavailable`",
-        }
-    ),
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        409: "`already_replayed`, `already_sent`, `already_cancelled` or `dead_letter_changed`",
+        422: UNDELIVERABLE,
+        503: "`database_unavailable` or `templates_unavailable`",
+    },
 )
 async def replay_dead_letter(
     letter_id: FromPath[str],
-    request: Caller,
+    request: AuthenticatedRequest,
     replayer: NamedDependency[Replayer],
     data: JSONBody[NewReplay | None] = None,
 ) -> Response[Replayed]:
@@ -192,18 +171,15 @@ async def replay_dead_letter(
     )
 
 
-@delete(
-    "/v1/dead-letters",
-    guards=WRITE,
-    tags=TAGS,
+@routes.delete(
     status_code=200,
     summary="Delete dead letters permanently",
     dependencies=BY_QUERY,
     operation_class=example_of(answer=examples.DISCARDED, query={"group": examples.LETTER.group}),
-    responses=refusals({422: f"`filter_required`, {INVALID}", 503: "`database_unavailable`"}),
+    errors={422: f"`filter_required`, {INVALID}"},
 )
 async def discard_dead_letters(
-    wanted: StatisticsQuery, dead_letters: Letters, request: Caller, *, everything: Everything = False
+    wanted: Filter, dead_letters: Letters, request: AuthenticatedRequest, *, everything: Everything = False
 ) -> Discarded:
     """Deletes the dead letters that match all filters. Their notifications remain as `dead_lettered`."""
     if not (is_narrow(wanted) or everything):
@@ -216,13 +192,3 @@ async def discard_dead_letters(
             wanted, actor=request.user.owner, only_tests=request.user.sandbox
         )
     )
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    list_dead_letters,
-    group_dead_letters,
-    read_dead_letter,
-    edit_dead_letter,
-    replay_dead_letter,
-    discard_dead_letters,
-]

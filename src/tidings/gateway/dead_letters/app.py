@@ -4,15 +4,11 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from datetime import timedelta
 
-from litestar.types import ControllerRouterHandler
-
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.callbacks.outbox import CallbackOutbox
-from tidings.gateway.dead_letters import api
 from tidings.gateway.dead_letters.consumer import recording_dead_letters
 from tidings.gateway.dead_letters.editor import DeadLetterEditor
 from tidings.gateway.dead_letters.reader import DeadLetterReader
-from tidings.gateway.dead_letters.replays import api as replay_api
 from tidings.gateway.dead_letters.replays.replayer import Replayer
 from tidings.gateway.dead_letters.replays.store import ReplayStore
 from tidings.gateway.dead_letters.replays.worker import ReplayWorker
@@ -28,8 +24,6 @@ BURST = 500
 NOTING_SECONDS = 60.0
 REPORTED_WITHIN = timedelta(minutes=10)
 """Delay after the last attempt, because the report and the dead letter use different queues."""
-
-DEAD_LETTER_ROUTES: list[ControllerRouterHandler] = [*api.ROUTES, *replay_api.ROUTES]
 
 
 @asynccontextmanager

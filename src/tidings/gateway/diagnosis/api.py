@@ -2,16 +2,13 @@
 
 from datetime import UTC, datetime
 
-from litestar import get
 from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
 
-from tidings.gateway.diagnosis.buffering import send_probe
 from tidings.gateway.diagnosis.collector import Diagnoses
 from tidings.kit.auth import requires
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity, Subject
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
 _EXAMPLE = Diagnosis(
     severity=Severity.ERROR,
@@ -26,20 +23,13 @@ _EXAMPLE = Diagnosis(
 )
 
 
-@get(
-    "/v1/diagnosis",
-    guards=[requires("metrics:read")],
-    tags=["diagnosis"],
-    summary="Find problems in this installation",
-    operation_class=example_of(answer=_EXAMPLE),
-    responses=refusals({}),
-)
+routes = Routes("/v1/diagnosis", guards=[requires("metrics:read")], tags=["diagnosis"])
+
+
+@routes.get(summary="Find problems in this installation", operation_class=example_of(answer=_EXAMPLE))
 async def read_diagnosis(diagnoses: NamedDependency[Diagnoses]) -> Diagnosis:
     """Each service checks its settings, backing services and providers, which takes up to seven seconds.
 
     The result is kept for ten seconds, so a page can ask as often as it likes.
     """
     return await diagnoses.newest()
-
-
-DIAGNOSIS_ROUTES: list[ControllerRouterHandler] = [read_diagnosis, send_probe]

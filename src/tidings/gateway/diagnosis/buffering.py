@@ -11,13 +11,13 @@ from typing import Final
 from urllib.parse import urlsplit
 
 import aiohttp
-from litestar import get
 from litestar.response import Stream
 
 from tidings.gateway.inbox.browsers import PATH
 from tidings.gateway.inbox.streams import EVENT_STREAM, HEADERS
 from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.http.routes import Routes
 from tidings.kit.production import is_reserved
 
 PROBE_PATH: Final = f"{PATH}/stream/probe"
@@ -31,7 +31,10 @@ _SUBJECT: Final = Subject(Area.SERVICES, "inbox stream")
 
 
 # There is no guard: the response contains nothing, and the gateway sends no credential to a public address.
-@get(PROBE_PATH, include_in_schema=False)
+routes = Routes(include_in_schema=False)
+
+
+@routes.get(PROBE_PATH)
 async def send_probe() -> Stream:
     """Two comments with a pause between them, and with the headers of the real stream."""
     return Stream(_parts(), media_type=EVENT_STREAM, headers=HEADERS)

@@ -14,7 +14,7 @@ from tidings.kit.diagnosis.examination import CHECK_TIMEOUT, Examination
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Finding, Subject, merged, worst
 from tidings.kit.diagnosis.processes import failed_start, judge_processes
 from tidings.kit.diagnosis.reports import UNREACHABLE, ProcessReport, process_reports
-from tidings.kit.http.service import Health
+from tidings.kit.http.monitoring import Health
 from tidings.kit.ids import now
 
 KEPT_SECONDS = 10.0

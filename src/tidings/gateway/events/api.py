@@ -4,14 +4,11 @@ import weakref
 from collections.abc import AsyncGenerator
 from typing import Annotated, Any
 
-from litestar import Request, get
-from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
 from litestar.params import FromPath, HeaderParameter, QueryParameter
 from litestar.response import Stream
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.events import NotificationStep
 from tidings.contracts.scopes import Scope
@@ -27,9 +24,9 @@ from tidings.gateway.events.streams import (
 from tidings.gateway.search import examples
 from tidings.gateway.search.filters import ChannelName, States, Template, User
 from tidings.gateway.search.store import NOTIFICATION
-from tidings.kit.auth import Authenticator, Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, Authenticator, requires
 from tidings.kit.errors import Unauthenticated
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import in_one_form
 
 EVENT_STREAM = "text/event-stream"
@@ -37,7 +34,6 @@ _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx wou
 
 Steps = NamedDependency[StepStore]
 Events = NamedDependency[Feed]
-Caller = Request[Principal, None, State]
 LastEventId = Annotated[
     str | None,
     HeaderParameter(
@@ -65,27 +61,23 @@ def _shown(stream: str) -> ResponseSpec:
     )
 
 
-@get(
-    "/v1/notifications/{notification_id:str}/events",
+routes = Routes(
     guards=[requires("notifications:read")],
-    media_type=EVENT_STREAM,
     tags=["notifications"],
+    errors={400: "`malformed_request` or `bad_last_event_id`", 422: "`invalid_request`"},
+)
+
+
+@routes.get(
+    "/v1/notifications/{notification_id:str}/events",
+    media_type=EVENT_STREAM,
     summary="Follow one notification",
-    responses={
-        200: _shown(f'id: 57q\n{_STEP}event: settled\ndata: {{"status":"sent"}}\n\n'),
-        **refusals(
-            {
-                400: "`malformed_request` or `bad_last_event_id`",
-                404: "`unknown_notification`",
-                422: "`invalid_request`",
-                503: "`database_unavailable`",
-            }
-        ),
-    },
+    responses={200: _shown(f'id: 57q\n{_STEP}event: settled\ndata: {{"status":"sent"}}\n\n')},
+    errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
 )
 async def follow_notification(
     notification_id: FromPath[str],
-    request: Caller,
+    request: AuthenticatedRequest,
     steps: Steps,
     feed: Events,
     last_event_id: LastEventId = None,
@@ -102,19 +94,14 @@ async def follow_notification(
     return _stream(follow_one(steps, feed, known, cursor, _permission_of(request), to_the_end=follow), place)
 
 
-@get(
+@routes.get(
     "/v1/events",
-    guards=[requires("notifications:read")],
     media_type=EVENT_STREAM,
-    tags=["notifications"],
     summary="Follow many notifications",
-    responses={
-        200: _shown(f"id: 80017-0\nevent: open\ndata: {{}}\n\nid: 80022-57\n{_STEP}"),
-        **refusals({400: "`malformed_request` or `bad_last_event_id`", 422: "`invalid_request`"}),
-    },
+    responses={200: _shown(f"id: 80017-0\nevent: open\ndata: {{}}\n\nid: 80022-57\n{_STEP}")},
 )
 async def follow_notifications(
-    request: Caller,
+    request: AuthenticatedRequest,
     steps: Steps,
     feed: Events,
     last_event_id: LastEventId = None,
@@ -142,10 +129,7 @@ async def follow_notifications(
     return _stream(follow_all(steps, feed, wants, position, _permission_of(request)), place)
 
 
-EVENT_ROUTES: list[ControllerRouterHandler] = [follow_notification, follow_notifications]
-
-
-def _permission_of(request: Caller) -> Permission:
+def _permission_of(request: AuthenticatedRequest) -> Permission:
     """Looks whether the credential that a request shows still allows reading."""
     authenticator: Authenticator = request.app.state.authenticator
     header = request.headers.get("authorization")

@@ -1,9 +1,7 @@
 """Why a notification is where it is, over HTTP."""
 
-from litestar import get
 from litestar.di import NamedDependency
 from litestar.params import FromPath
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.codes import Status
 from tidings.contracts.explaining import Explanation
@@ -16,18 +14,19 @@ from tidings.gateway.explain.store import ExplainingStore
 from tidings.gateway.explain.summary import WaitingConditions, is_due
 from tidings.gateway.search.store import NOTIFICATION, ReadingStore
 from tidings.kit.auth import AuthenticatedRequest, requires
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
-
-@get(
+routes = Routes(
     "/v1/notifications/{notification_id:str}/explain",
     guards=[requires("notifications:read")],
     tags=["notifications"],
+)
+
+
+@routes.get(
     summary="Explain a notification's state",
-    responses={
-        200: examples.EXPLAINED_ANSWER,
-        **refusals({404: "`unknown_notification`", 503: "`database_unavailable`"}),
-    },
+    responses={200: examples.EXPLAINED_ANSWER},
+    errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
 )
 async def explain_notification(
     notification_id: FromPath[str],
@@ -57,6 +56,3 @@ async def _conditions(
     if channel.outage is not None or found.status is not Status.QUEUED:
         return WaitingConditions(channel.outage)
     return WaitingConditions(ahead=await explaining.ahead(found), per_second=channel.per_second)
-
-
-EXPLAINING_ROUTES: list[ControllerRouterHandler] = [explain_notification]

@@ -1,9 +1,6 @@
 """The parts of the OpenAPI description that all operations share."""
 
 from collections.abc import Mapping
-from copy import copy
-from dataclasses import dataclass
-from functools import cache
 from typing import Any
 
 import msgspec
@@ -11,7 +8,6 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Operation, Parameter, Schema
 from litestar.openapi.spec.enums import OpenAPIType
-from litestar.types import ControllerRouterHandler
 
 from tidings.gateway.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, MAX_KEY_LENGTH, WRITES
 from tidings.kit.errors import Problem
@@ -47,25 +43,14 @@ _KEY = Parameter(
 )
 
 
-def described(route: ControllerRouterHandler) -> ControllerRouterHandler:
-    """Add the shared responses and headers to a route's description.
-
-    Routes open to everyone stay unchanged.
-    """
-    if not isinstance(route, HTTPRouteHandler) or not has_known_parameters(route):
-        return route
-    return _described(route)
-
-
-@cache
-def _described(route: HTTPRouteHandler) -> HTTPRouteHandler:
-    route = copy(route)
+def describe(route: HTTPRouteHandler) -> None:
+    """Add the shared responses and headers to a route's description, unless it is open to everyone."""
+    if not has_known_parameters(route):
+        return
     route.responses = {503: _WITHOUT_DATABASE[503], **with_refusals(route.responses, {429: _OF_ALL[429]})}
     if route.http_methods & WRITES and not route.opt.get(HAS_KEYS_OF_ITS_OWN):
         route.responses = with_refusals(route.responses, _OF_WRITES)
-        kind: Any = route.operation_class  # a class is hashable, even if its instances are not
-        route.operation_class = _taking_a_key(kind)
-    return route
+        route.operation_class = _taking_a_key(route.operation_class)
 
 
 def described_by(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
@@ -74,19 +59,21 @@ def described_by(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
     added = {429: _OF_ALL[429], 503: with_refusals(_WITHOUT_DATABASE, {503: absent[503]})[503]}
     written = added | _OF_WRITES
     return {
-        method: _with_more(told, written, _KEY) if method.upper() in WRITES else _with_more(told, added)
-        for method, told in item.items()
+        method: _with_more(operation, written, _KEY)
+        if method.upper() in WRITES
+        else _with_more(operation, added)
+        for method, operation in item.items()
     }
 
 
 def _with_more(
-    told: Mapping[str, Any], refused: Mapping[int, ResponseSpec], *parameters: Parameter
+    operation: Mapping[str, Any], errors: Mapping[int, ResponseSpec], *parameters: Parameter
 ) -> dict[str, Any]:
-    answers = dict(told["responses"])
-    for status, spec in refused.items():
-        answers[str(status)] = _joined(answers.get(str(status)), spec)
-    asked = [*told.get("parameters", []), *(one.to_schema() for one in parameters)]
-    return {**told, "parameters": asked, "responses": answers}
+    responses = dict(operation["responses"])
+    for status, spec in errors.items():
+        responses[str(status)] = _joined(responses.get(str(status)), spec)
+    all_parameters = [*operation.get("parameters", []), *(one.to_schema() for one in parameters)]
+    return {**operation, "parameters": all_parameters, "responses": responses}
 
 
 def _joined(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, Any]:
@@ -110,15 +97,13 @@ def _joined(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, An
     }
 
 
-@cache
 def _taking_a_key(kind: type[Operation]) -> type[Operation]:
     """The route's own operation class, with the header added."""
     base: Any = kind
 
-    @dataclass
     class Keyed(base):  # type: ignore[misc]  # its base is only known at run time
-        def __post_init__(self) -> None:
-            getattr(super(), "__post_init__", lambda: None)()
+        def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
+            super().__init__(**fields)
             self.parameters: list[Any] = [*(self.parameters or []), _KEY]
 
     return Keyed

@@ -14,6 +14,7 @@ from tidings.gateway.idempotency.rules import FirstCaller, fingerprint_of_write,
 from tidings.gateway.idempotency.store import EarlierResponse, ResponseStore, WriteClaim
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Forbidden, Unavailable, Unprocessable
+from tidings.kit.http.collaborators import collaborator
 
 HAS_KEYS_OF_ITS_OWN = "has_keys_of_its_own"
 """Option of routes that have their own idempotency."""
@@ -66,19 +67,12 @@ class IdempotencyMiddleware:
             return None
         return self._answer_again(caller, key, fingerprint, found)
 
-    def keep_answers(self, app: ASGIApp) -> ASGIApp:
-        """Middleware that holds back the response to a claimed request until it is stored."""
-
-        async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
-            if not _has_key(scope):
-                await app(scope, receive, send)
-                return
-            try:
-                await app(scope, receive, self._keeping(scope, send))
-            finally:
-                self._held.discard(scope["state"].get(_CLAIM))
-
-        return middleware
+    async def keep_response(self, app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
+        """Run `app`, and hold back its response to a claimed request until the response is stored."""
+        try:
+            await app(scope, receive, self._keeping(scope, send))
+        finally:
+            self._held.discard(scope["state"].get(_CLAIM))
 
     async def renew_claims(self) -> None:
         """Extend the claims of running requests. Call it several times within each lease.
@@ -160,6 +154,18 @@ class IdempotencyMiddleware:
             # The write has run, so its caller gets the response. Repeated requests get a 409 until the lease
             # ends.
             log.warning("answer_not_kept", error=error.detail)
+
+
+def keep_responses(app: ASGIApp) -> ASGIApp:
+    """Middleware that stores the responses to requests with an idempotency key."""
+
+    async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
+        if _has_key(scope):
+            await collaborator(scope, IdempotencyMiddleware).keep_response(app, scope, receive, send)
+        else:
+            await app(scope, receive, send)
+
+    return middleware
 
 
 def _has_key(scope: Scope) -> bool:

@@ -3,14 +3,12 @@
 from typing import Any
 
 import aiohttp
-from litestar import Request, get, route
+from litestar import get, route
 from litestar.connection import ASGIConnection
-from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.handlers import BaseRouteHandler
 from litestar.response import Stream
 from litestar.response.base import ASGIResponse
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.scopes import RECIPIENT_SCOPE, Scope
 from tidings.gateway.credentials.recipient_tokens import INBOX, PREFERENCES, RecipientChecks
@@ -19,67 +17,77 @@ from tidings.gateway.inbox.component import forward_module
 from tidings.gateway.inbox.feed import CountFeed
 from tidings.gateway.inbox.streams import stream_of
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
-from tidings.kit.auth import Principal, ServiceTokens
+from tidings.kit.auth import AuthenticatedRequest, Principal, ServiceTokens
 from tidings.kit.errors import Forbidden
+from tidings.kit.http.collaborators import collaborator
 
 TIMEOUT = aiohttp.ClientTimeout(total=20, sock_connect=2)
 MAX_BODY_BYTES = 64 * 1024
 REQUEST_HEADERS = ("if-match", "if-none-match", "accept")
 RESPONSE_HEADERS = ("content-type", "retry-after", "etag", "cache-control", "vary")
 
-Caller = Request[Principal, None, State]
-Forwarding = NamedDependency[Forwarder]
-Signing = NamedDependency[ServiceTokens]
+
+async def is_recipient(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
+    recipients = collaborator(connection.scope, RecipientChecks)
+    connection.scope["user"] = await recipients.check(connection.headers.get("authorization"))
 
 
-def inbox_routes(recipients: RecipientChecks) -> list[ControllerRouterHandler]:
-    """The routes for browsers, whose requests have the token of a recipient."""
+async def may_change_preferences(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
+    if PREFERENCES not in connection.user.scopes:
+        message = "This token does not open preferences. Create it with `preferences: true`"
+        raise Forbidden(message, code="missing_scope")
 
-    async def is_recipient(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
-        connection.scope["user"] = await recipients.check(connection.headers.get("authorization"))
 
-    async def may_change_preferences(
-        connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler
-    ) -> None:
-        if PREFERENCES not in connection.user.scopes:
-            message = "This token does not open preferences. Create it with `preferences: true`"
-            raise Forbidden(message, code="missing_scope")
+@route(
+    [PATH, f"{PATH}/{{rest:path}}"],
+    http_method=["GET", "POST", "PATCH"],
+    guards=[is_recipient],
+    status_code=200,
+    include_in_schema=False,
+    request_max_body_size=MAX_BODY_BYTES,
+)
+async def forward_inbox(
+    request: AuthenticatedRequest,
+    forwarder: NamedDependency[Forwarder],
+    tokens: NamedDependency[ServiceTokens],
+) -> ASGIResponse:
+    path = request.scope["raw_path"].decode("ascii").removeprefix("/v1")
+    token = token_of(request.user, tokens)
+    return await forwarder.forward(request, _policy(request, INBOX, path, token))
 
-    @route(
-        [PATH, f"{PATH}/{{rest:path}}"],
-        http_method=["GET", "POST", "PATCH"],
-        guards=[is_recipient],
-        status_code=200,
-        include_in_schema=False,
-        request_max_body_size=MAX_BODY_BYTES,
-    )
-    async def forward_inbox(request: Caller, forwarder: Forwarding, tokens: Signing) -> ASGIResponse:
-        path = request.scope["raw_path"].decode("ascii").removeprefix("/v1")
-        token = token_of(request.user, tokens)
-        return await forwarder.forward(request, _policy(request, INBOX, path, token))
 
-    @get(f"{PATH}/stream", guards=[is_recipient], include_in_schema=False)
-    async def follow_counts(request: Caller, count_feed: NamedDependency[CountFeed]) -> Stream:
-        permission = await recipients.permission(request.headers.get("authorization"))
-        return stream_of(request, count_feed, permission)
+@get(f"{PATH}/stream", guards=[is_recipient], include_in_schema=False)
+async def follow_counts(
+    request: AuthenticatedRequest,
+    count_feed: NamedDependency[CountFeed],
+    recipients: NamedDependency[RecipientChecks],
+) -> Stream:
+    permission = await recipients.permission(request.headers.get("authorization"))
+    return stream_of(request, count_feed, permission)
 
-    @route(
-        f"{PATH}/preferences",
-        http_method=["GET", "PATCH"],
-        guards=[is_recipient, may_change_preferences],
-        status_code=200,
-        include_in_schema=False,
-        request_max_body_size=MAX_BODY_BYTES,
-    )
-    async def forward_preferences(request: Caller, forwarder: Forwarding, tokens: Signing) -> ASGIResponse:
-        # As in the preference centre, only these changes can end an opt-out.
-        query = "?by=recipient" if request.method == "PATCH" else ""
-        scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
-        token = tokens.sign("users", scopes, on_behalf_of="recipient", sandbox=request.user.sandbox)
-        path = f"/users/{request.user.owner}/preferences{query}"
-        return await forwarder.forward(request, _policy(request, "users", path, token))
 
-    return [forward_module, follow_counts, forward_preferences, forward_inbox]
+@route(
+    f"{PATH}/preferences",
+    http_method=["GET", "PATCH"],
+    guards=[is_recipient, may_change_preferences],
+    status_code=200,
+    include_in_schema=False,
+    request_max_body_size=MAX_BODY_BYTES,
+)
+async def forward_preferences(
+    request: AuthenticatedRequest,
+    forwarder: NamedDependency[Forwarder],
+    tokens: NamedDependency[ServiceTokens],
+) -> ASGIResponse:
+    # As in the preference centre, only these changes can end an opt-out.
+    query = "?by=recipient" if request.method == "PATCH" else ""
+    scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
+    token = tokens.sign("users", scopes, on_behalf_of="recipient", sandbox=request.user.sandbox)
+    path = f"/users/{request.user.owner}/preferences{query}"
+    return await forwarder.forward(request, _policy(request, "users", path, token))
+
+
+INBOX_ROUTES = [forward_module, follow_counts, forward_preferences, forward_inbox]
 
 
 def token_of(caller: Principal, tokens: ServiceTokens) -> str:
@@ -87,7 +95,7 @@ def token_of(caller: Principal, tokens: ServiceTokens) -> str:
     return tokens.sign(INBOX, [RECIPIENT_SCOPE], on_behalf_of=caller.owner, sandbox=caller.sandbox)
 
 
-def _policy(request: Caller, service: str, path: str, token: str) -> ForwardingPolicy:
+def _policy(request: AuthenticatedRequest, service: str, path: str, token: str) -> ForwardingPolicy:
     headers = {name: request.headers[name] for name in REQUEST_HEADERS if name in request.headers}
     return ForwardingPolicy(
         service=service,

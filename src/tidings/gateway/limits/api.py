@@ -1,13 +1,10 @@
 """Requests about a caller's own limits."""
 
-from http import HTTPStatus
-
-from litestar import Request, get
+from litestar import Request
 from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.limits import Limits, LimitState
 from tidings.gateway.limits.counters import Standing
@@ -15,7 +12,7 @@ from tidings.gateway.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.gateway.limits.rules import Limit
 from tidings.gateway.limits.usage import CallerLimits
 from tidings.kit.auth import Principal, authenticated
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
 _EXAMPLE = Limits(
     enforced=True,
@@ -29,17 +26,16 @@ _EXAMPLE = Limits(
 )
 
 
-@get(
-    "/v1/limits",
-    guards=[authenticated],
+routes = Routes("/v1/limits", guards=[authenticated], tags=["limits"])
+
+
+@routes.get(
     opt={COUNTS_ITSELF: True},
-    tags=["limits"],
     summary="Read your limits",
     responses={
         200: ResponseSpec(Limits, description="Your current limits", examples=[Example(value=_EXAMPLE)]),
-        # Any credential will do.
-        **{status: how for status, how in refusals({}).items() if status != HTTPStatus.FORBIDDEN},
     },
+    errors={403: None},  # any credential will do
 )
 async def read_limits(
     request: Request[Principal, None, State], limits: NamedDependency[CallerLimits]
@@ -52,9 +48,6 @@ async def read_limits(
         enforced=bool(usage.standings),
         limits=[_state(limit, usage.standings.get(limit.name)) for limit in every],
     )
-
-
-LIMIT_ROUTES: list[ControllerRouterHandler] = [read_limits]
 
 
 def _state(limit: Limit, standing: Standing | None) -> LimitState:

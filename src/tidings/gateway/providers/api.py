@@ -2,9 +2,7 @@
 
 from datetime import UTC, datetime, timedelta
 
-from litestar import get
 from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.codes import Channel, ErrorOwner, Priority, Reason
 from tidings.contracts.providers import (
@@ -20,7 +18,7 @@ from tidings.contracts.providers import (
 from tidings.gateway.providers.client import ProviderReader
 from tidings.kit.auth import requires
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
 _AT = datetime(2026, 1, 31, 12, tzinfo=UTC)
 _SAID = "451 4.3.2 Please try again later"
@@ -59,20 +57,13 @@ _EXAMPLE = ProviderStates(
 )
 
 
-@get(
-    "/v1/providers",
-    guards=[requires("metrics:read")],
-    tags=["diagnosis"],
-    summary="Check the health of the providers",
-    operation_class=example_of(answer=_EXAMPLE),
-    responses=refusals({}),
-)
+routes = Routes("/v1/providers", guards=[requires("metrics:read")], tags=["diagnosis"])
+
+
+@routes.get(summary="Check the health of the providers", operation_class=example_of(answer=_EXAMPLE))
 async def read_providers(provider_reader: NamedDependency[ProviderReader]) -> ProviderStates:
     """Returns each provider's state, budget, failures and latency, as all workers see them.
 
     The data is at most five seconds old. Nothing is sent to a provider.
     """
     return await provider_reader.read()
-
-
-PROVIDER_ROUTES: list[ControllerRouterHandler] = [read_providers]

@@ -12,9 +12,8 @@ from urllib.parse import quote
 
 import aiohttp
 import structlog
-from litestar import HttpMethod, Request, post, route
+from litestar import HttpMethod, Request
 from litestar.di import NamedDependency
-from litestar.handlers import HTTPRouteHandler
 from litestar.params import FromPath
 from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
@@ -24,6 +23,7 @@ from tidings.contracts.codes import Channel
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.kit.breaker import CallBreaker
 from tidings.kit.errors import NotFound, Unavailable
+from tidings.kit.http.routes import Routes
 
 TIMEOUT = aiohttp.ClientTimeout(total=5)
 """Providers wait at least ten seconds for a response, and repeat the request without one."""
@@ -103,12 +103,11 @@ async def open_webhooks(channel_urls: Mapping[str, str]) -> AsyncIterator[Webhoo
         yield WebhookForwarder(session, urls)
 
 
-@route(
-    "/webhooks/{channel:str}/{provider:str}",
-    http_method=[HttpMethod.GET, HttpMethod.POST],
-    status_code=HTTPStatus.OK,
-    include_in_schema=False,
-    request_max_body_size=MAX_BODY_BYTES,
+routes = Routes("/webhooks", include_in_schema=False, request_max_body_size=MAX_BODY_BYTES)
+
+
+@routes.route(
+    "/{channel:str}/{provider:str}", http_method=[HttpMethod.GET, HttpMethod.POST], status_code=HTTPStatus.OK
 )
 async def take_webhook(
     channel: FromPath[str],
@@ -120,20 +119,12 @@ async def take_webhook(
     return await webhooks.forward(channel, provider, request)
 
 
-@post(
-    "/webhooks/{provider:str}",
-    status_code=HTTPStatus.OK,
-    include_in_schema=False,
-    request_max_body_size=MAX_BODY_BYTES,
-)
+@routes.post("/{provider:str}", status_code=HTTPStatus.OK)
 async def take_email_webhook(
     provider: FromPath[str], request: Request[Any, Any, Any], webhooks: NamedDependency[WebhookForwarder]
 ) -> ASGIResponse:
     """Forward a webhook of an email provider."""
     return await webhooks.forward(Channel.EMAIL, provider, request)
-
-
-WEBHOOK_ROUTES: list[HTTPRouteHandler] = [take_webhook, take_email_webhook]
 
 
 def _headers(raw: Iterable[tuple[bytes, bytes]]) -> CIMultiDict[str]:

@@ -1,10 +1,8 @@
 """The HTTP API for reading the content of a notification, and sending it again."""
 
-from litestar import Request, Response, get, post
-from litestar.datastructures import State
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.notifications import NewRepeat, Repeated
@@ -13,63 +11,57 @@ from tidings.gateway.limits.middleware import usage_of
 from tidings.gateway.resend import examples
 from tidings.gateway.resend.repeater import Repeater
 from tidings.gateway.search.store import NOTIFICATION
-from tidings.kit.auth import Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
-Caller = Request[Principal, None, State]
-Repeating = NamedDependency[Repeater]
 GONE = "`redacted_notification`: The content was deleted"
 
 
-@get(
-    "/v1/notifications/{notification_id:str}/content",
+routes = Routes(
+    "/v1/notifications/{notification_id:str}",
     guards=[requires("notifications:read")],
+    write_guards=[requires("notifications:write")],
     tags=["notifications"],
+    not_found="`unknown_notification`",
+    errors={410: GONE},
+)
+
+
+@routes.get(
+    "/content",
     summary="Read the content of a notification",
     operation_class=example_of(answer=examples.CONTENT),
-    responses=refusals(
-        {
-            404: "`unknown_notification`",
-            409: "`content_lost`: The template, the user or a file was deleted",
-            410: GONE,
-            503: "`database_unavailable` or `channel_unavailable`",
-        }
-    ),
+    errors={
+        409: "`content_lost`: The template, the user or a file was deleted",
+        503: "`database_unavailable` or `channel_unavailable`",
+    },
 )
 async def read_notification_content(
-    notification_id: FromPath[str], request: Caller, repeater: Repeating
+    notification_id: FromPath[str], request: AuthenticatedRequest, repeater: NamedDependency[Repeater]
 ) -> NotificationContent:
     """Renders the content again from the variables and the template version, as the worker does."""
     return await repeater.content(notification_id, request.user)
 
 
-@post(
-    "/v1/notifications/{notification_id:str}/repeat",
-    guards=[requires("notifications:write")],
+@routes.post(
+    "/repeat",
     status_code=202,
-    tags=["notifications"],
     summary="Send a notification again",
     operation_class=example_of(request=examples.NEW_REPEAT, answer=examples.REPEATED),
-    responses=refusals(
-        {
-            404: "`unknown_notification`",
-            409: "`content_lost`: An attachment was deleted",
-            410: GONE,
-            403: SENDER_NOT_ALLOWED,
-            422: (
-                "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
-                " `template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`"
-                ", `deleted_secret`, `secret_address` or `invalid_request`"
-            ),
-            503: "`database_unavailable`",
-        }
-    ),
+    errors={
+        409: "`content_lost`: An attachment was deleted",
+        403: SENDER_NOT_ALLOWED,
+        422: "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
+        " `template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`"
+        ", `deleted_secret`, `secret_address` or `invalid_request`",
+        503: "`database_unavailable`",
+    },
 )
 async def repeat_notification(
     notification_id: FromPath[str],
-    request: Caller,
-    repeater: Repeating,
+    request: AuthenticatedRequest,
+    repeater: NamedDependency[Repeater],
     data: JSONBody[NewRepeat | None] = None,
 ) -> Response[Repeated]:
     """Creates a new notification, which is checked and counted as such.
@@ -83,6 +75,3 @@ async def repeat_notification(
         status_code=202,
         headers={"Location": f"/v1/notifications/{made}"},
     )
-
-
-REPEATING_ROUTES: list[ControllerRouterHandler] = [read_notification_content, repeat_notification]

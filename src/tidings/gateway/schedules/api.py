@@ -5,11 +5,9 @@ from http import HTTPStatus
 from typing import Annotated
 
 import msgspec
-from litestar import Request, Response, delete, get, post
-from litestar.datastructures import State
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 from msgspec import structs
 
 from tidings.contracts.schedules import (
@@ -26,19 +24,14 @@ from tidings.gateway.schedules import examples
 from tidings.gateway.schedules.planner import Planner
 from tidings.gateway.schedules.spellings import respelled_schedule
 from tidings.gateway.schedules.store import MOST_SCHEDULES, ScheduleStore, StoredSchedule
-from tidings.kit.auth import Principal, requires
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 
-READ = [requires("notifications:read")]
-WRITE = [requires("notifications:write")]
-TAGS = ["schedules"]
 SCHEDULE = Resource("schedule", code="unknown_schedule")
-PATH = "/v1/schedules"
-ONE = PATH + "/{schedule_id:str}"
 UNKNOWN = "`unknown_schedule`: The schedule does not exist or belongs to another API key"
 DOWN = "`database_unavailable`"
 AWAY = (
@@ -51,9 +44,7 @@ INVALID = (
     "`invalid_variables` or `repeated_channel`: `errors` lists each invalid field"
 )
 
-Keeping = NamedDependency[ScheduleStore]
-Planning = NamedDependency[Planner]
-Asking = Request[Principal, None, State]
+Store = NamedDependency[ScheduleStore]
 OfTemplate = Annotated[
     str | None,
     QueryParameter(pattern=r"^[^\x00]{1,100}(?!\n)$", description="Only schedules with this template"),
@@ -61,24 +52,32 @@ OfTemplate = Annotated[
 InState = Annotated[ScheduleStatus | None, QueryParameter(description="Only schedules in this state")]
 
 
-@post(
-    PATH,
-    guards=WRITE,
-    tags=TAGS,
+routes = Routes(
+    "/v1/schedules",
+    guards=[requires("notifications:read")],
+    write_guards=[requires("notifications:write")],
+    tags=["schedules"],
+    not_found=UNKNOWN,
+    errors={503: DOWN},
+)
+
+
+@routes.post(
     summary="Create a schedule",
     operation_class=example_of(request=examples.NEW, answer=examples.SCHEDULE),
-    responses=refusals(
-        {
-            403: SENDER_NOT_ALLOWED,
-            409: "`too_many_schedules`",
-            413: "`body_too_large`",
-            422: INVALID,
-            503: AWAY,
-        }
-    ),
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        409: "`too_many_schedules`",
+        413: "`body_too_large`",
+        422: INVALID,
+        503: AWAY,
+    },
 )
 async def add_schedule(
-    data: JSONBody[NewSchedule], request: Asking, schedules: Keeping, planner: Planning
+    data: JSONBody[NewSchedule],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
 ) -> Response[Schedule]:
     """Sends a notification at each occurrence of a rule, in the schedule's time zone."""
     new, zone, first, warnings = await planner.begin(respelled_schedule(data), request.user)
@@ -87,24 +86,19 @@ async def add_schedule(
         message = f"This API key has {MOST_SCHEDULES:,} schedules, which is the limit. End one first"
         raise Conflict(message, code="too_many_schedules")
     schedule = msgspec.structs.replace(await planner.shown(added), warnings=warnings)
-    return Response(schedule, headers={"Location": f"{PATH}/{schedule.id}"})
+    return Response(schedule, headers={"Location": f"{routes.path}/{schedule.id}"})
 
 
-@get(
-    PATH,
-    guards=READ,
-    tags=TAGS,
+@routes.get(
     summary="List schedules, newest first",
     operation_class=example_of(answer=examples.SCHEDULES),
-    responses=refusals(
-        {400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`", 503: DOWN},
-    ),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_schedules(
     *,
-    request: Asking,
-    schedules: Keeping,
-    planner: Planning,
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
     status: InState = None,
     template_id: OfTemplate = None,
     cursor: Cursor = None,
@@ -123,32 +117,31 @@ async def list_schedules(
     return Schedules(schedules=shown, next_cursor=next_cursor)
 
 
-@get(
-    ONE,
-    guards=READ,
-    tags=TAGS,
-    summary="Read a schedule",
-    operation_class=example_of(answer=examples.SCHEDULE),
-    responses=refusals({404: UNKNOWN, 503: DOWN}),
+@routes.get(
+    "/{schedule_id:str}", summary="Read a schedule", operation_class=example_of(answer=examples.SCHEDULE)
 )
 async def read_schedule(
-    schedule_id: FromPath[str], request: Asking, schedules: Keeping, planner: Planning
+    schedule_id: FromPath[str],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
 ) -> Schedule:
     """Shows a schedule with its next five times. Dots stand for secret values."""
     return await planner.shown(await _found_for(request.user, schedules, schedule_id))
 
 
-@post(
-    ONE + "/pause",
+@routes.post(
+    "/{schedule_id:str}/pause",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=TAGS,
     summary="Pause a schedule",
     operation_class=example_of(answer=examples.SCHEDULE),
-    responses=refusals({404: UNKNOWN, 409: "`schedule_ended`", 503: DOWN}),
+    errors={409: "`schedule_ended`"},
 )
 async def pause_schedule(
-    schedule_id: FromPath[str], request: Asking, schedules: Keeping, planner: Planning
+    schedule_id: FromPath[str],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
 ) -> Schedule:
     """Nothing is sent until you resume the schedule. Pausing it twice is not an error."""
     found = await _found_for(request.user, schedules, schedule_id)
@@ -156,25 +149,23 @@ async def pause_schedule(
     return await _going_on(schedule_id, request.user, schedules, planner)
 
 
-@post(
-    ONE + "/resume",
+@routes.post(
+    "/{schedule_id:str}/resume",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=TAGS,
     summary="Resume a schedule",
     operation_class=example_of(answer=examples.SCHEDULE),
-    responses=refusals(
-        {
-            403: SENDER_NOT_ALLOWED,
-            404: UNKNOWN,
-            409: "`schedule_ended`",
-            422: "`no_occurrence` or `unknown_user`",
-            503: AWAY,
-        }
-    ),
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        409: "`schedule_ended`",
+        422: "`no_occurrence` or `unknown_user`",
+        503: AWAY,
+    },
 )
 async def resume_schedule(
-    schedule_id: FromPath[str], request: Asking, schedules: Keeping, planner: Planning
+    schedule_id: FromPath[str],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
 ) -> Schedule:
     """Continues with the next occurrence. Occurrences during the pause are not sent."""
     found = await _found_for(request.user, schedules, schedule_id)
@@ -185,21 +176,11 @@ async def resume_schedule(
     return await _going_on(schedule_id, request.user, schedules, planner)
 
 
-@delete(ONE, guards=WRITE, tags=TAGS, summary="End a schedule", responses=refusals({404: UNKNOWN, 503: DOWN}))
-async def end_schedule(schedule_id: FromPath[str], request: Asking, schedules: Keeping) -> None:
+@routes.delete("/{schedule_id:str}", summary="End a schedule")
+async def end_schedule(schedule_id: FromPath[str], request: AuthenticatedRequest, schedules: Store) -> None:
     """Ends a schedule permanently. Notifications that it has created do not change."""
     found = await _found_for(request.user, schedules, schedule_id)
     await schedules.end(found.schedule.id, actor=request.user.owner)
-
-
-SCHEDULE_ROUTES: list[ControllerRouterHandler] = [
-    add_schedule,
-    list_schedules,
-    read_schedule,
-    pause_schedule,
-    resume_schedule,
-    end_schedule,
-]
 
 
 async def _going_on(

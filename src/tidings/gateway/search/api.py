@@ -1,9 +1,7 @@
 """Notifications to read: one with its timeline, or those that fit a filter."""
 
-from litestar import get
 from litestar.di import NamedDependency
 from litestar.params import FromPath
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.notifications import Notification, NotificationFilter, Notifications
 from tidings.contracts.scopes import Scope
@@ -13,24 +11,19 @@ from tidings.gateway.search.filters import BY_QUERY
 from tidings.gateway.search.store import NOTIFICATION, ReadingStore
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
+
+routes = Routes("/v1/notifications", guards=[requires("notifications:read")], tags=["notifications"])
 
 
-@get(
-    "/v1/notifications",
-    guards=[requires("notifications:read")],
-    tags=["notifications"],
+@routes.get(
     summary="List notifications, newest first",
     dependencies=BY_QUERY,
-    responses={
-        200: examples.PAGE_ANSWER,
-        **refusals(
-            {
-                400: "`malformed_request` or `bad_cursor`",
-                422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
-                503: "`database_unavailable`",
-            }
-        ),
+    responses={200: examples.PAGE_ANSWER},
+    errors={
+        400: "`malformed_request` or `bad_cursor`",
+        422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
+        503: "`database_unavailable`",
     },
 )
 async def search_notifications(
@@ -52,12 +45,11 @@ async def search_notifications(
     return Notifications(notifications=page, next_cursor=next_cursor)
 
 
-@get(
-    "/v1/notifications/{notification_id:str}",
-    guards=[requires("notifications:read")],
-    tags=["notifications"],
+@routes.get(
+    "/{notification_id:str}",
     summary="Read a notification",
-    responses={200: examples.FOUND_ANSWER, **refusals({404: "`unknown_notification`"})},
+    responses={200: examples.FOUND_ANSWER},
+    errors={404: "`unknown_notification`"},
 )
 async def read_notification(
     notification_id: FromPath[str], request: AuthenticatedRequest, reading: NamedDependency[ReadingStore]
@@ -67,6 +59,3 @@ async def read_notification(
         NOTIFICATION.id_of(notification_id), reads_users=request.user.may(Scope.USERS_READ)
     )
     return NOTIFICATION.found(reached(request.user, found), notification_id)
-
-
-READING_ROUTES: list[ControllerRouterHandler] = [search_notifications, read_notification]

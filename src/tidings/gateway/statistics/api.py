@@ -4,22 +4,18 @@ from collections import Counter
 from datetime import UTC, datetime, timedelta
 from typing import Annotated, Final
 
-from litestar import get
 from litestar.di import NamedDependency, Provide
 from litestar.params import QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.codes import Status
 from tidings.contracts.statistics import Interval, Period, Split, Statistics
 from tidings.gateway.search.filters import ChannelName, Since, States, Template, Until, between
-from tidings.gateway.statistics.backlog import read_backlog
 from tidings.gateway.statistics.periods import Span, periods_in, span_asked_for
-from tidings.gateway.statistics.rejections import count_rejections
 from tidings.gateway.statistics.store import OutcomeCount, OutcomeStore, StatisticsQuery
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.kit.wall_clock import zone_named
 
@@ -105,20 +101,18 @@ async def wanted_in_query(
     )
 
 
-@get(
-    "/v1/statistics",
-    guards=[requires("notifications:read")],
-    tags=["notifications"],
+routes = Routes("/v1/statistics", guards=[requires("notifications:read")], tags=["notifications"])
+
+
+@routes.get(
     summary="Count notifications by outcome",
     dependencies={"periods": Provide(periods_in_query), "wanted": Provide(wanted_in_query)},
     operation_class=example_of(answer=_EXAMPLE),
-    responses=refusals(
-        {
-            400: "`malformed_request`",
-            422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
-            503: "`database_unavailable`",
-        }
-    ),
+    errors={
+        400: "`malformed_request`",
+        422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
+        503: "`database_unavailable`",
+    },
 )
 async def read_statistics(
     periods: NamedDependency[list[Span]],
@@ -154,6 +148,3 @@ def _each(periods: list[Span], found: list[OutcomeCount]) -> list[Period]:
         Period(since=since, until=until, counts=counted)
         for (since, until), counted in zip(periods, counts, strict=True)
     ]
-
-
-STATISTICS_ROUTES: list[ControllerRouterHandler] = [read_statistics, read_backlog, count_rejections]

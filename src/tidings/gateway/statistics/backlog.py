@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
-from litestar import get
 from litestar.di import NamedDependency
 
 from tidings.contracts.codes import Channel, Priority, Reason
@@ -14,7 +13,7 @@ from tidings.gateway.explain.outages import Outage, OutageFinder
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.database import Database
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 
 MOST: Final = 10_000
@@ -57,13 +56,13 @@ class BacklogStore:
         return {row["channel"]: WaitingCount(row["count"], row["more"], row["oldest_due_at"]) for row in rows}
 
 
-@get(
-    "/v1/statistics/backlog",
-    guards=[requires("notifications:read")],
-    tags=["notifications"],
+routes = Routes("/v1/statistics/backlog", guards=[requires("notifications:read")], tags=["notifications"])
+
+
+@routes.get(
     summary="Count notifications that are waiting",
     operation_class=example_of(answer=_EXAMPLE),
-    responses=refusals({503: "`database_unavailable`"}),
+    errors={503: "`database_unavailable`"},
 )
 async def read_backlog(
     request: AuthenticatedRequest,

@@ -9,7 +9,6 @@ from typing import Annotated, Any, Final
 from uuid import UUID
 
 import asyncpg
-from litestar import get
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
@@ -22,7 +21,7 @@ from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.database import Database
 from tidings.kit.errors import NotFound, Unavailable
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.rendering.variables import check_variables
 
 MOST: Final = 10_000
@@ -87,19 +86,17 @@ class PastRequests:
         return rows
 
 
-@get(
-    "/v1/statistics/rejections",
-    guards=[requires("notifications:read")],
-    tags=["notifications"],
+routes = Routes("/v1/statistics/rejections", guards=[requires("notifications:read")], tags=["notifications"])
+
+
+@routes.get(
     summary="Count recent requests that a draft would reject",
     operation_class=example_of(answer=_EXAMPLE),
-    responses=refusals(
-        {
-            404: "`unknown_draft`: the template has no draft",
-            422: "`invalid_request`: `errors` lists each invalid field",
-            503: "`database_unavailable` or `templates_unavailable`",
-        }
-    ),
+    errors={
+        404: "`unknown_draft`: the template has no draft",
+        422: "`invalid_request`: `errors` lists each invalid field",
+        503: "`database_unavailable` or `templates_unavailable`",
+    },
 )
 async def count_rejections(
     template_id: DraftOf,

@@ -3,11 +3,10 @@
 from hashlib import sha256
 from typing import Annotated
 
-from litestar import Response, get, patch, post
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.base import Slug
 from tidings.contracts.inboxes import (
@@ -30,16 +29,11 @@ from tidings.kit.errors import invalid_field
 from tidings.kit.http.entity_tags import IfNoneMatch, is_known, not_modified
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import bad_cursor
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
-TAGS = ["own inbox"]
 INVALID = "`invalid_request`: `errors` lists each invalid field"
 UNKNOWN = "`unknown_message`: it was withdrawn or has expired, or is in another inbox"
-READ = {
-    304: ResponseSpec(None, description="`If-None-Match` names the current version"),
-    **refusals({400: "`malformed_request` or `bad_cursor`", 422: INVALID}),
-}
-CHANGE = refusals({404: UNKNOWN, 422: INVALID})
+NOT_MODIFIED = {304: ResponseSpec(None, description="`If-None-Match` names the current version")}
 
 Items = NamedDependency[ItemStore]
 Reports = NamedDependency[ReportsDue]
@@ -51,13 +45,14 @@ Before = Annotated[str | None, QueryParameter(description="The `next` of the pre
 Limit = Annotated[int, QueryParameter(ge=1, le=100, description="Maximum number of messages")]
 
 
-@get(
-    "/inbox",
-    guards=OWN_INBOX,
-    tags=TAGS,
+routes = Routes("/inbox", guards=OWN_INBOX, tags=["own inbox"], not_found=UNKNOWN, errors={422: INVALID})
+
+
+@routes.get(
     summary="Read your inbox",
     operation_class=example_of(answer=PAGE),
-    responses=READ,
+    responses=NOT_MODIFIED,
+    errors={400: "`malformed_request` or `bad_cursor`"},
 )
 async def read_inbox(
     *,
@@ -81,13 +76,12 @@ async def read_inbox(
     return Response(listed.page, headers={"ETag": _tag(request, listed.version), **PRIVATE})
 
 
-@get(
-    "/inbox/counts",
-    guards=OWN_INBOX,
-    tags=TAGS,
+@routes.get(
+    "/counts",
     summary="Count your messages",
     operation_class=example_of(answer=COUNTS),
-    responses=READ,
+    responses=NOT_MODIFIED,
+    errors={400: "`malformed_request` or `bad_cursor`"},
 )
 async def count_messages(
     request: AuthenticatedRequest, item_store: Items, if_none_match: IfNoneMatch = None
@@ -101,13 +95,10 @@ async def count_messages(
     return Response(counts, headers={"ETag": tag, **PRIVATE})
 
 
-@patch(
-    "/inbox/{item_id:str}",
-    guards=OWN_INBOX,
-    tags=TAGS,
+@routes.patch(
+    "/{item_id:str}",
     summary="Mark a message",
     operation_class=example_of(request=InboxChange(read=True), answer=CHANGED),
-    responses=CHANGE,
 )
 async def mark_message(
     item_id: FromPath[str],
@@ -123,14 +114,11 @@ async def mark_message(
     return changed
 
 
-@post(
-    "/inbox/{item_id:str}/click",
-    guards=OWN_INBOX,
+@routes.post(
+    "/{item_id:str}/click",
     status_code=200,
-    tags=TAGS,
     summary="Report an opened link or a pressed button",
     operation_class=example_of(request=InboxClick(action="track"), answer=CHANGED),
-    responses=CHANGE,
 )
 async def click_message(
     item_id: FromPath[str],
@@ -147,16 +135,14 @@ async def click_message(
     return changed
 
 
-@post(
-    "/inbox/mark",
-    guards=OWN_INBOX,
+@routes.post(
+    "/mark",
     status_code=200,
-    tags=TAGS,
     summary="Mark several messages",
     operation_class=example_of(
         request=InboxMark(read=True, up_to=ITEM.id), answer=MarkedInbox(counts=COUNTS)
     ),
-    responses=CHANGE,
+    errors={404: UNKNOWN},
 )
 async def mark_messages(
     data: JSONBody[InboxMark], request: AuthenticatedRequest, item_store: Items, reports_due: Reports
@@ -171,13 +157,6 @@ async def mark_messages(
     return MarkedInbox(counts=counts)
 
 
-OWN_ROUTES: list[ControllerRouterHandler] = [
-    read_inbox,
-    count_messages,
-    mark_message,
-    click_message,
-    mark_messages,
-]
 PRIVATE = {"Cache-Control": "no-store"}
 """Others may use the same browser later. The front end keeps the `ETag` itself."""
 _DIGITS = 18

@@ -1,24 +1,20 @@
 """The inbox of any user, for the back end of your application."""
 
-from http import HTTPStatus
 from typing import Annotated
 
-from litestar import delete, get
 from litestar.di import NamedDependency
 from litestar.params import FromPath, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.inboxes import InboxCounts, InboxPage
-from tidings.inbox.items.api import READ, UNKNOWN, Before, Category, Limit, Status, position_before
+from tidings.inbox.items.api import INVALID, UNKNOWN, Before, Category, Limit, Status, position_before
 from tidings.inbox.items.examples import COUNTS, PAGE
 from tidings.inbox.items.store import MESSAGE, ItemStore
 from tidings.inbox.people import Person
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 
-TAGS = ["inboxes"]
 USER = Resource("user", code="unknown_user")
 
 Items = NamedDependency[ItemStore]
@@ -27,15 +23,16 @@ Sandbox = Annotated[
 ]
 
 
-@get(
+routes = Routes(
     "/users/{user_id:str}/inbox",
     guards=[requires("notifications:read")],
-    tags=TAGS,
-    summary="Read a user's inbox",
-    operation_class=example_of(answer=PAGE),
-    responses={code: said for code, said in READ.items() if code != HTTPStatus.NOT_MODIFIED}
-    | refusals({404: "`unknown_user`: this is not a valid id"}),
+    write_guards=[requires("notifications:write")],
+    tags=["inboxes"],
+    not_found="`unknown_user`: this is not a valid id",
 )
+
+
+@routes.get(summary="Read a user's inbox", operation_class=example_of(answer=PAGE), errors={422: INVALID})
 async def read_inbox_of_user(
     *,
     user_id: FromPath[str],
@@ -53,14 +50,7 @@ async def read_inbox_of_user(
     return listed.page
 
 
-@get(
-    "/users/{user_id:str}/inbox/counts",
-    guards=[requires("notifications:read")],
-    tags=TAGS,
-    summary="Count a user's messages",
-    operation_class=example_of(answer=COUNTS),
-    responses=refusals({404: "`unknown_user`: this is not a valid id"}),
-)
+@routes.get("/counts", summary="Count a user's messages", operation_class=example_of(answer=COUNTS))
 async def count_messages_of_user(
     user_id: FromPath[str], request: AuthenticatedRequest, item_store: Items, *, sandbox: Sandbox = False
 ) -> InboxCounts:
@@ -69,13 +59,7 @@ async def count_messages_of_user(
     return counts
 
 
-@delete(
-    "/users/{user_id:str}/inbox/{item_id:str}",
-    guards=[requires("notifications:write")],
-    tags=TAGS,
-    summary="Withdraw a message",
-    responses=refusals({404: f"`unknown_user`, or {UNKNOWN}"}),
-)
+@routes.delete("/{item_id:str}", summary="Withdraw a message", errors={404: f"`unknown_user`, or {UNKNOWN}"})
 async def withdraw_message(
     user_id: FromPath[str], item_id: FromPath[str], request: AuthenticatedRequest, item_store: Items
 ) -> None:
@@ -87,13 +71,6 @@ async def withdraw_message(
     await item_store.withdraw(
         USER.id_of(user_id), MESSAGE.id_of(item_id), only_tests=caller.sandbox, actor=caller.owner
     )
-
-
-BACK_END_ROUTES: list[ControllerRouterHandler] = [
-    read_inbox_of_user,
-    count_messages_of_user,
-    withdraw_message,
-]
 
 
 def _person(user_id: str, request: AuthenticatedRequest, *, sandbox: bool) -> Person:

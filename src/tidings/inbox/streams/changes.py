@@ -4,23 +4,22 @@ PostgreSQL notifies every process of this service, so a gateway needs a connecti
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from typing import Annotated, Final
 from uuid import UUID
 
 import msgspec
-from litestar import get, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
 from litestar.response import Stream
-from litestar.types import ControllerRouterHandler, Guard
 
 from tidings.contracts.inboxes import ChangedInboxes, CountedInboxes, InboxOwner, InboxOwners, InboxPage
 from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import NEWS, Person, people_in
 from tidings.kit.auth import only_services, requires
 from tidings.kit.background import background
+from tidings.kit.http.routes import Routes
 from tidings.kit.listener import listen
 
 HEARTBEAT_SECONDS: Final = 5.0
@@ -104,16 +103,18 @@ async def open_changes(url: str) -> AsyncIterator[InboxChanges]:
 
 Sandbox = Annotated[bool, QueryParameter(description="Whether it is the inbox of test keys")]
 Position = Annotated[int | None, QueryParameter(description="The `next` of the previous page")]
-GUARDS: Final[Sequence[Guard]] = [requires("inboxes:follow"), only_services]
 
 
-@get("/inboxes/changes", guards=GUARDS, include_in_schema=False)
+routes = Routes("/inboxes", guards=[requires("inboxes:follow"), only_services], include_in_schema=False)
+
+
+@routes.get("/changes")
 async def follow_changes(inbox_changes: NamedDependency[InboxChanges]) -> Stream:
     """For gateways: a line of JSON for each change."""
     return Stream(inbox_changes.lines(), media_type="application/x-ndjson")
 
 
-@post("/inboxes/counts", guards=GUARDS, status_code=200, include_in_schema=False)
+@routes.post("/counts", status_code=200)
 async def count_inboxes(
     data: JSONBody[InboxOwners], item_store: NamedDependency[ItemStore]
 ) -> CountedInboxes:
@@ -122,7 +123,7 @@ async def count_inboxes(
     return CountedInboxes(counts=await item_store.counts(people))
 
 
-@get("/inboxes/{user_id:uuid}/messages", guards=GUARDS, include_in_schema=False)
+@routes.get("/{user_id:uuid}/messages")
 async def export_messages(
     user_id: FromPath[UUID],
     item_store: NamedDependency[ItemStore],
@@ -133,9 +134,6 @@ async def export_messages(
     """For the export of a user's data: a page of all messages."""
     listed = await item_store.page(Person(user_id, sandbox), None, before=before, limit=EXPORTED)
     return listed.page
-
-
-CHANGE_ROUTES: list[ControllerRouterHandler] = [follow_changes, count_inboxes, export_messages]
 
 
 def _line(payload: str) -> bytes:

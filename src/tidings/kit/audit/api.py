@@ -1,8 +1,6 @@
 """The audit log of a service other than the gateway, over HTTP, for the gateway."""
 
-from litestar import get
 from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
 
 from tidings.kit.audit.entries import AuditEntries
 from tidings.kit.audit.parameters import (
@@ -19,17 +17,12 @@ from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import only_services, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
+
+routes = Routes("/audit-log", guards=[requires("audit-log:read"), only_services], tags=["audit log"])
 
 
-@get(
-    "/audit-log",
-    guards=[requires("audit-log:read"), only_services],
-    tags=["audit log"],
-    summary="List changes, newest first",
-    operation_class=example_of(answer=EXAMPLE),
-    responses=refusals(REFUSALS),
-)
+@routes.get(summary="List changes, newest first", operation_class=example_of(answer=EXAMPLE), errors=REFUSALS)
 async def list_entries(
     *,
     audit_log: NamedDependency[AuditLog],
@@ -44,6 +37,3 @@ async def list_entries(
     """For the gateway, which shows the changes in this service at `GET /v1/audit-log`."""
     wanted = asked(actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id)
     return await audit_log.page(wanted, before=position_of(cursor), limit=limit)
-
-
-ROUTES: list[ControllerRouterHandler] = [list_entries]

@@ -1,78 +1,85 @@
-"""Gives route handlers their collaborators by type, so that the type checker notices a renamed one."""
+"""Gives route handlers their collaborators by type, so that the type checker notices a renamed one.
 
-from collections.abc import Iterator, Mapping
+The applications of a process share their routes. The collaborators are in the state of each application.
+"""
+
+from collections.abc import Iterable, Iterator, Mapping
 from functools import cache
 from types import UnionType
-from typing import Any, get_args, get_origin
+from typing import Any, NamedTuple, TypeVar, get_args, get_origin
 
-from litestar import Router
-from litestar._signature import SignatureModel
+from litestar import Litestar, Request
 from litestar.di import Dependency, Provide
+from litestar.exceptions import ImproperlyConfiguredException
 from litestar.handlers import HTTPRouteHandler
-from litestar.routes import HTTPRoute
-from litestar.utils.signature import ParsedSignature
+from litestar.types import Scope
+
+Collaborator = TypeVar("Collaborator")
 
 
-def give_collaborators(router: Router, provided: Mapping[type, object]) -> None:
-    """Give each handler of `router` its collaborators, by parameter name, as Litestar needs them.
+class _Parameter(NamedTuple):
+    name: str
+    kind: type
+    optional: bool
 
-    `NamedDependency[X | None]` is None if no X is provided. Every other missing dependency must come from the
-    `dependencies` of a route; otherwise Litestar refuses to start.
 
-    If the application provided them to all handlers, Litestar would compare them all for each handler.
+def collaborator(scope: Scope, kind: type[Collaborator]) -> Collaborator:
+    """A collaborator for guards, hooks and middleware, which cannot have dependencies."""
+    found: Collaborator = Litestar.from_scope(scope).state["collaborators"][kind]
+    return found
+
+
+def link_collaborators(handlers: Iterable[HTTPRouteHandler]) -> dict[type, str]:
+    """Give each handler a dependency for each collaborator. Returns the required types, with a user of each.
+
+    A `NamedDependency[X]` is a collaborator unless the `dependencies` of the route have its name.
+    `NamedDependency[X | None]` is None if no X is provided. If the application had these dependencies,
+    Litestar would compare them all for each handler.
 
     Raises:
         TypeError: a handler and one of its dependencies use one name for different types.
     """
-    given: dict[tuple[str, type], Provide] = {}
-    for route in router.routes:
-        if isinstance(route, HTTPRoute):
-            for handler in route.route_handlers:
-                needed = _needed(handler, provided)
-                for name, kind in needed.items() - given.keys():
-                    given[name, kind] = _always(provided.get(kind))
-                found = {name: given[name, kind] for name, kind in needed.items()}
-                handler.dependencies = {**found, **(handler.dependencies or {})}
+    required: dict[type, str] = {}
+    for handler in handlers:
+        kinds: dict[str, type] = {}
+        for name, kind, optional in _collaborators_of(handler):
+            if kinds.setdefault(name, kind) is not kind:
+                raise TypeError(
+                    f"{name!r} is a {kinds[name].__name__} in {handler}, and also a {kind.__name__}"
+                )
+            if not optional:
+                required[kind] = f"{name!r} in {handler}"
+        linked = {name: _provider(name, kind) for name, kind in kinds.items()}
+        handler.dependencies = {**linked, **(handler.dependencies or {})}
+    return required
 
 
-def _needed(handler: HTTPRouteHandler, provided: Mapping[type, object]) -> dict[str, type]:
-    """The types of the collaborators of a handler and its dependencies, by parameter name."""
+def check_collaborators(required: Mapping[type, str], provided: Mapping[type, object]) -> None:
+    """Refuse to start without a collaborator that a handler needs."""
+    for kind, user in required.items():
+        if kind not in provided:
+            raise ImproperlyConfiguredException(f"No {kind.__name__} is provided for {user}")
+
+
+def _collaborators_of(handler: HTTPRouteHandler) -> Iterator[_Parameter]:
+    """The parameters of a handler and of its dependencies that are collaborators."""
     own: dict[str, Any] = {}
     for layer in handler.ownership_layers:
         own |= layer.dependencies or {}
-    found: dict[str, type] = {}
     for function in (handler.fn, *(getattr(provide, "dependency", provide) for provide in own.values())):
-        for name, hint in _marked(function):
-            optional = isinstance(hint, UnionType)
-            wanted = get_args(hint)[0] if optional else hint
-            kind = get_origin(wanted) or wanted
-            if name in own or not (optional or kind in provided):
-                continue
-            if found.setdefault(name, kind) is not kind:
-                raise TypeError(
-                    f"{name!r} is a {found[name].__name__} in {handler}, and also a {kind.__name__}"
-                )
-    return found
-
-
-def _marked(function: Any) -> Iterator[tuple[str, Any]]:  # noqa: ANN401 - Litestar accepts any callable
-    """The parameters that are marked as dependencies, with their types."""
-    for name, hint in function.__annotations__.items():
-        if any(isinstance(mark, Dependency) for mark in getattr(hint, "__metadata__", ())):
-            yield name, hint.__origin__
-
-
-def _always(value: object) -> Provide:
-    provide = Provide(lambda: value, sync_to_thread=False)
-    # Litestar would read the same signature for each of them.
-    provide.parsed_fn_signature, provide.signature_model = _signature()
-    return provide
+        for name, hint in function.__annotations__.items():
+            marks = getattr(hint, "__metadata__", ())
+            if name not in own and any(isinstance(mark, Dependency) for mark in marks):
+                optional = isinstance(hint.__origin__, UnionType)
+                wanted = get_args(hint.__origin__)[0] if optional else hint.__origin__
+                yield _Parameter(name, get_origin(wanted) or wanted, optional)
 
 
 @cache
-def _signature() -> tuple[ParsedSignature, type[SignatureModel]]:
-    def provide() -> Any:  # noqa: ANN401 - handlers state the type
-        raise NotImplementedError
+def _provider(_name: str, kind: type) -> Provide:
+    """Litestar does not accept one provider under two names, so each name has its own."""
 
-    parsed = ParsedSignature.from_fn(provide, {})
-    return parsed, SignatureModel.create(set(), provide, parsed, type_decoders=())
+    def provide(request: Request[Any, Any, Any]) -> object:
+        return request.app.state["collaborators"].get(kind)
+
+    return Provide(provide, sync_to_thread=False)

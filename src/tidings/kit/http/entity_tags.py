@@ -47,11 +47,7 @@ def tags_in(header: str) -> Sequence[str]:
 
 
 def require_tag(if_match: str | None, current: str | None) -> None:
-    """Allow a write only if the object is still as the caller last read it, if `If-Match` is set.
-
-    Raises:
-        PreconditionFailed: `changed_meanwhile`.
-    """
+    """Allow a write only if the object is still as the caller last read it, if `If-Match` is set."""
     if if_match is None or (current is not None and if_match.strip() == "*"):
         return
     if current is None or current not in tags_in(if_match):

@@ -1,8 +1,8 @@
 """Examples in the OpenAPI descriptions: real values of the types, so that they stay correct."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from http import HTTPStatus
+from typing import Any
 
 import msgspec
 from litestar.openapi.spec import (
@@ -29,9 +29,9 @@ def example_of(
     optional. Give the result to a route as `operation_class`.
     """
 
-    @dataclass
     class Shown(Operation):
-        def __post_init__(self) -> None:
+        def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
+            super().__init__(**fields)
             if request is not None and isinstance(self.request_body, RequestBody):
                 # From a dict, Litestar leaves out the fields that are null. Callers do the same.
                 _show(self.request_body.content, msgspec.to_builtins(request, str_keys=True))

@@ -80,11 +80,7 @@ class JsonRequest(Request[Any, Any, State]):
         super().__init__(scope, receive, send)
 
     async def json(self) -> Any:  # noqa: ANN401 - as in Litestar
-        """The body as plain values; None without a body.
-
-        Raises:
-            UnsupportedMediaType: the request names another content type.
-        """
+        """The body as plain values; None without a body."""
         kind = self.content_type[0].lower()
         if kind not in UNNAMED and "json" not in kind:
             raise UnsupportedMediaType(
@@ -92,10 +88,10 @@ class JsonRequest(Request[Any, Any, State]):
                 code="unsupported_media_type",
             )
         try:
-            said = decode_json(await self.body() or b"null")
+            body = decode_json(await self.body() or b"null")
         except msgspec.DecodeError as error:
             raise SerializationException(str(error)) from error
-        return respelled(said, _body_of(self.scope["route_handler"].signature_model))
+        return respelled(body, _body_of(self.scope["route_handler"].signature_model))
 
 
 @lru_cache(maxsize=1_024)

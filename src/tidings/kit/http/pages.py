@@ -16,11 +16,7 @@ PageSize = Annotated[int, QueryParameter(ge=1, le=200, description="Maximum numb
 
 
 def position_of(cursor: str | None) -> UUID | None:
-    """The id at the end of the previous page; None for the first page.
-
-    Raises:
-        Malformed: the cursor does not come from a page.
-    """
+    """The id at the end of the previous page; None for the first page."""
     try:
         return UUID(cursor) if cursor is not None else None
     except ValueError as error:

@@ -61,8 +61,11 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
     return Response(problem, status_code=known.status, media_type=PROBLEM_JSON, headers=known.headers)
 
 
-def refusals(specific: Mapping[int, str]) -> dict[int, ResponseSpec]:
-    """The error responses of an operation for its OpenAPI description: `specific` and those of all."""
+def refusals(specific: Mapping[int, str | None]) -> dict[int, ResponseSpec]:
+    """The error responses of an operation for its OpenAPI description: `specific` and those of all.
+
+    None leaves out one of the latter.
+    """
     common = {
         400: "`malformed_request`",
         401: "`missing_credential`, `unknown_api_key`, `expired_token`, `invalid_token` or `unauthenticated`",
@@ -71,11 +74,12 @@ def refusals(specific: Mapping[int, str]) -> dict[int, ResponseSpec]:
     return {
         status: ResponseSpec(
             Problem,
-            description=message,
+            description=description,
             media_type=PROBLEM_JSON,
-            examples=_examples(HTTPStatus(status), message),
+            examples=_examples(HTTPStatus(status), description),
         )
-        for status, message in (common | dict(specific)).items()
+        for status, description in (common | dict(specific)).items()
+        if description is not None
     }
 
 
@@ -99,9 +103,9 @@ def _both(own: ResponseSpec | None, common: ResponseSpec) -> ResponseSpec:
     )
 
 
-def _examples(status: HTTPStatus, message: str) -> list[Example]:
-    """One example for each code that `message` names before a colon."""
-    codes, _, explained = message.partition(":")
+def _examples(status: HTTPStatus, description: str) -> list[Example]:
+    """One example for each code that `description` names before a colon."""
+    codes, _, explained = description.partition(":")
     return [
         Example(
             summary=code,

@@ -187,7 +187,7 @@ async def serve(
         log_config=None,
         server_header=False,
         proxy_headers=False,
-        lifespan="on",
+        lifespan="off",
         timeout_keep_alive=75,
         timeout_graceful_shutdown=max(1, int(settings.shutdown_seconds)),
     )

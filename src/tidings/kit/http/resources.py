@@ -17,22 +17,14 @@ class Resource:
     code: str
 
     def id_of(self, text: str) -> UUID:
-        """The id in a path.
-
-        Raises:
-            NotFound: the text is not a valid id, so no object has it.
-        """
+        """The id in a path. Text that is not a valid id gets the 404, because no object has it."""
         try:
             return UUID(text)
         except ValueError as error:
             raise self.missing(text) from error
 
     def found(self, thing: Thing | None, its_id: object) -> Thing:
-        """Return the object.
-
-        Raises:
-            NotFound: the object is None.
-        """
+        """Return the object, or raise the 404 if it is None."""
         if thing is None:
             raise self.missing(its_id)
         return thing

@@ -3,18 +3,15 @@
 import json
 import re
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
+from litestar.openapi.spec import Schema
 from litestar.plugins import OpenAPISchemaPlugin
 from litestar.typing import FieldDefinition
 
 from tidings.kit.http.api_page.shapes import without_null
 from tidings.kit.http.patterns import LINE_END
-
-if TYPE_CHECKING:
-    from litestar._openapi.schema_generation import SchemaCreator
-    from litestar.openapi.spec import Schema
 
 _SENT = re.compile(r"New[A-Z]")
 
@@ -34,13 +31,16 @@ class StructSchemas(OpenAPISchemaPlugin):
             not field_definition.is_union
             and field_definition.is_subclass_of(msgspec.Struct)
             and (
-                _is_answer(field_definition.annotation) or hasattr(field_definition.annotation, "shown_first")
+                _is_response(field_definition.annotation)
+                or hasattr(field_definition.annotation, "shown_first")
             )
         )
 
     def to_openapi_schema(
-        self, field_definition: FieldDefinition, schema_creator: "SchemaCreator"
-    ) -> "Schema":
+        self,
+        field_definition: FieldDefinition,
+        schema_creator: Any,  # noqa: ANN401 - Litestar does not export its type
+    ) -> Schema:
         """Litestar's schema of the struct, completed."""
         theirs: Any = next(
             plugin
@@ -49,7 +49,7 @@ class StructSchemas(OpenAPISchemaPlugin):
         )
         schema: Schema = theirs.to_openapi_schema(field_definition, schema_creator)
         kind = field_definition.annotation
-        if _is_answer(kind):
+        if _is_response(kind):
             schema.required = sorted({*(schema.required or ()), *always_there(kind)})
         fields = schema.properties or {}
         first = {name: fields[name] for name in getattr(kind, "shown_first", ()) if name in fields}
@@ -57,7 +57,7 @@ class StructSchemas(OpenAPISchemaPlugin):
         return schema
 
 
-def _is_answer(kind: type[msgspec.Struct]) -> bool:
+def _is_response(kind: type[msgspec.Struct]) -> bool:
     """Whether a struct is part of a response: those of requests reject unknown fields."""
     return not kind.__struct_config__.forbid_unknown_fields
 
@@ -94,13 +94,13 @@ def _operation(node: dict[str, Any]) -> dict[str, Any]:
         # openapi-generator, which most Java and Go clients come from, returns the type of the lowest status.
         # If a request creates something, that is the response to a dry run.
         case {"responses": {"200": dry}} if _have_other_bodies(node["responses"]):
-            others = {status: answer for status, answer in node["responses"].items() if status != "200"}
+            others = {status: response for status, response in node["responses"].items() if status != "200"}
             return {**node, "responses": {**others, "2XX": dry}}
         # If a body may be null, it is optional.
         case {"content": dict(contents), "required": True}:
             optional = any({"type": "null"} in one["schema"].get("oneOf", ()) for one in contents.values())
-            told = {kind: {**one, "schema": without_null(one["schema"])} for kind, one in contents.items()}
-            return {**node, "content": told, "required": not optional}
+            bodies = {kind: {**one, "schema": without_null(one["schema"])} for kind, one in contents.items()}
+            return {**node, "content": bodies, "required": not optional}
     return node
 
 
@@ -127,15 +127,17 @@ def _schema(node: dict[str, Any]) -> dict[str, Any]:
             return {**node, "pattern": pattern.removesuffix(LINE_END) + "$"}
         case {"type": "object", "properties": dict(members)}:
             required = node.get("required", ())
-            told = {name: one if name in required else _optional(one) for name, one in members.items()}
+            fields = {name: one if name in required else _optional(one) for name, one in members.items()}
             # This default belongs to a field of this type. Clients in Go do not compile with it.
-            return {name: value for name, value in node.items() if name != "default"} | {"properties": told}
+            return {name: value for name, value in node.items() if name != "default"} | {"properties": fields}
     return node
 
 
-def _have_other_bodies(answers: Mapping[str, Any]) -> bool:
+def _have_other_bodies(responses: Mapping[str, Any]) -> bool:
     """Whether the body of a successful response depends on the status."""
-    contents = [answer.get("content", {}) for status, answer in answers.items() if status.startswith("2")]
+    contents = [
+        response.get("content", {}) for status, response in responses.items() if status.startswith("2")
+    ]
     kinds = [[body["schema"] for body in content.values()] for content in contents]
     return any(kind != kinds[0] for kind in kinds)
 
@@ -144,9 +146,9 @@ def _optional(member: Any) -> Any:  # noqa: ANN401 - any JSON
     """Describe the default in words: openapi-typescript treats a field with the keyword as required."""
     match member:
         case {"default": default, **rest}:
-            message = f"default {json.dumps(default)}"
+            note = f"default {json.dumps(default)}"
             return {
                 **rest,
-                "description": f"{rest['description']}; {message}" if "description" in rest else message,
+                "description": f"{rest['description']}; {note}" if "description" in rest else note,
             }
     return member

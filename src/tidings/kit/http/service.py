@@ -1,136 +1,134 @@
 """The HTTP side that all services share: health, metrics, schema and errors."""
 
-import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
-from functools import partial
-from time import perf_counter, time
-from typing import Any, Literal
+from copy import copy
+from dataclasses import dataclass, field
+from functools import cached_property, partial
+from typing import Any, NamedTuple, Self
 
-import msgspec
 import structlog
-from litestar import Litestar, MediaType, Request, Response, Router, get
+from litestar import HttpMethod, Litestar, MediaType, Request, Response, Router
 from litestar.datastructures import State
-from litestar.openapi import OpenAPIConfig
-from litestar.openapi.spec import Components, License, SecurityScheme
-from litestar.types import ControllerRouterHandler
-from prometheus_client import CONTENT_TYPE_LATEST, Gauge, generate_latest
+from litestar.handlers import HTTPRouteHandler
+from litestar.routes import HTTPRoute
+from litestar.types import ControllerRouterHandler, ExceptionHandlersMap, Scope
 
-from tidings.kit.auth import BEARER, SERVICE, SESSION, Authenticator, from_this_machine
+from tidings.kit.auth import Authenticator
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.gauges import GaugeReading
-from tidings.kit.http.collaborators import give_collaborators
+from tidings.kit.http import monitoring
+from tidings.kit.http.collaborators import check_collaborators, link_collaborators
 from tidings.kit.http.description import (
-    HEADERS,
-    DescriptionPlugin,
-    PagePlugin,
     complete_descriptions,
-    operation_id_of,
+    openapi_config,
 )
 from tidings.kit.http.json_bodies import JsonRequest
 from tidings.kit.http.problems import render_problem
-from tidings.kit.http.query_parameters import KnownParameters
+from tidings.kit.http.query_parameters import refuse_unknown_parameters
 from tidings.kit.http.request_spans import record_requests
-from tidings.kit.http.requests import follow_requests
-from tidings.kit.http.routers import LeanRouter
+from tidings.kit.http.requests import UNLOGGED_PATH, follow_requests
 from tidings.kit.http.schemas import StructSchemas
 from tidings.kit.http.shortcuts import Shortcut
 from tidings.kit.http.slashes import keep_slashes
-from tidings.kit.http.webhooks import DescribedWebhook, described_webhooks, types_of
+from tidings.kit.http.webhooks import DescribedWebhook
 from tidings.kit.settings import HttpSettings
 from tidings.kit.tracing.spans import tracing
 
 MAX_BODY_BYTES = 2 * 1024 * 1024
-CHECK_TIMEOUT = 2.0
-
-# Prometheus knows when it sent the request, so the difference is the error of the clock.
-Gauge("tidings_clock_seconds", "The clock of this process, in seconds since 1970").set_function(time)
 
 Check = Callable[[], Awaitable[None]]
 log = structlog.get_logger(__name__)
-Verdict = Literal["pass", "warn", "fail"]
 
 
-class CheckResult(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """The result of one dependency's health check; `ms` is its duration.
+class BuiltRoutes(NamedTuple):
+    """An application without state, and the types of the collaborators that its handlers require."""
 
-    `warn`: the dependency is not responding, but the service can work without it, with restrictions.
+    app: Litestar
+    required: Mapping[type, str]
+
+
+@dataclass(frozen=True, kw_only=True)
+class HttpApi:
+    """The routes of a service. They do not depend on settings, so a process builds them only once.
+
+    Unknown query parameters are rejected, unless a route has its own `before_request`. `description` is the
+    first paragraph of the API description, and `webhooks` are the requests that callers receive.
+    `exception_handlers` and `after_exception` are those of Litestar.
     """
 
-    status: Verdict
-    ms: float
-    detail: str | None = None
+    name: str
+    version: str
+    routes: Sequence[ControllerRouterHandler]
+    max_body_bytes: int = MAX_BODY_BYTES
+    description: str | None = None
+    webhooks: Mapping[str, DescribedWebhook] = field(default_factory=dict)
+    exception_handlers: ExceptionHandlersMap = field(default_factory=dict)
+    after_exception: Sequence[Callable[[Exception, Scope], Awaitable[None]]] = ()
 
-
-class Health(msgspec.Struct, frozen=True, kw_only=True):
-    """Whether a service can do its work (draft-inadarei-api-health-check-06)."""
-
-    status: Verdict
-    service: str
-    checks: dict[str, CheckResult] = {}
+    @cached_property
+    def built(self) -> BuiltRoutes:
+        """Built when first read. If a process reads it before it forks, its forks share the result."""
+        router = _RootRouter("/", route_handlers=[*self.routes, *monitoring.routes])
+        routes = [route for route in router.routes if isinstance(route, HTTPRoute)]
+        _correct_options(routes)
+        required = link_collaborators({handler for route in routes for handler in route.route_handlers})
+        app = Litestar(
+            route_handlers=[router],
+            exception_handlers={Exception: render_problem, **self.exception_handlers},
+            after_exception=self.after_exception,
+            before_request=refuse_unknown_parameters,
+            openapi_config=openapi_config(self.name, self.version, self.description, self.webhooks),
+            plugins=[StructSchemas()],
+            request_class=JsonRequest,
+            request_max_body_size=self.max_body_bytes,
+            logging_config=None,
+        )
+        complete_descriptions(app)
+        return BuiltRoutes(app, required)
 
 
 def build_app(
+    api: HttpApi,
     *,
-    name: str,
-    version: str,
-    routes: Sequence[ControllerRouterHandler],
     authenticator: Authenticator,
     checks: Mapping[str, Check],
     provides: Iterable[object],
     optional_checks: Mapping[str, Check] | None = None,
-    max_body_bytes: int = MAX_BODY_BYTES,
     on_stop: Sequence[Callable[[], None]] = (),
     readings: Sequence[GaugeReading] = (),
-    description: str | None = None,
-    webhooks: Mapping[str, DescribedWebhook] | None = None,
     shortcut: Shortcut | None = None,
 ) -> Litestar:
-    """Create a service's application.
+    """Create an application with the routes of `api` and a state of its own.
 
-    Unknown query parameters are rejected, unless the router has its own `before_request`. `/health/ready`
-    runs the `checks`: a failing one means 503, an optional one only `warn`. Route handlers get the objects in
-    `provides` by type: `NamedDependency[<type>]`. When the process stops, `on_stop` is called to end endless
-    responses. `readings` are refreshed before metrics are shown. `description` is the first paragraph of the
-    API description, and `webhooks` are the requests that callers receive. `shortcut` may respond to plain
-    requests before the framework sees them.
+    `/health/ready` runs the `checks`: a failing one means 503, an optional one only `warn`. Route handlers
+    get the objects in `provides` by type: `NamedDependency[<type>]`. When the process stops, `on_stop` is
+    called to end endless responses. `readings` are refreshed before metrics are shown. `shortcut` may respond
+    to plain requests before the framework sees them.
+
+    Serve it without ASGI's lifespan events: their state would be that of all applications of `api`.
     """
-    known = KnownParameters()
     provided = {type(value): value for value in provides}
-
-    async def refuse_unknown(request: Request[Any, Any, Any]) -> None:
-        known.check(request)
-
-    health = _health_routes(name, checks, optional_checks or {})
-    router = LeanRouter("/", route_handlers=[*routes, *health, metrics])
-    give_collaborators(router, provided)
-    app = Litestar(
-        route_handlers=[router],
-        exception_handlers={Exception: render_problem},
-        before_request=refuse_unknown,
-        state=State(
-            {
-                "authenticator": authenticator,
-                "on_stop": on_stop,
-                "readings": readings,
-                "trusted_proxies": (),
-                "metrics_token": None,
-                "metrics_of": name,
-                "service": name,
-                "release": version,
-                "examination": provided.get(Examination),
-                "shortcut": shortcut,
-            }
-        ),
-        openapi_config=_openapi(name, version, description, webhooks or {}),
-        plugins=[StructSchemas()],
-        request_class=JsonRequest,
-        request_max_body_size=max_body_bytes,
-        logging_config=None,
+    check_collaborators(api.built.required, provided)
+    app = copy(api.built.app)
+    app.state = State(
+        {
+            "collaborators": provided,
+            "authenticator": authenticator,
+            "checks": checks,
+            "optional_checks": optional_checks or {},
+            "on_stop": on_stop,
+            "readings": readings,
+            "trusted_proxies": (),
+            "metrics_token": None,
+            "metrics_of": api.name,
+            "service": api.name,
+            "release": api.version,
+            "examination": provided.get(Examination),
+            "shortcut": shortcut,
+        }
     )
-    complete_descriptions(app)
-    app.asgi_handler = keep_slashes(app.asgi_handler)
     # Litestar's own middleware runs after the router, so requests for unknown paths would have no ids.
-    app.asgi_handler = follow_requests(app.asgi_handler)
+    app.asgi_handler = follow_requests(keep_slashes(app.asgi_handler))
     if tracing.begin is not None:
         app.asgi_handler = record_requests(app.asgi_handler)
     return app
@@ -144,107 +142,43 @@ def production_checks(settings: HttpSettings, **more: Check) -> dict[str, Check]
     if settings.environment == "development":
         return {}
     concerns = settings.concerns()
-    for name, message in concerns.items():
-        log.warning("degraded", check=name, detail=message)
-    return {**more, **{name: partial(_warn, message) for name, message in concerns.items()}}
+    for name, concern in concerns.items():
+        log.warning("degraded", check=name, detail=concern)
+    return {**more, **{name: partial(_warn, concern) for name, concern in concerns.items()}}
 
 
-async def _warn(message: str) -> None:
-    raise ValueError(message)
+async def _warn(concern: str) -> None:
+    raise ValueError(concern)
 
 
-@get("/metrics", guards=[from_this_machine], media_type=MediaType.TEXT, include_in_schema=False)
-async def metrics(request: Request[Any, Any, Any]) -> Response[bytes]:
-    """Prometheus metrics of this process.
+class _RootRouter(Router):
+    """A router of a single application, which therefore need not copy it with all its handlers."""
 
-    If several services share the process, only one of them shows the metrics. Otherwise they would be counted
-    several times. The others return an empty page, so Prometheus can also read their ports.
+    def __deepcopy__(self, _: dict[int, object]) -> Self:
+        return self
+
+
+def _correct_options(routes: Iterable[HTTPRoute]) -> None:
+    """Replace Litestar's handlers of OPTIONS, which only list the method that a path got first.
+
+    A handler is shared by the paths of one router, whose guards and middleware apply to it. Paths that
+    contain a credential have another one, which keeps them out of the log.
     """
-    service, metrics_of = request.app.state.service, request.app.state.metrics_of
-    if service != metrics_of:
-        page = f"# {service} runs in the same process as {metrics_of}, which shows the metrics of both.\n"
-        return Response(page.encode(), headers={"Content-Type": CONTENT_TYPE_LATEST})
-    await asyncio.gather(*(reading() for reading in request.app.state.readings))
-    return Response(generate_latest(), headers={"Content-Type": CONTENT_TYPE_LATEST})
+    shared: dict[tuple[object, bool], HTTPRouteHandler] = {}
+    for route in routes:
+        unlogged = any(handler.opt.get(UNLOGGED_PATH) for handler in route.route_handlers)
+        for index, handler in enumerate(route.route_handlers):
+            if handler.fn.__module__ == HTTPRoute.__module__:
+                ours = shared.setdefault((handler.owner, unlogged), copy(_list_methods))
+                ours.owner, ours.opt = handler.owner, {UNLOGGED_PATH: True} if unlogged else {}
+                route.route_handlers[index] = ours
 
 
-def _health_routes(
-    name: str, checks: Mapping[str, Check], optional_checks: Mapping[str, Check]
-) -> list[ControllerRouterHandler]:
-    @get("/health/live", tags=["health"], summary="Check that the process is running", security=[{}])
-    async def read_liveness() -> Health:
-        return Health(status="pass", service=name)
-
-    async def read_readiness() -> Response[Health]:
-        results = await asyncio.gather(
-            *(_ping(check, "fail") for check in checks.values()),
-            *(_ping(check, "warn") for check in optional_checks.values()),
-        )
-        found = {result.status for result in results}
-        status: Verdict = "fail" if "fail" in found else "warn" if "warn" in found else "pass"
-        named = dict(zip([*checks, *optional_checks], results, strict=True))
-        health = Health(status=status, service=name, checks=named)
-        return Response(health, status_code=503 if status == "fail" else 200)
-
-    routes = [
-        get(
-            path,
-            tags=["health"],
-            summary="Check the service and its dependencies",
-            security=[{}],
-            operation_id=name_of_it,
-        )(read_readiness)
-        for path, name_of_it in (("/health/ready", "readReadiness"), ("/health", "readHealth"))
-    ]
-    return [read_liveness, *routes]
-
-
-async def _ping(check: Check, verdict: Verdict) -> CheckResult:
-    started = perf_counter()
-    try:
-        async with asyncio.timeout(CHECK_TIMEOUT):
-            await check()
-    except Exception as error:  # noqa: BLE001 - whatever it is, it is the answer
-        message = str(error) or type(error).__name__
-        return CheckResult(status=verdict, ms=_ms_since(started), detail=message[:200])
-    return CheckResult(status="pass", ms=_ms_since(started))
-
-
-def _ms_since(started: float) -> float:
-    return round((perf_counter() - started) * 1000, 2)
-
-
-def _openapi(
-    name: str, version: str, description: str | None, webhooks: Mapping[str, DescribedWebhook]
-) -> OpenAPIConfig:
-    schemes = {
-        BEARER: "An API key, an access token, a session token or a service token",
-        SESSION: "The token of a session",
-        SERVICE: "A token signed by another service of this installation",
-    }
-    types = types_of(webhooks)
-    return OpenAPIConfig(
-        title=f"Tidings {name}",
-        version=version,
-        description=description,
-        license=License(name="Apache 2.0", identifier="Apache-2.0"),
-        path="/schema",
-        operation_id_creator=operation_id_of,
-        use_handler_docstrings=True,
-        render_plugins=[PagePlugin(types), DescriptionPlugin(types)],
-        webhooks=described_webhooks(webhooks) or None,
-        openapi_router=Router(
-            path="/schema",
-            route_handlers=[],
-            guards=[from_this_machine],
-            response_headers=HEADERS,
-            include_in_schema=False,
-        ),
-        components=Components(
-            security_schemes={
-                name: SecurityScheme(type="http", scheme="bearer", description=message)
-                for name, message in schemes.items()
-            }
-        ),
-        security=[{BEARER: []}],
-    )
+@HTTPRouteHandler(
+    http_method=HttpMethod.OPTIONS, include_in_schema=False, media_type=MediaType.TEXT, status_code=204
+)
+async def _list_methods(request: Request[Any, Any, Any]) -> Response[None]:
+    """List the methods of a path in the header `Allow`."""
+    path = request.scope["path_template"]
+    methods = next(one.methods for one in request.app.routes if one.path_format == path)
+    return Response(None, headers={"Allow": ", ".join(sorted(methods))})

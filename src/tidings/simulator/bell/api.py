@@ -6,13 +6,14 @@ from urllib.parse import urlsplit
 
 import aiohttp
 import msgspec
-from litestar import MediaType, Response, get, post
-from litestar.handlers import HTTPRouteHandler
+from litestar import MediaType, Response
+from litestar.di import NamedDependency
 from litestar.params import JSONBody
 from msgspec import Meta
 
 from tidings.kit.errors import Unavailable
 from tidings.kit.http.public_files import JAVASCRIPT
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 from tidings.simulator.settings import SimulatorSettings
 
@@ -23,6 +24,8 @@ SECONDS = 10
 TIMEOUT = aiohttp.ClientTimeout(total=10)
 
 _HEADERS = {"Cache-Control": "no-store", "X-Content-Type-Options": "nosniff"}
+_PAGE = files(__package__).joinpath("bell.html").read_bytes()
+_SCRIPT = files(__package__).joinpath("bell.js").read_bytes()
 
 
 class Ring(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -32,55 +35,53 @@ class Ring(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     email: bool = False
 
 
-def bell_routes(settings: SimulatorSettings) -> list[HTTPRouteHandler]:
-    """The routes below `/bell`. They need the gateway and an API key."""
-    back_end = _BackEnd(settings.gateway_url, settings.demo_api_key)
+Settings = NamedDependency[SimulatorSettings]
+routes = Routes("/bell", include_in_schema=False)
 
-    @get("/bell/token", include_in_schema=False)
-    async def create_token() -> Response[bytes]:
-        """Exchange the API key, which browsers must not see, for a token of the signed-in person."""
-        return await back_end.post("/v1/tokens", {"recipient": PERSON["external_id"]})
 
-    @post("/bell/ring", include_in_schema=False)
-    async def ring(data: JSONBody[Ring]) -> Response[bytes]:
-        """Send a notification to the inbox of the same person."""
-        return await back_end.post("/v1/notifications", _notification(data))
-
+@routes.get()
+async def show_page(settings: Settings) -> Response[bytes]:
     gateway = settings.public_url.rstrip("/")
-    page = _file("bell.html").replace(b"https://tidings.example.com", gateway.encode())
-    return [
-        _show("/bell", page, MediaType.HTML, {"Content-Security-Policy": _policy(gateway)}),
-        _show("/bell/bell.js", _file("bell.js"), JAVASCRIPT),
-        create_token,
-        ring,
-    ]
+    page = _PAGE.replace(b"https://tidings.example.com", gateway.encode())
+    headers = {**_HEADERS, "Content-Security-Policy": _policy(gateway)}
+    return Response(page, media_type=MediaType.HTML, headers=headers)
 
 
-class _BackEnd:
-    """Calls the API as an application does."""
+@routes.get("/bell.js")
+async def show_script() -> Response[bytes]:
+    return Response(_SCRIPT, media_type=JAVASCRIPT, headers=_HEADERS)
 
-    def __init__(self, gateway_url: str, api_key: str | None) -> None:
-        self._url = gateway_url.rstrip("/")
-        self._api_key = api_key
 
-    async def post(self, path: str, body: dict[str, Any]) -> Response[bytes]:
-        """The response of the gateway, unchanged."""
-        if self._api_key is None:
-            message = "This page needs an API key: set TIDINGS_SIMULATOR_DEMO_API_KEY"
-            raise Unavailable(message, code="gateway_unavailable")
-        url = self._url + path
-        headers = {"Authorization": f"Bearer {self._api_key}"}
-        try:
-            async with (
-                aiohttp.ClientSession(timeout=TIMEOUT) as session,
-                session.post(url, json=body, headers=headers) as answer,
-            ):
-                content_type = answer.headers.get("Content-Type", "")
-                sent = {**_HEADERS, "Content-Type": content_type}
-                return Response(await answer.read(), status_code=answer.status, headers=sent)
-        except (aiohttp.ClientError, TimeoutError, OSError) as error:
-            message = f"The gateway is not responding at {url}: {error!r}"
-            raise Unavailable(message, code="gateway_unavailable") from error
+@routes.get("/token")
+async def create_token(settings: Settings) -> Response[bytes]:
+    """Exchange the API key, which browsers must not see, for a token of the signed-in person."""
+    return await _post(settings, "/v1/tokens", {"recipient": PERSON["external_id"]})
+
+
+@routes.post("/ring")
+async def ring(data: JSONBody[Ring], settings: Settings) -> Response[bytes]:
+    """Send a notification to the inbox of the same person."""
+    return await _post(settings, "/v1/notifications", _notification(data))
+
+
+async def _post(settings: SimulatorSettings, path: str, body: dict[str, Any]) -> Response[bytes]:
+    """Call the API as an application does, and return the gateway's response unchanged."""
+    if settings.demo_api_key is None:
+        message = "This page needs an API key: set TIDINGS_SIMULATOR_DEMO_API_KEY"
+        raise Unavailable(message, code="gateway_unavailable")
+    url = settings.gateway_url.rstrip("/") + path
+    headers = {"Authorization": f"Bearer {settings.demo_api_key}"}
+    try:
+        async with (
+            aiohttp.ClientSession(timeout=TIMEOUT) as session,
+            session.post(url, json=body, headers=headers) as answer,
+        ):
+            content_type = answer.headers.get("Content-Type", "")
+            sent = {**_HEADERS, "Content-Type": content_type}
+            return Response(await answer.read(), status_code=answer.status, headers=sent)
+    except (aiohttp.ClientError, TimeoutError, OSError) as error:
+        message = f"The gateway is not responding at {url}: {error!r}"
+        raise Unavailable(message, code="gateway_unavailable") from error
 
 
 def _notification(wanted: Ring) -> dict[str, Any]:
@@ -101,17 +102,3 @@ def _policy(gateway: str) -> str:
         f"default-src 'none'; style-src 'self'; script-src 'self' {origin}; connect-src 'self' {origin}; "
         "img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
     )
-
-
-def _file(name: str) -> bytes:
-    return files(__package__).joinpath(name).read_bytes()
-
-
-def _show(
-    path: str, content: bytes, media_type: str, headers: dict[str, str] | None = None
-) -> HTTPRouteHandler:
-    @get(path, include_in_schema=False)
-    async def show() -> Response[bytes]:
-        return Response(content, media_type=media_type, headers={**_HEADERS, **(headers or {})})
-
-    return show

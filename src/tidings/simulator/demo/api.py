@@ -1,10 +1,12 @@
 """The demo's pages, and the push service's scripts: browsers require a worker from the same origin."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from importlib.resources import files
 
 import aiohttp
 from litestar import MediaType, Response, get
+from litestar.di import NamedDependency
 from litestar.handlers import HTTPRouteHandler
 
 from tidings.kit.errors import Unavailable
@@ -25,11 +27,18 @@ _PAGE_HEADERS = {
 }
 
 
-def demo_routes(push_url: str | None) -> list[HTTPRouteHandler]:
-    """The routes below `/demo`. The page needs the scripts of the push service at `push_url`."""
+@dataclass(frozen=True, slots=True)
+class PushService:
+    """The address of the service whose scripts the page needs."""
+
+    url: str | None
+
+
+def demo_routes() -> list[HTTPRouteHandler]:
+    """The routes below `/demo`."""
     page = _serve("/demo", "demo.html", MediaType.HTML, _PAGE_HEADERS)
     own = [_serve(f"/demo/{name}", name, kind, _HEADERS) for name, kind in OWN.items()]
-    return [page, *own, *(_fetch(name, push_url) for name in FETCHED)]
+    return [page, *own, *(_fetch(name) for name in FETCHED)]
 
 
 def _serve(path: str, name: str, media_type: str, headers: Mapping[str, str]) -> HTTPRouteHandler:
@@ -42,15 +51,13 @@ def _serve(path: str, name: str, media_type: str, headers: Mapping[str, str]) ->
     return show
 
 
-def _fetch(name: str, push_url: str | None) -> HTTPRouteHandler:
-    url = None if push_url is None else f"{push_url.rstrip('/')}/webpush/{name}"
-
+def _fetch(name: str) -> HTTPRouteHandler:
     @get(f"/demo/{name}", include_in_schema=False)
-    async def hand_on() -> Response[bytes]:
-        if url is None:
+    async def hand_on(push_service: NamedDependency[PushService]) -> Response[bytes]:
+        if push_service.url is None:
             message = "The demo needs the push service: set TIDINGS_SIMULATOR_PUSH_URL, such as http://127.0.0.1:8004"
             raise Unavailable(message, code="push_unavailable")
-        return await _answer(url)
+        return await _answer(f"{push_service.url.rstrip('/')}/webpush/{name}")
 
     return hand_on
 

@@ -5,10 +5,9 @@ from operator import attrgetter
 from typing import Annotated
 
 import msgspec
-from litestar import Response, get
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import (
@@ -22,6 +21,7 @@ from tidings.contracts.templates import (
 )
 from tidings.kit.http.entity_tags import IfNoneMatch, is_known, not_modified
 from tidings.kit.http.pages import PageSize, page_of
+from tidings.kit.http.routes import Routes
 from tidings.templates import examples
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
@@ -95,12 +95,14 @@ SOURCES_BYTES = 2 * 1024 * 1024
 FOREVER = {"Cache-Control": "public, max-age=31536000, immutable"}
 
 
-@get(
-    "/templates",
-    guards=READ,
+routes = Routes("/templates", guards=READ, tags=["versions"], not_found=UNKNOWN_VERSION)
+
+
+@routes.get(
     tags=["templates"],
     summary="List templates",
-    responses=examples.answers(Templates, examples.PAGE, {422: INVALID}, words="A page of templates, by id"),
+    responses=examples.responses(Templates, examples.PAGE, description="A page of templates, by id"),
+    errors={422: INVALID},
 )
 async def list_templates(
     store: Store,
@@ -150,18 +152,14 @@ def _source(found: Source) -> TemplateSource:
     return TemplateSource(template=found.template, etag=tag_of(found.template), partials=found.partials)
 
 
-@get(
-    "/templates/{template_id:str}",
-    guards=READ,
+@routes.get(
+    "/{template_id:str}",
     tags=["templates"],
     summary="Read a template",
-    responses=examples.answers(
-        Template,
-        examples.TEMPLATE,
-        {404: UNKNOWN_SOURCE, 422: INVALID},
-        words="The source of the template",
-        conditional=True,
+    responses=examples.responses(
+        Template, examples.TEMPLATE, description="The source of the template", conditional=True
     ),
+    errors={404: UNKNOWN_SOURCE, 422: INVALID},
 )
 async def read_template(
     template_id: TemplateId,
@@ -176,14 +174,12 @@ async def read_template(
     return fresh(found, if_none_match)
 
 
-@get(
-    "/templates/{template_id:str}/draft",
-    guards=READ,
+@routes.get(
+    "/{template_id:str}/draft",
     tags=["drafts"],
     summary="Read the draft",
-    responses=examples.answers(
-        Template, examples.DRAFT, {404: UNKNOWN_DRAFT}, words="The draft", conditional=True
-    ),
+    responses=examples.responses(Template, examples.DRAFT, description="The draft", conditional=True),
+    errors={404: UNKNOWN_DRAFT},
 )
 async def read_draft(
     template_id: TemplateId, catalogue: Versions, if_none_match: IfNoneMatch = None
@@ -192,17 +188,13 @@ async def read_draft(
     return fresh(await catalogue.template(template_id_in(template_id), draft=True), if_none_match)
 
 
-@get(
-    "/templates/{template_id:str}/versions",
-    guards=READ,
-    tags=["versions"],
+@routes.get(
+    "/{template_id:str}/versions",
     summary="List a template's versions",
-    responses=examples.answers(
-        TemplateVersions,
-        examples.HISTORY,
-        {404: UNKNOWN, 422: INVALID},
-        words="A page of versions, newest first",
+    responses=examples.responses(
+        TemplateVersions, examples.HISTORY, description="A page of versions, newest first"
     ),
+    errors={404: UNKNOWN, 422: INVALID},
 )
 async def list_versions(
     template_id: TemplateId, store: Store, cursor: VersionCursor = None, limit: PageSize = 50
@@ -215,17 +207,13 @@ async def list_versions(
     return TemplateVersions(versions=versions, next_cursor=next_cursor)
 
 
-@get(
-    "/templates/{template_id:str}/diff",
-    guards=READ,
-    tags=["versions"],
+@routes.get(
+    "/{template_id:str}/diff",
     summary="Compare two versions",
-    responses=examples.answers(
-        TemplateDifference,
-        examples.DIFFERENCE,
-        {404: UNKNOWN_VERSION, 422: INVALID},
-        words="The fields that differ",
+    responses=examples.responses(
+        TemplateDifference, examples.DIFFERENCE, description="The fields that differ"
     ),
+    errors={422: INVALID},
 )
 async def compare_versions(
     template_id: TemplateId, comparison: NamedDependency[Comparison], from_: From = None, to: To = 0
@@ -237,18 +225,16 @@ async def compare_versions(
     return await comparison.between(template_id_in(template_id), from_, to)
 
 
-@get(
-    "/templates/{template_id:str}/compiled",
-    guards=READ,
-    tags=["versions"],
+@routes.get(
+    "/{template_id:str}/compiled",
     summary="Read a compiled version",
-    responses=examples.answers(
+    responses=examples.responses(
         CompiledTemplate,
         examples.COMPILED,
-        {404: UNKNOWN_VERSION, 422: INVALID},
-        words="The compiled version. A version requested by number never changes, so you can keep it",
+        description="The compiled version. A version requested by number never changes, so you can keep it",
         conditional=True,
     ),
+    errors={422: INVALID},
 )
 async def read_compiled(
     template_id: TemplateId,
@@ -270,16 +256,6 @@ async def read_compiled(
     if is_known(if_none_match, tag):
         return not_modified(tag)
     return Response(found, headers={"ETag": tag, **FOREVER})
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    list_templates,
-    read_template,
-    read_draft,
-    list_versions,
-    compare_versions,
-    read_compiled,
-]
 
 
 async def _newest(

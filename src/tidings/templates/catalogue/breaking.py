@@ -146,8 +146,8 @@ def _stricter(old: Schema, new: Schema) -> Iterator[str]:
 
 
 def _types(schema: Schema) -> AbstractSet[str]:
-    said = schema.get("type", ())
-    types = frozenset([said] if isinstance(said, str) else said) or TYPES.keys()
+    named = schema.get("type", ())
+    types = frozenset([named] if isinstance(named, str) else named) or TYPES.keys()
     return types | {"integer"} if "number" in types else types
 
 

@@ -37,12 +37,7 @@ class Catalogue:
         self._processes = processes
 
     async def source(self, template_id: str, *, version: int | None = None, draft: bool = False) -> Source:
-        """A version as it was written, by default the newest; or the draft.
-
-        Raises:
-            NotFound: `unknown_template`, `unknown_version` or `unknown_draft`.
-            Unprocessable: both a version and the draft were requested.
-        """
+        """A version as it was written, by default the newest; or the draft."""
         if draft:
             if version is not None:
                 message = "Choose either a `version` or the draft"
@@ -61,11 +56,7 @@ class Catalogue:
         return (await self.source(template_id, version=version, draft=draft)).template
 
     async def compiled(self, template_id: str, version: int) -> CompiledTemplate:
-        """A compiled version, ready to be rendered.
-
-        Raises:
-            NotFound: `unknown_template` or `unknown_version`.
-        """
+        """A compiled version, ready to be rendered."""
         key = f"{template_id}:{version}"
         [cached] = await self._cache.get_many([key])
         if cached is not None:
@@ -106,11 +97,7 @@ class Catalogue:
         return msgspec.structs.replace(template, schema=None)
 
     async def pointer(self, template_id: str) -> Pointer:
-        """The number of the newest version.
-
-        Raises:
-            NotFound: `unknown_template`, or `unknown_version` if none is published.
-        """
+        """The number of the newest version."""
         found = TEMPLATE.found(await self._store.pointer(template_id), template_id)
         if not found.newest:
             raise unknown_version(template_id, None)

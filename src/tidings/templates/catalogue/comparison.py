@@ -41,9 +41,6 @@ class Comparison:
         """The differences from `before` (None: the newest version) to `after`.
 
         0 is the draft, or the newest version if there is no draft. Both then use the current partials.
-
-        Raises:
-            NotFound: `unknown_template` or `unknown_version`.
         """
         old = await self._catalogue.source(template_id, version=before)
         new = await self._source(template_id, after)
@@ -87,12 +84,12 @@ def _fields(source: Source) -> dict[str, str]:
         "schema": _pretty(template.schema),
         "sample": _pretty(template.sample),
     }
-    message = {
+    texts = {
         f"content.{locale}.{channel}.{field}": text
         for locale, channel, form in forms(template.content)
         for field, text in _texts(form).items()
     }
-    return settings | message | {f"partials.{name}": text for name, text in source.partials.items()}
+    return settings | texts | {f"partials.{name}": text for name, text in source.partials.items()}
 
 
 def _texts(form: Incoming) -> dict[str, str]:

@@ -165,11 +165,11 @@ class _Compiler:
 
 def _with_preheader(html: str, preheader: str) -> str:
     """The html with `preheader`, a template of plain text, as the first thing in its body."""
-    message = "".join(
+    escaped = "".join(
         part if at % 2 else escape(part, quote=False) for at, part in enumerate(TAGS.split(preheader))
     )
     at = _top_of_body(html)
-    return f'{html[:at]}<div style="{_PREHEADER_STYLE}">{message}{_PREHEADER_PADDING}</div>{html[at:]}'
+    return f'{html[:at]}<div style="{_PREHEADER_STYLE}">{escaped}{_PREHEADER_PADDING}</div>{html[at:]}'
 
 
 def _top_of_body(html: str) -> int:

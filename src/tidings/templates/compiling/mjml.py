@@ -51,7 +51,7 @@ def translate_mjml(source: str) -> tuple[str, str]:
     try:
         html = mrml.to_html(hidden, _INCLUDES, _OPTIONS).content
     except OSError as error:  # what mrml raises for anything it cannot read
-        raise MjmlError(_words(str(error), hidden, tokens)) from error
+        raise MjmlError(_error_message(str(error), hidden, tokens)) from error
     lost = [tag for tag in tokens.lost(html) if is_statement(tag)]
     if lost:
         line = source[: source.index(lost[0])].count("\n") + 1
@@ -118,7 +118,7 @@ def _known(name: str, source: str, begin: int) -> None:
         raise MjmlError(f"line {line}: {name} is not a supported element{hint}")
 
 
-def _words(message: str, hidden: str, tokens: Tokens) -> str:
+def _error_message(message: str, hidden: str, tokens: Tokens) -> str:
     if "<" in hidden and "<mj" not in hidden:
         return "it is not MJML, which begins with <mjml>. For HTML, use `html` instead of `mjml`"
     found = _POSITION.search(message)
@@ -126,10 +126,10 @@ def _words(message: str, hidden: str, tokens: Tokens) -> str:
     if found and found[1]:
         before = hidden.encode()[: int(found[1])].decode(errors="ignore")
         return f"line {_lines(before, tokens)}: {text}"
-    return _second_opinion(hidden, tokens) or text
+    return _xml_error(hidden, tokens) or text
 
 
-def _second_opinion(hidden: str, tokens: Tokens) -> str | None:
+def _xml_error(hidden: str, tokens: Tokens) -> str | None:
     """Where the source is not XML, and why: mrml does not always say."""
     parser = expat.ParserCreate()
     try:

@@ -1,4 +1,4 @@
-"""Template tags hidden from parsers that do not know them."""
+"""Hides template tags from parsers that do not know them."""
 
 import re
 from collections.abc import Callable
@@ -7,7 +7,7 @@ from tidings.rendering.tags import TAGS
 
 
 class Tokens:
-    """Stands a word without special characters in for each tag, and puts the tags back."""
+    """Replaces each tag with a plain word, its token, and later restores the tags."""
 
     def __init__(self, source: str) -> None:
         self._mark = "tdg"
@@ -17,12 +17,12 @@ class Tokens:
         self._tags: list[str] = []
 
     def hide(self, tag: str) -> str:
-        """The word that stands for `tag`."""
+        """A new token for `tag`."""
         self._tags.append(tag)
         return f"{self._mark}{len(self._tags) - 1}z"
 
     def hide_all(self, source: str) -> str:
-        """The source with a word in place of each tag."""
+        """The source with a token in place of each tag."""
         return TAGS.sub(lambda found: self.hide(found[0]), source)
 
     def tag(self, token: re.Match[str]) -> str:
@@ -30,10 +30,10 @@ class Tokens:
         return self._tags[int(token[1])]
 
     def restore(self, text: str, change: Callable[[str], str] = str) -> str:
-        """The text with the tags back in their places, each as `change` makes it."""
+        """The text with the tags restored. `change` is applied to each tag."""
         return self.pattern.sub(lambda token: change(self.tag(token)), text)
 
     def lost(self, text: str) -> list[str]:
-        """The tags that no word in the text stands for any more."""
+        """The tags whose tokens are missing from the text."""
         there = {int(token[1]) for token in self.pattern.finditer(text)}
         return [tag for number, tag in enumerate(self._tags) if number not in there]

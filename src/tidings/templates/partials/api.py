@@ -4,9 +4,8 @@ from http import HTTPStatus
 from operator import attrgetter
 from typing import Annotated
 
-from litestar import Response, delete, get, put
+from litestar import Response
 from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.templates import NewPartial, Partial
@@ -15,7 +14,7 @@ from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.entity_tags import IfMatch, IfNoneMatch
 from tidings.kit.http.pages import PageSize, page_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.templates import examples
 from tidings.templates.compiling.rules import check_partial
 from tidings.templates.entity_tags import fresh, require_match, tagged
@@ -38,17 +37,17 @@ Partials = NamedDependency[PartialStore]
 IN_USE = "`partial_in_use`: The newest version or the draft of the templates in `detail` uses the partial"
 
 
-@get(
-    "/partials",
-    guards=READ,
-    tags=["partials"],
+routes = Routes("/partials", guards=READ, write_guards=WRITE, tags=["partials"])
+
+
+@routes.get(
     summary="List partials",
-    responses=examples.answers(
+    responses=examples.responses(
         PartialPage,
         {"partials": [examples.PARTIAL], "next_cursor": None},
-        {422: INVALID},
-        words="A page of partials, by name",
+        description="A page of partials, by name",
     ),
+    errors={422: INVALID},
 )
 async def list_partials(partials: Partials, cursor: NameCursor = None, limit: PageSize = 50) -> PartialPage:
     """Lists the partials by name."""
@@ -57,14 +56,13 @@ async def list_partials(partials: Partials, cursor: NameCursor = None, limit: Pa
     return PartialPage(partials=page, next_cursor=next_cursor)
 
 
-@get(
-    "/partials/{name:str}",
-    guards=READ,
-    tags=["partials"],
+@routes.get(
+    "/{name:str}",
     summary="Read a partial",
-    responses=examples.answers(
-        Partial, examples.PARTIAL, {404: UNKNOWN_PARTIAL}, words="The current partial", conditional=True
+    responses=examples.responses(
+        Partial, examples.PARTIAL, description="The current partial", conditional=True
     ),
+    errors={404: UNKNOWN_PARTIAL},
 )
 async def read_partial(
     name: PartialName, partials: Partials, if_none_match: IfNoneMatch = None
@@ -74,23 +72,17 @@ async def read_partial(
     return fresh(PARTIAL.found(found, name), if_none_match)
 
 
-@put(
-    "/partials/{name:str}",
-    guards=WRITE,
-    tags=["partials"],
+@routes.put(
+    "/{name:str}",
     summary="Create or replace a partial",
-    responses=examples.answers(
-        Partial,
-        examples.PARTIAL,
-        {
-            412: CHANGED,
-            413: TOO_LARGE,
-            422: "`invalid_request`, `template_does_not_compile` or `template_too_costly`: "
-            "`errors` lists each invalid field",
-        },
-        words="The partial was replaced",
-    )
-    | {201: examples.answer(Partial, examples.PARTIAL, "The partial was created")},
+    responses=examples.responses(Partial, examples.PARTIAL, description="The partial was replaced")
+    | {201: examples.response(Partial, examples.PARTIAL, "The partial was created")},
+    errors={
+        412: CHANGED,
+        413: TOO_LARGE,
+        422: "`invalid_request`, `template_does_not_compile` or `template_too_costly`: "
+        "`errors` lists each invalid field",
+    },
 )
 async def save_partial(
     name: PartialName,
@@ -115,12 +107,10 @@ async def save_partial(
     return tagged(saved, status=HTTPStatus.OK if held.stored else HTTPStatus.CREATED)
 
 
-@delete(
-    "/partials/{name:str}",
-    guards=WRITE,
-    tags=["partials"],
+@routes.delete(
+    "/{name:str}",
     summary="Delete a partial",
-    responses=refusals({404: UNKNOWN_PARTIAL, 409: IN_USE, 412: CHANGED, 422: INVALID}),
+    errors={404: UNKNOWN_PARTIAL, 409: IN_USE, 412: CHANGED, 422: INVALID},
 )
 async def delete_partial(
     name: PartialName, partials: Partials, request: AuthenticatedRequest, if_match: IfMatch = None
@@ -134,9 +124,6 @@ async def delete_partial(
         require_match(if_match, held.stored)
         await _refuse_if_used(held)
         await held.delete()
-
-
-ROUTES: list[ControllerRouterHandler] = [list_partials, read_partial, save_partial, delete_partial]
 
 
 async def _refuse_if_used(held: HeldPartial) -> None:

@@ -60,10 +60,10 @@ def _forms(
 
 def _messages(rendered: Rendered) -> Iterator[RenderWarning]:
     for channel, locale in rendered.locales.items():
-        yield from message_warnings(rendered.on(channel), locale, channel)
+        yield from size_warnings(rendered.on(channel), locale, channel)
 
 
-def message_warnings(said: Any, locale: str, channel: Channel) -> Iterator[RenderWarning]:  # noqa: ANN401 - any channel's
+def size_warnings(rendered: Any, locale: str, channel: Channel) -> Iterator[RenderWarning]:  # noqa: ANN401 - any channel's
     """Warnings about the size of a rendered message."""
-    for code, field, message in said.warnings() if said else ():
+    for code, field, message in rendered.warnings() if rendered else ():
         yield RenderWarning(code=code, field=f"$.content.{locale}.{channel}{field}", message=message)

@@ -3,9 +3,7 @@
 from http import HTTPStatus
 from typing import Annotated
 
-from litestar import post
 from litestar.di import NamedDependency
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.contents import Rendered
 from tidings.contracts.email import TestEmail
@@ -13,13 +11,12 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.templates import RenderRequest, TestRequest, TestResult
 from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import Forbidden
+from tidings.kit.http.routes import Routes
 from tidings.templates import examples
 from tidings.templates.errors import template_id_in
 from tidings.templates.parameters import READ, UNKNOWN_SOURCE, WRITE, TemplateId
 from tidings.templates.previews.client import TestEmails
 from tidings.templates.previews.previews import Previews
-
-Previewing = NamedDependency[Previews]
 
 MAX_BODY_BYTES = 4 * 1024 * 1024
 """A whole template with values for its variables beside it."""
@@ -30,24 +27,24 @@ UNRENDERABLE = (
 )
 
 
-@post(
-    "/templates/{template_id:str}/render",
+routes = Routes("/templates/{template_id:str}/render", guards=READ, tags=["rendering"])
+
+
+@routes.post(
     status_code=HTTPStatus.OK,
-    guards=READ,
     request_max_body_size=MAX_BODY_BYTES,
-    tags=["rendering"],
     summary="Render a template without sending it",
-    responses=examples.answers(
+    responses=examples.responses(
         Rendered,
         examples.RENDERED,
-        {404: UNKNOWN_SOURCE, 422: UNRENDERABLE},
-        words="The content for each channel, with sizes, locales and warnings",
+        description="The content for each channel, with sizes, locales and warnings",
     ),
+    errors={404: UNKNOWN_SOURCE, 422: UNRENDERABLE},
 )
 async def render_template(
     template_id: TemplateId,
     data: Annotated[RenderRequest, examples.body(examples.RENDER)],
-    previews: Previewing,
+    previews: NamedDependency[Previews],
 ) -> Rendered:
     """Renders a template with your variables, or with its sample values if you give none.
 
@@ -57,28 +54,24 @@ async def render_template(
     return await previews.render(template_id_in(template_id), data)
 
 
-@post(
-    "/templates/{template_id:str}/test",
+trial_routes = Routes("/templates/{template_id:str}/test", guards=WRITE, tags=["rendering"])
+
+
+@trial_routes.post(
     status_code=HTTPStatus.OK,
-    guards=WRITE,
     request_max_body_size=MAX_BODY_BYTES,
-    tags=["rendering"],
     summary="Send a test email",
-    responses=examples.answers(
-        TestResult,
-        examples.TEST_RESULT,
-        {
-            404: UNKNOWN_SOURCE,
-            422: f"`template_lacks_channel`, {UNRENDERABLE}",
-            503: "`email_unavailable`",
-        },
-        words="The provider's response",
-    ),
+    responses=examples.responses(TestResult, examples.TEST_RESULT, description="The provider's response"),
+    errors={
+        404: UNKNOWN_SOURCE,
+        422: f"`template_lacks_channel`, {UNRENDERABLE}",
+        503: "`email_unavailable`",
+    },
 )
 async def send_trial(
     template_id: TemplateId,
     data: Annotated[TestRequest, examples.body(examples.TEST)],
-    previews: Previewing,
+    previews: NamedDependency[Previews],
     trials: NamedDependency[TestEmails],
     request: AuthenticatedRequest,
 ) -> TestResult:
@@ -94,8 +87,3 @@ async def send_trial(
     return await trials.send(
         TestEmail(to=data.to, email=email, sandbox=caller.sandbox), category, caller.senders
     )
-
-
-ROUTES: list[ControllerRouterHandler] = [render_template]
-TRIAL_ROUTES: list[ControllerRouterHandler] = [send_trial]
-"""For where there is an email service to send a test with."""

@@ -28,22 +28,12 @@ class Previews:
         self._processes = processes
 
     async def render(self, template_id: str, request: RenderRequest) -> Rendered:
-        """Render every channel as it would be sent, with warnings about probable mistakes.
-
-        Raises:
-            NotFound: `unknown_template`, `unknown_version` or `unknown_draft`.
-            Unprocessable: as `preview`; for a draft also `template_does_not_compile`.
-        """
+        """Render every channel as it would be sent, with warnings about probable mistakes."""
         template, variables = await self._subject(template_id, request)
         return await self._processes.run(preview, template, variables, request.locale)
 
     async def email(self, template_id: str, request: TestRequest) -> tuple[RenderedEmail, str]:
-        """Render only the email. Also returns the template's category.
-
-        Raises:
-            NotFound: as `render`.
-            Unprocessable: as `render`; also `template_lacks_channel`.
-        """
+        """Render only the email. Also returns the template's category."""
         template, variables = await self._subject(template_id, request)
         email = await self._processes.run(preview_email, template, variables, request.locale)
         return email, template.category

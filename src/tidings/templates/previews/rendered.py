@@ -43,23 +43,23 @@ def preview(template: CompiledTemplate, variables: Mapping[str, Any], locale: st
     """
     _check(template, variables)
     renderer, faults = Renderer(), list[Fault]()
-    said: dict[Channel, Any] = {}
+    contents: dict[Channel, Any] = {}
     for channel, kind in RENDERED.items():
         try:
-            message = renderer.render(kind, template, variables, [locale], PLACEHOLDERS)
+            content = renderer.render(kind, template, variables, [locale], PLACEHOLDERS)
         except RenderError as error:
             faults += error.faults
         else:
-            if message is not None:
-                said[channel] = message
+            if content is not None:
+                contents[channel] = content
     if faults:
         raise _refusal(template, faults)
     rendered = Rendered(
         template_id=template.id,
         version=template.version,
-        locales={channel: pick_locale(template, channel, [locale]) or "" for channel in said},
-        bytes={channel: message.size for channel, message in said.items()},
-        **said,
+        locales={channel: pick_locale(template, channel, [locale]) or "" for channel in contents},
+        bytes={channel: content.size for channel, content in contents.items()},
+        **contents,
     )
     required = template.category in NO_LINK_EXPECTED
     warnings = render_warnings(template, rendered, variables, required_category=required)

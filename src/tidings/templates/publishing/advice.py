@@ -9,7 +9,7 @@ from tidings.rendering import Renderer, RenderError
 from tidings.rendering.source import path_to
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.compiling.rules import compile_checked
-from tidings.templates.previews.advice import message_warnings
+from tidings.templates.previews.advice import size_warnings
 from tidings.templates.previews.rendered import PLACEHOLDERS
 
 
@@ -32,7 +32,7 @@ def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[
     )
     for locale, channel in written:
         try:
-            said = renderer.render(RENDERED[channel], template, content.sample, [locale], PLACEHOLDERS)
+            rendered = renderer.render(RENDERED[channel], template, content.sample, [locale], PLACEHOLDERS)
         except RenderError as error:
             # Samples may be incomplete. But if a short `text` does not fit, it has more parts than allowed.
             text = path_to(locale, channel, "text")
@@ -40,4 +40,4 @@ def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[
                 if fault.path == text and fault.variable is None:
                     yield RenderWarning(code="several_parts", field=text, message=fault.message)
         else:
-            yield from message_warnings(said, locale, channel)
+            yield from size_warnings(rendered, locale, channel)

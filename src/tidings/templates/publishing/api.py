@@ -3,10 +3,9 @@
 from http import HTTPStatus
 from typing import Annotated
 
-from litestar import Response, delete, post, put
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.templates import (
     Duplicate,
@@ -18,7 +17,7 @@ from tidings.contracts.templates import (
 )
 from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.http.entity_tags import IfMatch
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.templates import examples
 from tidings.templates.catalogue.content import content_of
 from tidings.templates.entity_tags import tagged
@@ -36,28 +35,27 @@ from tidings.templates.parameters import (
     WRITE,
     TemplateId,
 )
-from tidings.templates.publishing.publisher import TemplatePublisher, said_of
+from tidings.templates.publishing.publisher import TemplatePublisher, publication_of
 
-Publishing = NamedDependency[TemplatePublisher]
 AsDraft = Annotated[bool, QueryParameter(description="Store the template as a draft without publishing it")]
 
 
-@post(
-    "/templates",
-    guards=WRITE,
-    tags=["templates"],
+routes = Routes("/templates", guards=WRITE, tags=["templates"], not_found=UNKNOWN)
+
+
+@routes.post(
     summary="Create a template",
-    responses=examples.answers(
+    responses=examples.responses(
         Template,
         examples.TEMPLATE | {"version": 1},
-        {409: EXISTS, 413: TOO_LARGE, 422: REFUSED},
         status=HTTPStatus.CREATED,
-        words="The stored template",
+        description="The stored template",
     ),
+    errors={409: EXISTS, 413: TOO_LARGE, 422: REFUSED},
 )
 async def add_template(
     data: Annotated[NewTemplate, examples.body(examples.NEW)],
-    publishing: Publishing,
+    publishing: NamedDependency[TemplatePublisher],
     request: AuthenticatedRequest,
     *,
     draft: AsDraft = False,
@@ -67,22 +65,16 @@ async def add_template(
     return _created(added)
 
 
-@put(
-    "/templates/{template_id:str}",
-    guards=WRITE,
-    tags=["templates"],
+@routes.put(
+    "/{template_id:str}",
     summary="Publish a version",
-    responses=examples.answers(
-        Template,
-        examples.TEMPLATE,
-        {404: UNKNOWN, 409: ARCHIVED, 412: CHANGED, 413: TOO_LARGE, 422: REFUSED},
-        words="The newest version",
-    ),
+    responses=examples.responses(Template, examples.TEMPLATE, description="The newest version"),
+    errors={409: ARCHIVED, 412: CHANGED, 413: TOO_LARGE, 422: REFUSED},
 )
 async def replace_template(
     template_id: TemplateId,
     data: Annotated[NewVersion, examples.body(examples.CONTENT | examples.WHY)],
-    publishing: Publishing,
+    publishing: NamedDependency[TemplatePublisher],
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Template]:
@@ -92,28 +84,26 @@ async def replace_template(
         content_of(data),
         if_match,
         actor=request.user.owner,
-        said=said_of(data),
+        publication=publication_of(data),
     )
     return tagged(published)
 
 
-@post(
-    "/templates/{template_id:str}/duplicate",
-    guards=WRITE,
-    tags=["templates"],
+@routes.post(
+    "/{template_id:str}/duplicate",
     summary="Copy a template",
-    responses=examples.answers(
+    responses=examples.responses(
         Template,
         examples.TEMPLATE | {"id": "hello-partner", "version": 1},
-        {404: UNKNOWN, 409: EXISTS, 422: REFUSED},
         status=HTTPStatus.CREATED,
-        words="The copy",
+        description="The copy",
     ),
+    errors={409: EXISTS, 422: REFUSED},
 )
 async def duplicate_template(
     template_id: TemplateId,
     data: Annotated[Duplicate, examples.body({"id": "hello-partner"})],
-    publishing: Publishing,
+    publishing: NamedDependency[TemplatePublisher],
     request: AuthenticatedRequest,
 ) -> Response[Template]:
     """Creates a template with the content of another template's newest version, or of its draft.
@@ -124,15 +114,12 @@ async def duplicate_template(
     return _created(await publishing.duplicate(source, data.id, actor=request.user.owner))
 
 
-@delete(
-    "/templates/{template_id:str}",
-    guards=WRITE,
-    tags=["templates"],
-    summary="Archive a template",
-    responses=refusals({404: UNKNOWN, 412: CHANGED, 422: INVALID}),
-)
+@routes.delete("/{template_id:str}", summary="Archive a template", errors={412: CHANGED, 422: INVALID})
 async def archive_template(
-    template_id: TemplateId, publishing: Publishing, request: AuthenticatedRequest, if_match: IfMatch = None
+    template_id: TemplateId,
+    publishing: NamedDependency[TemplatePublisher],
+    request: AuthenticatedRequest,
+    if_match: IfMatch = None,
 ) -> None:
     """Removes a template from the lists. New notifications cannot use it; accepted ones are still sent.
 
@@ -141,70 +128,55 @@ async def archive_template(
     await publishing.archive(template_id_in(template_id), if_match, actor=request.user.owner)
 
 
-@post(
-    "/templates/{template_id:str}/restore",
+@routes.post(
+    "/{template_id:str}/restore",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
-    tags=["templates"],
     summary="Restore an archived template",
-    responses=examples.answers(
-        Template,
-        examples.TEMPLATE,
-        {404: UNKNOWN},
-        words="The newest version, or the draft if none is published",
+    responses=examples.responses(
+        Template, examples.TEMPLATE, description="The newest version, or the draft if none is published"
     ),
 )
 async def restore_template(
-    template_id: TemplateId, publishing: Publishing, request: AuthenticatedRequest
+    template_id: TemplateId, publishing: NamedDependency[TemplatePublisher], request: AuthenticatedRequest
 ) -> Response[Template]:
     """Makes an archived template usable again. Restoring it twice is not an error."""
     return tagged(await publishing.restore(template_id_in(template_id), actor=request.user.owner))
 
 
-@post(
-    "/templates/{template_id:str}/rollback",
+@routes.post(
+    "/{template_id:str}/rollback",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
     tags=["versions"],
     summary="Restore an older version",
-    responses=examples.answers(
-        Template,
-        examples.TEMPLATE,
-        {404: UNKNOWN_VERSION, 409: ARCHIVED, 412: CHANGED, 422: REFUSED},
-        words="The newest version",
-    ),
+    responses=examples.responses(Template, examples.TEMPLATE, description="The newest version"),
+    errors={404: UNKNOWN_VERSION, 409: ARCHIVED, 412: CHANGED, 422: REFUSED},
 )
 async def roll_back(
     template_id: TemplateId,
     data: Annotated[Rollback, examples.body({"version": 1})],
-    publishing: Publishing,
+    publishing: NamedDependency[TemplatePublisher],
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Template]:
     """Publishes the content of an older version again as a new version, with the current partials."""
     rolled_back = await publishing.roll_back(
-        template_id_in(template_id), data.version, if_match, actor=request.user.owner, said=data
+        template_id_in(template_id), data.version, if_match, actor=request.user.owner, publication=data
     )
     return tagged(rolled_back)
 
 
-@put(
-    "/templates/{template_id:str}/draft",
-    guards=WRITE,
+@routes.put(
+    "/{template_id:str}/draft",
     tags=["drafts"],
     summary="Create or replace the draft",
-    responses=examples.answers(
-        Template,
-        examples.DRAFT,
-        {404: UNKNOWN, 409: ARCHIVED, 412: CHANGED, 413: TOO_LARGE, 422: REFUSED},
-        words="The draft was replaced",
-    )
-    | {201: examples.answer(Template, examples.DRAFT, "The draft was created")},
+    responses=examples.responses(Template, examples.DRAFT, description="The draft was replaced")
+    | {201: examples.response(Template, examples.DRAFT, "The draft was created")},
+    errors={409: ARCHIVED, 412: CHANGED, 413: TOO_LARGE, 422: REFUSED},
 )
 async def save_draft(
     template_id: TemplateId,
     data: Annotated[NewVersion, examples.body(examples.CONTENT)],
-    publishing: Publishing,
+    publishing: NamedDependency[TemplatePublisher],
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Template]:
@@ -217,63 +189,47 @@ async def save_draft(
         content_of(data),
         if_match,
         actor=request.user.owner,
-        said=said_of(data),
+        publication=publication_of(data),
     )
     return tagged(draft, status=HTTPStatus.CREATED if is_new else HTTPStatus.OK)
 
 
-@post(
-    "/templates/{template_id:str}/publish",
+@routes.post(
+    "/{template_id:str}/publish",
     status_code=HTTPStatus.OK,
-    guards=WRITE,
     tags=["drafts"],
     summary="Publish the draft",
-    responses=examples.answers(
-        Template,
-        examples.TEMPLATE,
-        {404: UNKNOWN_DRAFT, 409: ARCHIVED, 412: CHANGED, 422: REFUSED},
-        words="The newest version",
-    ),
+    responses=examples.responses(Template, examples.TEMPLATE, description="The newest version"),
+    errors={404: UNKNOWN_DRAFT, 409: ARCHIVED, 412: CHANGED, 422: REFUSED},
 )
 async def publish_draft(
     template_id: TemplateId,
-    publishing: Publishing,
+    publishing: NamedDependency[TemplatePublisher],
     request: AuthenticatedRequest,
     data: Annotated[Publication | None, examples.body(examples.WHY)] = None,
     if_match: IfMatch = None,
 ) -> Response[Template]:
     """Publishes the draft as the next version, with the current partials. `If-Match` names the draft."""
     published = await publishing.publish_draft(
-        template_id_in(template_id), if_match, actor=request.user.owner, said=data
+        template_id_in(template_id), if_match, actor=request.user.owner, publication=data
     )
     return tagged(published)
 
 
-@delete(
-    "/templates/{template_id:str}/draft",
-    guards=WRITE,
+@routes.delete(
+    "/{template_id:str}/draft",
     tags=["drafts"],
     summary="Delete the draft",
-    responses=refusals({404: UNKNOWN_DRAFT, 409: ARCHIVED, 412: CHANGED, 422: INVALID}),
+    errors={404: UNKNOWN_DRAFT, 409: ARCHIVED, 412: CHANGED, 422: INVALID},
 )
 async def discard_draft(
-    template_id: TemplateId, publishing: Publishing, request: AuthenticatedRequest, if_match: IfMatch = None
+    template_id: TemplateId,
+    publishing: NamedDependency[TemplatePublisher],
+    request: AuthenticatedRequest,
+    if_match: IfMatch = None,
 ) -> None:
     """Deletes the draft. If the template was never published, it is deleted too."""
     await publishing.drop_draft(template_id_in(template_id), if_match, actor=request.user.owner)
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    add_template,
-    replace_template,
-    duplicate_template,
-    archive_template,
-    restore_template,
-    roll_back,
-    save_draft,
-    publish_draft,
-    discard_draft,
-]
 
 
 def _created(added: Template) -> Response[Template]:

@@ -30,8 +30,8 @@ class TemplatePublisher:
 
     All methods raise `NotFound` (`unknown_template`), `Conflict` (`archived_template`), `PreconditionFailed`
     (`changed_meanwhile`) if `if_match` does not match, and `Unprocessable` for content that cannot be
-    published. Content is compiled before the lock is taken, because that may take long. `said` is the entry
-    for the template's history.
+    published. Content is compiled before the lock is taken, because that may take long. `publication` is the
+    entry for the template's history.
 
     A method that publishes a version, or finds it already published, returns only when no service uses an
     earlier version any more. After the response, every notification is sent with the new version.
@@ -52,13 +52,9 @@ class TemplatePublisher:
         self._processes = processes
 
     async def add(self, new: NewTemplate, *, draft: bool, actor: str, copy_of: str | None = None) -> Template:
-        """Add a template, as version 1 or as a draft.
-
-        Raises:
-            Conflict: `template_exists`.
-        """
+        """Add a template, as version 1 or as a draft."""
         compiled = await self._compile(new)
-        async with self._writing.add(new.id, actor=actor, said=said_of(new)) as held:
+        async with self._writing.add(new.id, actor=actor, publication=publication_of(new)) as held:
             if held is None:
                 raise template_exists(new.id)
             detail = {"copy_of": copy_of} if copy_of else {}
@@ -72,12 +68,12 @@ class TemplatePublisher:
         if_match: str | None,
         *,
         actor: str,
-        said: Publication | None = None,
+        publication: Publication | None = None,
         detail: Mapping[str, object] | None = None,
     ) -> Template:
         """Publish the next version; returns the newest one if its content is the same."""
         compiled = await self._compile(content)
-        async with self._open(template_id, actor, said) as held:
+        async with self._open(template_id, actor, publication) as held:
             require_match(if_match, held.current)
             newest = _newest_saying(held, content, compiled) or await held.publish(content, compiled, detail)
         await self._leases.run_out(template_id)
@@ -90,19 +86,20 @@ class TemplatePublisher:
         if_match: str | None,
         *,
         actor: str,
-        said: Publication | None = None,
+        publication: Publication | None = None,
     ) -> Template:
-        """Publish the content of an older version as the next one, with the current partials.
-
-        Raises:
-            NotFound: also `unknown_version`.
-        """
+        """Publish the content of an older version as the next one, with the current partials."""
         source = await self._store.version(template_id, version)
         if source is None:
             raise await self._absent(template_id, version)
         detail = {"rolled_back_to": version}
         return await self.replace(
-            template_id, content_of(source.template), if_match, actor=actor, said=said, detail=detail
+            template_id,
+            content_of(source.template),
+            if_match,
+            actor=actor,
+            publication=publication,
+            detail=detail,
         )
 
     async def save_draft(
@@ -112,24 +109,20 @@ class TemplatePublisher:
         if_match: str | None,
         *,
         actor: str,
-        said: Publication | None = None,
+        publication: Publication | None = None,
     ) -> tuple[Template, bool]:
         """Store the draft, replacing an existing one; returns whether it is new.
 
         Without a draft, `if_match` names the version that it starts from.
         """
         compiled = await self._compile(content)
-        async with self._open(template_id, actor, said) as held:
+        async with self._open(template_id, actor, publication) as held:
             require_match(if_match, held.draft.template if held.draft else held.current)
             saved = await held.save_draft(content, compiled)
             return _advised(saved, compiled), held.draft is None
 
     async def drop_draft(self, template_id: str, if_match: str | None, *, actor: str) -> None:
-        """Delete the draft. If no version was published, the template is deleted too.
-
-        Raises:
-            NotFound: also `unknown_draft`.
-        """
+        """Delete the draft. If no version was published, the template is deleted too."""
         async with self._open(template_id, actor) as held:
             if held.draft is None:
                 raise unknown_draft(template_id)
@@ -137,19 +130,15 @@ class TemplatePublisher:
             await (held.drop_draft() if held.newest else held.remove())
 
     async def publish_draft(
-        self, template_id: str, if_match: str | None, *, actor: str, said: Publication | None = None
+        self, template_id: str, if_match: str | None, *, actor: str, publication: Publication | None = None
     ) -> Template:
-        """Publish the draft as the next version.
-
-        Raises:
-            NotFound: also `unknown_draft`.
-        """
+        """Publish the draft as the next version."""
         draft = await self._store.draft(template_id)
         if draft is None:
             raise await self._absent(template_id, None)
         content = content_of(draft.template)
         compiled = await self._compile(content)
-        async with self._open(template_id, actor, said) as held:
+        async with self._open(template_id, actor, publication) as held:
             if held.draft is None:
                 raise unknown_draft(template_id)
             require_match(if_match, held.draft.template)
@@ -168,11 +157,7 @@ class TemplatePublisher:
         return _advised(newest, compiled)
 
     async def duplicate(self, template_id: str, copy_id: str, *, actor: str) -> Template:
-        """Copy a template from its newest version, or from its draft if no version is published.
-
-        Raises:
-            Conflict: `template_exists`.
-        """
+        """Copy a template from its newest version, or from its draft if no version is published."""
         source = await self._newest_or_draft(template_id)
         new = NewTemplate(id=copy_id, **msgspec.structs.asdict(content_of(source)))
         draft = source.state == "draft"
@@ -203,9 +188,9 @@ class TemplatePublisher:
 
     @asynccontextmanager
     async def _open(
-        self, template_id: str, actor: str, said: Publication | None = None
+        self, template_id: str, actor: str, publication: Publication | None = None
     ) -> AsyncIterator[HeldTemplate]:
-        async with self._writing.hold(template_id, actor=actor, said=said) as held:
+        async with self._writing.hold(template_id, actor=actor, publication=publication) as held:
             if held.archived:
                 raise archived_template(template_id)
             yield held
@@ -216,7 +201,7 @@ class TemplatePublisher:
         return unknown_draft(template_id) if version is None else unknown_version(template_id, version)
 
 
-def said_of(new: NewVersion) -> Publication:
+def publication_of(new: NewVersion) -> Publication:
     """The entry of a version in the template's history."""
     return Publication(note=new.note, published_by=new.published_by)
 

@@ -20,13 +20,13 @@ WRITE_TIMEOUT = 5.0
 class HeldTemplate:
     """A template, locked for `actor` until the transaction ends.
 
-    `said` is the entry of a version in the template's history. Each change is recorded in the audit log.
+    `publication` is a version's entry in the template's history. Each change is recorded in the audit log.
     """
 
     connection: Connection
     id: str
     actor: str
-    said: Publication
+    publication: Publication
     is_new: bool = False
     archived: bool = False
     newest: Source | None = None
@@ -50,11 +50,11 @@ class HeldTemplate:
             version,
             compiled.forms,
             now(),
-            self.said.note,
+            self.publication.note,
             self._author,
         )
         action = "template.created" if self.is_new else "template.published"
-        note = {"note": self.said.note} if self.said.note else {}
+        note = {"note": self.publication.note} if self.publication.note else {}
         await self._record(action, {"version": version, **note, **(detail or {})})
         return source_of(row).template
 
@@ -96,7 +96,7 @@ class HeldTemplate:
 
     @property
     def _author(self) -> str:
-        return self.said.published_by or self.actor
+        return self.publication.published_by or self.actor
 
     async def _record(self, action: str, detail: Mapping[str, object] | None = None) -> None:
         await record(self.connection, self.actor, action, self.id, detail)
@@ -110,22 +110,18 @@ class WritingStore:
 
     @asynccontextmanager
     async def add(
-        self, template_id: str, *, actor: str, said: Publication
+        self, template_id: str, *, actor: str, publication: Publication
     ) -> AsyncIterator[HeldTemplate | None]:
         """A new template to publish or to draft; None if the id is taken."""
         async with self._database.transaction(limit=WRITE_TIMEOUT) as connection:
             added = await connection.fetchval(_ADD_TEMPLATE, template_id)
-            yield HeldTemplate(connection, template_id, actor, said, is_new=True) if added else None
+            yield HeldTemplate(connection, template_id, actor, publication, is_new=True) if added else None
 
     @asynccontextmanager
     async def hold(
-        self, template_id: str, *, actor: str, said: Publication | None = None
+        self, template_id: str, *, actor: str, publication: Publication | None = None
     ) -> AsyncIterator[HeldTemplate]:
-        """Lock a template for writing. Concurrent writers wait for each other.
-
-        Raises:
-            NotFound: `unknown_template`.
-        """
+        """Lock a template for writing. Concurrent writers wait for each other."""
         async with self._database.transaction(limit=WRITE_TIMEOUT) as connection:
             row = TEMPLATE.found(await connection.fetchrow(_LOCK, template_id), template_id)
             newest = await read_version(connection, template_id, row["newest"])
@@ -134,7 +130,7 @@ class WritingStore:
                 connection,
                 template_id,
                 actor,
-                said or Publication(),
+                publication or Publication(),
                 archived=row["archived"],
                 newest=newest,
                 draft=draft,

@@ -1,11 +1,10 @@
 """The HTTP side of audiences."""
 
 import msgspec
-from litestar import Response, delete, get, post, put
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.audiences import (
     MAX_CHANGES,
@@ -26,16 +25,13 @@ from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import FieldFault, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.store import AUDIENCE, AudienceStore
 from tidings.users.validation import refuse, unstorable
 
-READ = [requires("users:read")]
-WRITE = [requires("users:write")]
-TAGS = ["audiences"]
 UNKNOWN = "`unknown_audience`"
 INVALID = "`invalid_request`: `errors` lists each error in the filter, with what to write instead"
 MAX_FILTER_BYTES = 256 * 1024
@@ -61,13 +57,15 @@ Store = NamedDependency[AudienceStore]
 Members = NamedDependency[AudienceMembers]
 
 
-@get(
-    "/audiences",
-    guards=READ,
-    tags=TAGS,
+routes = Routes(
+    "/audiences", guards=[requires("users:read")], write_guards=[requires("users:write")], tags=["audiences"]
+)
+
+
+@routes.get(
     summary="List the audiences",
     operation_class=example_of(answer=Audiences(audiences=[EXAMPLE])),
-    responses=refusals({400: "`bad_cursor`", 422: "`invalid_request`"}),
+    errors={400: "`bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: PageSize = 50) -> Audiences:
     """Lists the audiences by id. The audience `everyone` exists from the start."""
@@ -77,24 +75,18 @@ async def list_audiences(audience_store: Store, cursor: Cursor = None, limit: Pa
     return Audiences(audiences=page, next_cursor=next_cursor)
 
 
-@put(
-    "/audiences/{audience_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.put(
+    "/{audience_id:str}",
     summary="Add or replace an audience",
     operation_class=example_of(
         requests={"A list": {"name": "Beta testers"}, "A filter": msgspec.to_builtins(PRO)}, answer=EXAMPLE
     ),
     request_max_body_size=MAX_FILTER_BYTES,
-    responses={
-        201: ResponseSpec(Audience, description="The audience was created"),
-        **refusals(
-            {
-                409: "`too_many_audiences`, `other_kind_of_audience` or `built_in_audience`",
-                413: TOO_LARGE,
-                422: INVALID,
-            }
-        ),
+    responses={201: ResponseSpec(Audience, description="The audience was created")},
+    errors={
+        409: "`too_many_audiences`, `other_kind_of_audience` or `built_in_audience`",
+        413: TOO_LARGE,
+        422: INVALID,
     },
 )
 async def put_audience(
@@ -113,27 +105,24 @@ async def put_audience(
     return Response(audience, status_code=201 if is_new else 200)
 
 
-@get(
-    "/audiences/{audience_id:str}",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{audience_id:str}",
     summary="Read an audience",
     operation_class=example_of(answer=EXAMPLE),
-    responses=refusals({404: UNKNOWN}),
+    errors={404: UNKNOWN},
 )
 async def read_audience(audience_id: FromPath[str], audience_store: Store) -> Audience:
     """Returns the name of an audience and its filter."""
     return await audience_store.read(_known_form(audience_id))
 
 
-@delete(
-    "/audiences/{audience_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.delete(
+    "/{audience_id:str}",
     summary="Delete an audience",
-    responses=refusals(
-        {404: "`unknown_audience`: This is not a valid id", 409: "`audience_in_use` or `built_in_audience`"}
-    ),
+    errors={
+        404: "`unknown_audience`: This is not a valid id",
+        409: "`audience_in_use` or `built_in_audience`",
+    },
 )
 async def remove_audience(
     audience_id: FromPath[str], audience_store: Store, request: AuthenticatedRequest
@@ -142,13 +131,11 @@ async def remove_audience(
     await audience_store.remove(_known_form(audience_id), actor=request.user.owner)
 
 
-@get(
-    "/audiences/{audience_id:str}/count",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{audience_id:str}/count",
     summary="Count the users in an audience",
     operation_class=example_of(answer=AudienceCount(count=1_204, exact=True)),
-    responses=refusals({404: UNKNOWN}),
+    errors={404: UNKNOWN},
 )
 async def count_members(
     audience_id: FromPath[str], audience_store: Store, audience_members: Members
@@ -157,13 +144,11 @@ async def count_members(
     return await audience_members.count(await audience_store.selection(_known_form(audience_id)))
 
 
-@get(
-    "/audiences/{audience_id:str}/members",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{audience_id:str}/members",
     summary="List the users in an audience",
     operation_class=example_of(answer=examples.PEOPLE),
-    responses=refusals({400: "`bad_cursor`", 404: UNKNOWN, 422: "`invalid_request`"}),
+    errors={400: "`bad_cursor`", 404: UNKNOWN, 422: "`invalid_request`"},
 )
 async def list_members(
     audience_id: FromPath[str],
@@ -181,17 +166,15 @@ async def list_members(
     return await audience_members.page(selection, after=position_of(cursor), limit=limit)
 
 
-@post(
-    "/audiences/{audience_id:str}/members",
-    guards=WRITE,
+@routes.post(
+    "/{audience_id:str}/members",
     status_code=200,
-    tags=TAGS,
     summary="Add users to a list, or remove them",
     operation_class=example_of(
         request=MemberChanges(add=["customer-4711"], remove=[str(examples.ADA.id)]),
         answer=ChangedMembers(added=1, removed=1),
     ),
-    responses=refusals({404: UNKNOWN, 409: "`audience_has_filter`", 422: "`invalid_request`"}),
+    errors={404: UNKNOWN, 409: "`audience_has_filter`", 422: "`invalid_request`"},
 )
 async def change_members(
     audience_id: FromPath[str],
@@ -210,13 +193,11 @@ async def change_members(
     return await audience_members.change(_known_form(audience_id), data, actor=request.user.owner)
 
 
-@get(
-    "/audiences/{audience_id:str}/members/{user_id:str}",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{audience_id:str}/members/{user_id:str}",
     summary="Find out why a user is in an audience or not",
     operation_class=example_of(answer=CHECKED),
-    responses=refusals({404: "`unknown_audience` or `unknown_user`"}),
+    errors={404: "`unknown_audience` or `unknown_user`"},
 )
 async def check_member(
     audience_id: FromPath[str], user_id: FromPath[str], audience_members: Members
@@ -228,18 +209,17 @@ async def check_member(
     return await audience_members.check(_known_form(audience_id), user_id)
 
 
-@post(
-    "/audiences/preview",
-    guards=READ,
+@routes.post(
+    "/preview",
+    guards=[requires("users:read")],
     status_code=200,
-    tags=TAGS,
     summary="Try a filter",
     operation_class=example_of(
         request=FilterQuery(filter=PRO.filter or {}),
         answer=FilterPreview(count=1_204, exact=True, sample=[examples.ADA]),
     ),
     request_max_body_size=MAX_FILTER_BYTES,
-    responses=refusals({413: TOO_LARGE, 422: INVALID}),
+    errors={413: TOO_LARGE, 422: INVALID},
 )
 async def preview_filter(
     data: JSONBody[FilterQuery], audience_store: Store, audience_members: Members
@@ -250,19 +230,6 @@ async def preview_filter(
     """
     node = read_filter(data.filter)
     return await audience_members.preview(node, await audience_store.named_by(node))
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    list_audiences,
-    put_audience,
-    read_audience,
-    remove_audience,
-    count_members,
-    list_members,
-    change_members,
-    check_member,
-    preview_filter,
-]
 
 
 def _known_form(audience_id: str) -> str:

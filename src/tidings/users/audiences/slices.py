@@ -6,10 +6,8 @@ from typing import Any
 from uuid import UUID
 
 import msgspec
-from litestar import post
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.audiences import (
     AddressKeysQuery,
@@ -26,6 +24,7 @@ from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
+from tidings.kit.http.routes import Routes
 from tidings.kit.phone_numbers import country_of
 from tidings.users.audiences.details import DETAILS, lacks
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
@@ -187,13 +186,11 @@ def _key(channel: Channel) -> str:
     return "users.id::text" if column is None else _DIGEST.format(address=column)
 
 
-@post(
-    "/audience-slices/{audience_id:str}",
-    request_max_body_size=None,  # `definitions` can contain hundreds of filters
-    guards=[requires("audiences:read"), only_services],
-    status_code=200,
-    include_in_schema=False,
-)
+routes = Routes(guards=[requires("audiences:read"), only_services], include_in_schema=False)
+
+
+# The body has no limit, because `definitions` can contain hundreds of filters.
+@routes.post("/audience-slices/{audience_id:str}", request_max_body_size=None, status_code=200)
 async def read_slice(
     audience_id: FromPath[str], data: JSONBody[AudienceSliceQuery], slices: NamedDependency[AudienceSlices]
 ) -> AudienceSlice:
@@ -201,12 +198,7 @@ async def read_slice(
     return await slices.slice(audience_id, data)
 
 
-@post(
-    "/audience-reach/{audience_id:str}",
-    guards=[requires("audiences:read"), only_services],
-    status_code=200,
-    include_in_schema=False,
-)
+@routes.post("/audience-reach/{audience_id:str}", status_code=200)
 async def read_reach(
     audience_id: FromPath[str], data: JSONBody[AudienceReachQuery], slices: NamedDependency[AudienceSlices]
 ) -> AudienceReach:
@@ -214,12 +206,7 @@ async def read_reach(
     return await slices.reach(audience_id, data)
 
 
-@post(
-    "/reachable-users",
-    guards=[requires("audiences:read"), only_services],
-    status_code=200,
-    include_in_schema=False,
-)
+@routes.post("/reachable-users", status_code=200)
 async def read_reachable(
     data: JSONBody[ReachableQuery],
     slices: NamedDependency[AudienceSlices],
@@ -230,17 +217,9 @@ async def read_reachable(
     return await slices.reachable(data, contact_finder, sender_store)
 
 
-@post(
-    "/address-keys",
-    guards=[requires("audiences:read"), only_services],
-    status_code=200,
-    include_in_schema=False,
-)
+@routes.post("/address-keys", status_code=200)
 async def read_address_keys(
     data: JSONBody[AddressKeysQuery], slices: NamedDependency[AudienceSlices]
 ) -> dict[str, str]:
     """Returns the key of each address. Broadcasts use this."""
     return await slices.address_keys(data)
-
-
-ROUTES: list[ControllerRouterHandler] = [read_slice, read_reach, read_reachable, read_address_keys]

@@ -1,11 +1,10 @@
 """The HTTP side of categories."""
 
 import msgspec
-from litestar import Response, delete, get, put
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Channel
@@ -14,14 +13,11 @@ from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 from tidings.users.categories.store import CategoryStore
 from tidings.users.validation import refuse, unstorable
 
-READ = [requires("users:read")]
-WRITE = [requires("users:write")]
-TAGS = ["categories"]
 CATEGORY = Resource("category", code="unknown_category")
 UNKNOWN = "`unknown_category`"
 NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
@@ -36,13 +32,18 @@ EXAMPLE = msgspec.convert({"id": "marketing", **msgspec.to_builtins(NEWS)}, Cate
 Store = NamedDependency[CategoryStore]
 
 
-@get(
+routes = Routes(
     "/categories",
-    guards=READ,
-    tags=TAGS,
+    guards=[requires("users:read")],
+    write_guards=[requires("users:write")],
+    tags=["categories"],
+)
+
+
+@routes.get(
     summary="List the categories",
     operation_class=example_of(answer=Categories(categories=[EXAMPLE])),
-    responses=refusals({400: "`bad_cursor`", 422: "`invalid_request`"}),
+    errors={400: "`bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_categories(category_store: Store, cursor: Cursor = None, limit: PageSize = 50) -> Categories:
     """Lists the categories by id, with their defaults."""
@@ -53,21 +54,15 @@ async def list_categories(category_store: Store, cursor: Cursor = None, limit: P
     return Categories(categories=page, next_cursor=next_cursor)
 
 
-@put(
-    "/categories/{category_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.put(
+    "/{category_id:str}",
     summary="Add or replace a category",
     operation_class=example_of(request=NEWS, answer=EXAMPLE),
-    responses={
-        201: ResponseSpec(Category, description="The category was created"),
-        **refusals(
-            {
-                403: NOT_ALLOWED,
-                409: "`built_in_category` or `too_many_categories`",
-                422: "`unknown_sender`, or `invalid_request`: `errors` lists each invalid field",
-            }
-        ),
+    responses={201: ResponseSpec(Category, description="The category was created")},
+    errors={
+        403: NOT_ALLOWED,
+        409: "`built_in_category` or `too_many_categories`",
+        422: "`unknown_sender`, or `invalid_request`: `errors` lists each invalid field",
     },
 )
 async def put_category(
@@ -82,13 +77,11 @@ async def put_category(
     return Response(category, status_code=201 if is_new else 200)
 
 
-@get(
-    "/categories/{category_id:str}",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{category_id:str}",
     summary="Read a category",
     operation_class=example_of(answer=EXAMPLE),
-    responses=refusals({404: UNKNOWN}),
+    errors={404: UNKNOWN},
 )
 async def read_category(category_id: FromPath[str], category_store: Store) -> Category:
     """Returns one category."""
@@ -96,14 +89,10 @@ async def read_category(category_id: FromPath[str], category_store: Store) -> Ca
     return CATEGORY.found(found, category_id)
 
 
-@delete(
-    "/categories/{category_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.delete(
+    "/{category_id:str}",
     summary="Delete a category",
-    responses=refusals(
-        {403: NOT_ALLOWED, 404: "`unknown_category`: This is not a valid id", 409: "`built_in_category`"}
-    ),
+    errors={403: NOT_ALLOWED, 404: "`unknown_category`: This is not a valid id", 409: "`built_in_category`"},
 )
 async def remove_category(
     category_id: FromPath[str], category_store: Store, request: AuthenticatedRequest
@@ -115,9 +104,6 @@ async def remove_category(
     if not is_slug(category_id):
         raise CATEGORY.missing(category_id)
     await category_store.remove(category_id, request.user)
-
-
-ROUTES: list[ControllerRouterHandler] = [list_categories, put_category, read_category, remove_category]
 
 
 def _id_faults(category_id: str) -> list[FieldFault]:

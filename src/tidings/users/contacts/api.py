@@ -2,31 +2,28 @@
 
 from uuid import UUID
 
-from litestar import get, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.users import AddressedContactQuery, Contact, ContactQuery, Contacts
 from tidings.kit.auth import only_services, requires
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactFinder
 from tidings.users.people.store import USER, UserStore, erased_user
 
 Finder = NamedDependency[ContactFinder]
 
-READ = [requires("users:read")]
+
+routes = Routes(guards=[requires("users:read")], tags=["contacts"])
 
 
-@get(
+@routes.get(
     "/users/{user_id:str}/contact",
-    guards=READ,
-    tags=["contacts"],
     summary="Read a user's contact",
     operation_class=example_of(answer=examples.CONTACT),
-    responses=refusals({404: "`unknown_user`", 410: "`erased_user`"}),
+    errors={404: "`unknown_user`", 410: "`erased_user`"},
 )
 async def read_contact(
     user_id: FromPath[str], contact_finder: Finder, store: NamedDependency[UserStore]
@@ -40,14 +37,12 @@ async def read_contact(
     return found[parsed]
 
 
-@post(
+@routes.post(
     "/contacts",
     status_code=200,
-    guards=READ,
-    tags=["contacts"],
     summary="Read many contacts at once",
     operation_class=example_of(request=examples.QUERY, answer=examples.CONTACTS),
-    responses=refusals({422: "`invalid_request`: `errors` lists each invalid field"}),
+    errors={422: "`invalid_request`: `errors` lists each invalid field"},
 )
 async def read_contacts(
     data: JSONBody[ContactQuery],
@@ -65,14 +60,16 @@ async def read_contacts(
     )
 
 
-@post("/contacts/addressed", status_code=200, guards=[*READ, only_services], include_in_schema=False)
+internal_routes = Routes(
+    "/contacts/addressed", guards=[requires("users:read"), only_services], include_in_schema=False
+)
+
+
+@internal_routes.post(status_code=200)
 async def read_addressed_contact(data: JSONBody[AddressedContactQuery], contact_finder: Finder) -> Contacts:
     """For workers: the contact for a notification to an address that its user does not have any more."""
     found = await contact_finder.addressed(data)
     return Contacts(contacts={} if found is None else {str(data.user_id): found})
-
-
-ROUTES: list[ControllerRouterHandler] = [read_contact, read_contacts, read_addressed_contact]
 
 
 def _uuid_of(text: str) -> UUID | None:

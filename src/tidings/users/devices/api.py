@@ -2,17 +2,16 @@
 
 from typing import Annotated
 
-from litestar import Response, delete, post
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.users import NewPushToken, PushToken
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.devices.rules import checked_device
 from tidings.users.devices.store import DeviceStore
@@ -21,7 +20,6 @@ from tidings.users.people.store import USER
 Devices = NamedDependency[DeviceStore]
 
 TOKEN = Resource("token", code="unknown_token")
-WRITE = [requires("users:write")]
 
 Reason = Annotated[
     str | None,
@@ -29,24 +27,22 @@ Reason = Annotated[
 ]
 
 
-@post(
-    "/users/{user_id:str}/tokens",
-    guards=WRITE,
-    tags=["devices"],
+routes = Routes("/users/{user_id:str}/tokens", guards=[requires("users:write")], tags=["devices"])
+
+
+@routes.post(
     summary="Register a device",
     operation_class=example_of(request=examples.NEW_DEVICE, answer=examples.DEVICE),
     responses={
         200: ResponseSpec(
             PushToken,
             description="The token was registered already. If another user had it, it moved to this user",
-        ),
-        **refusals(
-            {
-                404: "`unknown_user`",
-                410: "`erased_user`",
-                422: "`invalid_request`: `errors` lists each invalid field",
-            }
-        ),
+        )
+    },
+    errors={
+        404: "`unknown_user`",
+        410: "`erased_user`",
+        422: "`invalid_request`: `errors` lists each invalid field",
     },
 )
 async def add_token(
@@ -66,12 +62,10 @@ async def add_token(
     return Response(token, status_code=201 if is_new else 200)
 
 
-@delete(
-    "/users/{user_id:str}/tokens/{token_id:str}",
-    guards=WRITE,
-    tags=["devices"],
+@routes.delete(
+    "/{token_id:str}",
     summary="Remove a device",
-    responses=refusals({404: "`unknown_user` or `unknown_token`: This is not a valid id"}),
+    errors={404: "`unknown_user` or `unknown_token`: This is not a valid id"},
 )
 async def remove_token(
     user_id: FromPath[str],
@@ -83,6 +77,3 @@ async def remove_token(
     """Removes a push token and stores the reason. Removing it twice is not an error."""
     device = TOKEN.id_of(token_id)
     await device_store.remove_device(USER.id_of(user_id), device, reason, actor=request.user.owner)
-
-
-ROUTES: list[ControllerRouterHandler] = [add_token, remove_token]

@@ -1,7 +1,7 @@
 """The response to an import. It begins while the upload is still running."""
 
 from collections.abc import AsyncIterator, Mapping
-from dataclasses import dataclass
+from typing import Any
 
 import msgspec
 import structlog
@@ -13,7 +13,6 @@ from litestar.openapi.spec.enums import OpenAPIType
 from tidings.contracts.users import ImportEvent
 from tidings.kit.errors import ContentTooLarge, FieldFault, Unprocessable, UnsupportedMediaType
 from tidings.kit.http.duplex import DuplexResponse
-from tidings.kit.http.problems import refusals
 from tidings.users import examples
 from tidings.users.imports.lines import XLSX, Chunks, TooLargeImport, UnreadableImport
 
@@ -27,13 +26,11 @@ RESPONSES = {
         media_type=NDJSON,
         examples=[Example(value=examples.IMPORT_ANSWER)],
     ),
-    **refusals(
-        {
-            413: "`body_too_large`: The limit is 64 MiB; for .xlsx, 16 MiB and 128 MiB unpacked",
-            415: "`unsupported_media_type`",
-            422: "`unreadable_import`: The format, the encoding or a column is unknown. Nothing was stored",
-        }
-    ),
+}
+ERRORS = {
+    413: "`body_too_large`: The limit is 64 MiB; for .xlsx, 16 MiB and 128 MiB unpacked",
+    415: "`unsupported_media_type`",
+    422: "`unreadable_import`: The format, the encoding or a column is unknown. Nothing was stored",
 }
 
 log = structlog.get_logger(__name__)
@@ -45,9 +42,9 @@ def upload_of(shown: Mapping[str, str]) -> type[Operation]:
     Litestar only describes the bodies that it reads itself.
     """
 
-    @dataclass
     class Described(Operation):
-        def __post_init__(self) -> None:
+        def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
+            super().__init__(**fields)
             text = Schema(type=OpenAPIType.STRING)
             content = {
                 media_type: OpenAPIMediaType(schema=text, examples={"example": Example(value=value)})

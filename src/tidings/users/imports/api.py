@@ -5,19 +5,17 @@ from functools import partial
 from typing import Annotated
 from uuid import UUID
 
-from litestar import post
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import SuppressionReason
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.duplex import DuplexResponse
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.imports import suppressed
-from tidings.users.imports.answers import CSV, NDJSON, RESPONSES, answer_to, unsupported, upload_of
+from tidings.users.imports.answers import CSV, ERRORS, NDJSON, RESPONSES, answer_to, unsupported, upload_of
 from tidings.users.imports.batches import Report, Stored, import_rows
 from tidings.users.imports.columns import OtherColumns
 from tidings.users.imports.formats import Options, read_csv, read_ndjson
@@ -64,15 +62,21 @@ Mark = Annotated[
 ]
 
 
-@post(
-    "/users/import",
+routes = Routes(
     guards=[requires("users:write")],
     status_code=200,
+    responses=RESPONSES,
+    errors=ERRORS,
+    request_max_body_size=None,  # lines and their length are limited
+)
+
+
+@routes.post(
+    "/users/import",
     tags=["users"],
     summary="Import up to 100,000 users",
     operation_class=upload_of({NDJSON: examples.NDJSON, CSV: examples.CSV}),
-    request_max_body_size=None,  # lines and their length are limited
-    responses=RESPONSES | refusals({422: "`unreadable_import`, `unknown_audience` or `audience_has_filter`"}),
+    errors={422: "`unreadable_import`, `unknown_audience` or `audience_has_filter`"},
 )
 async def import_users(
     request: AuthenticatedRequest,
@@ -114,15 +118,11 @@ async def import_users(
     return await answer_to(upload, import_rows(rows, store, report, dry_run=dry_run))
 
 
-@post(
+@routes.post(
     "/suppressions/import",
-    guards=[requires("users:write")],
-    status_code=200,
     tags=["suppressions"],
     summary="Import up to 100,000 suppressions",
     operation_class=upload_of({NDJSON: examples.SUPPRESSED_NDJSON, CSV: examples.SUPPRESSED_CSV}),
-    request_max_body_size=None,  # the same
-    responses=RESPONSES,
 )
 async def import_suppressions(
     request: AuthenticatedRequest,
@@ -170,6 +170,3 @@ def _lines(
     if media_type not in {NDJSON, CSV}:
         raise unsupported()
     return (csv_lines if media_type == CSV else read_lines)(upload, parameters.get("charset"))
-
-
-ROUTES: list[ControllerRouterHandler] = [import_users, import_suppressions]

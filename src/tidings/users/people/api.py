@@ -5,18 +5,17 @@ from typing import Annotated
 from uuid import UUID
 
 import msgspec
-from litestar import Response, delete, get, patch, post, put
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch, Users
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.people.rules import shown_to
 from tidings.users.people.store import USER, PageQuery, UserStore
@@ -26,9 +25,6 @@ from tidings.users.validation import NO_NUL, checked_user, normal_locale
 Store = NamedDependency[UserStore]
 Phones = NamedDependency[PhoneNumbers]
 
-READ = [requires("users:read")]
-WRITE = [requires("users:write")]
-TAGS = ["users"]
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
@@ -46,13 +42,15 @@ Ids = Annotated[
 ]
 
 
-@post(
-    "/users",
-    guards=WRITE,
-    tags=TAGS,
+routes = Routes(
+    "/users", guards=[requires("users:read")], write_guards=[requires("users:write")], tags=["users"]
+)
+
+
+@routes.post(
     summary="Create a user",
     operation_class=example_of(request=examples.NEW_ADA, answer=examples.ADA),
-    responses=refusals({409: TAKEN, 422: INVALID}),
+    errors={409: TAKEN, 422: INVALID},
 )
 async def add_user(
     data: JSONBody[NewUser], store: Store, phone_numbers: Phones, request: AuthenticatedRequest
@@ -63,13 +61,12 @@ async def add_user(
     return Response(shown_to(request.user, user, data), headers={"Location": f"users/{user.id}"})
 
 
-@put(
-    "/users/external/{external_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.put(
+    "/external/{external_id:str}",
     summary="Create or replace a user by your own id",
     operation_class=example_of(request=examples.ADA_BY_PATH, answer=examples.ADA),
-    responses={201: ResponseSpec(User, description="The user was created"), **refusals({422: INVALID})},
+    responses={201: ResponseSpec(User, description="The user was created")},
+    errors={422: INVALID},
 )
 async def put_user(
     external_id: ExternalIdInPath,
@@ -91,13 +88,10 @@ async def put_user(
     return Response(shown, status_code=201 if is_new else 200, headers=headers)
 
 
-@get(
-    "/users",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
     summary="List users, newest first",
     operation_class=example_of(answer=examples.PEOPLE),
-    responses=refusals({400: "`malformed_request` or `bad_cursor`", 422: INVALID}),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_users(
     *,
@@ -133,26 +127,22 @@ async def list_users(
     return Users(users=page, next_cursor=next_cursor)
 
 
-@get(
-    "/users/{user_id:str}",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{user_id:str}",
     summary="Read a user",
     operation_class=example_of(answer=examples.ADA),
-    responses=refusals({404: UNKNOWN_USER}),
+    errors={404: UNKNOWN_USER},
 )
 async def read_user(user_id: FromPath[str], store: Store) -> User:
     """Returns a user with preferences and devices. Of an erased user, only the id and the times remain."""
     return await store.user(USER.id_of(user_id))
 
 
-@patch(
-    "/users/{user_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.patch(
+    "/{user_id:str}",
     summary="Change a user",
     operation_class=example_of(request=examples.MOVED, answer=examples.ADA),
-    responses=refusals({404: UNKNOWN_USER, 409: TAKEN, 410: ERASED_USER, 422: INVALID}),
+    errors={404: UNKNOWN_USER, 409: TAKEN, 410: ERASED_USER, 422: INVALID},
 )
 async def change_user(
     user_id: FromPath[str],
@@ -171,13 +161,7 @@ async def change_user(
     return shown_to(request.user, user, data)
 
 
-@delete(
-    "/users/{user_id:str}",
-    guards=WRITE,
-    tags=TAGS,
-    summary="Erase a user",
-    responses=refusals({404: UNKNOWN_USER}),
-)
+@routes.delete("/{user_id:str}", summary="Erase a user", errors={404: UNKNOWN_USER})
 async def erase_user(user_id: FromPath[str], store: Store, request: AuthenticatedRequest) -> None:
     """Erases all personal data immediately.
 
@@ -187,13 +171,11 @@ async def erase_user(user_id: FromPath[str], store: Store, request: Authenticate
     await store.erase_user(USER.id_of(user_id), actor=request.user.owner)
 
 
-@get(
-    "/users/{user_id:str}/export",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{user_id:str}/export",
     summary="Export a user's data",
     operation_class=example_of(answer=examples.EVERYTHING),
-    responses=refusals({404: UNKNOWN_USER}),
+    errors={404: UNKNOWN_USER},
 )
 async def export_user(user_id: FromPath[str], store: Store, request: AuthenticatedRequest) -> UserExport:
     """Returns all data about a user: profile, removed devices, suppressions and notifications.
@@ -201,17 +183,6 @@ async def export_user(user_id: FromPath[str], store: Store, request: Authenticat
     The notifications also need the scope `notifications:read`; without it, they are left out.
     """
     return await store.export_user(USER.id_of(user_id), with_replies=not request.user.sandbox)
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    add_user,
-    put_user,
-    list_users,
-    read_user,
-    change_user,
-    erase_user,
-    export_user,
-]
 
 
 def _cursor_after(last: User) -> str:

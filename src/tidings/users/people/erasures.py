@@ -7,14 +7,13 @@ from typing import Annotated
 from uuid import UUID
 
 import msgspec
-from litestar import get
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.users import Erasure, Erasures
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Connection, Database
+from tidings.kit.http.routes import Routes
 
 PAGE = 200
 After = Annotated[int, QueryParameter(ge=0, le=2**63 - 1, description="the number of the last one known")]
@@ -44,13 +43,13 @@ async def add_erasure(connection: Connection, user_id: UUID) -> None:
     await connection.execute(ADD_ERASURE, user_id)
 
 
-@get("/erasures", guards=[requires("erasures:read"), only_services], include_in_schema=False)
+routes = Routes("/erasures", guards=[requires("erasures:read"), only_services], include_in_schema=False)
+
+
+@routes.get()
 async def list_erasures(erasure_store: NamedDependency[ErasureStore], after: After = 0) -> Erasures:
     """For Tidings' own services: erased users, oldest first, up to 200.
 
     An empty page means that there are no more.
     """
     return Erasures(erasures=await erasure_store.after(after, limit=PAGE))
-
-
-ROUTES: list[ControllerRouterHandler] = [list_erasures]

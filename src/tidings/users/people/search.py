@@ -3,17 +3,15 @@
 from typing import Final
 from uuid import UUID
 
-from litestar import post
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.users import Users, UserSearch
 from tidings.kit.auth import requires
 from tidings.kit.database import Database
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.phone_numbers import PhoneNumbers
@@ -36,14 +34,14 @@ class UserFinder:
         return [*dict.fromkeys(row["id"] for row in rows)][:limit]
 
 
-@post(
-    "/users/search",
-    guards=[requires("users:read")],
-    tags=["users"],
+routes = Routes("/users/search", guards=[requires("users:read")], tags=["users"])
+
+
+@routes.post(
     summary="Find users by the beginning of a name, address or phone number",
     status_code=200,
     operation_class=example_of(request=UserSearch(text="love"), answer=examples.PEOPLE),
-    responses=refusals({422: "`invalid_request`: `errors` lists each invalid field"}),
+    errors={422: "`invalid_request`: `errors` lists each invalid field"},
 )
 async def search_users(
     data: JSONBody[UserSearch], store: Store, user_finder: NamedDependency[UserFinder]
@@ -62,8 +60,6 @@ async def search_users(
     found = {user.id: user for user in await store.page(PageQuery(ids=tuple(ids), limit=len(ids)))}
     return Users(users=[found[one] for one in ids if one in found])
 
-
-SEARCH_ROUTES: list[ControllerRouterHandler] = [search_users]
 
 _SECOND: Final = r"substring(search_form(name) from '^\S+\s+(\S.*)$')"
 _THIRD: Final = r"substring(search_form(name) from '^\S+\s+\S+\s+(\S.*)$')"

@@ -3,14 +3,13 @@
 from typing import Annotated
 from uuid import UUID
 
-from litestar import get
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.users import Moves
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
+from tidings.kit.http.routes import Routes
 
 PAGE = 500
 After = Annotated[int, QueryParameter(ge=0, le=2**63 - 1, description="the number of the last one known")]
@@ -33,13 +32,13 @@ class MoveStore:
         return Moves(user_ids=user_ids, up_to=rows[-1]["number"] if rows else number)
 
 
-@get("/moves", guards=[requires("users:read"), only_services], include_in_schema=False)
+routes = Routes("/moves", guards=[requires("users:read"), only_services], include_in_schema=False)
+
+
+@routes.get()
 async def list_moves(move_store: NamedDependency[MoveStore], after: After = 0) -> Moves:
     """For Tidings' own services: changed time zones, up to 500.
 
     An empty page means that there are no more.
     """
     return await move_store.after(after, limit=PAGE)
-
-
-ROUTES: list[ControllerRouterHandler] = [list_moves]

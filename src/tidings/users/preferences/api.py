@@ -3,10 +3,9 @@
 from functools import partial
 from typing import Annotated, Literal
 
-from litestar import Response, get, patch, put
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 from msgspec import convert, to_builtins
 
 from tidings.contracts.codes import Channel
@@ -24,13 +23,11 @@ from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Forbidden
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 from tidings.users.opt_outs.rules import choices_in
 from tidings.users.people.store import USER
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
-
-ABSENT = {404: "`unknown_user`", 410: "`erased_user`"}
 
 EXAMPLE = Preferences(
     categories={"marketing": StoredChoice(push=False)},
@@ -39,47 +36,43 @@ EXAMPLE = Preferences(
 )
 
 PATCH = PreferencesPatch(categories={"marketing": ChannelChoicePatch(push=False)})
-CHANGE_REFUSED = refusals(
-    {
-        **ABSENT,
-        412: "`changed_meanwhile`: `If-Match` names an old version",
-        422: "`invalid_request`: `errors` lists each invalid field, such as an unknown category "
-        "or a required one that would be turned off",
-    }
-)
+CHANGE_REFUSED = {
+    412: "`changed_meanwhile`: `If-Match` names an old version",
+    422: "`invalid_request`: `errors` lists each invalid field, such as an unknown category "
+    "or a required one that would be turned off",
+}
 
-Wishes = NamedDependency[PreferencesStore]
+Store = NamedDependency[PreferencesStore]
 By = Annotated[
     Literal["caller", "recipient"],
     QueryParameter(description="Set this to `recipient` if the recipients turned the switches themselves"),
 ]
 
 
-@get(
+routes = Routes(
     "/users/{user_id:str}/preferences",
     guards=[requires("users:read")],
+    write_guards=[requires("users:write")],
     tags=["preferences"],
-    summary="Read a user's preferences",
-    operation_class=example_of(answer=EXAMPLE),
-    responses=refusals(ABSENT),
+    errors={404: "`unknown_user`", 410: "`erased_user`"},
 )
-async def read_preferences(user_id: FromPath[str], preferences_store: Wishes) -> Response[Preferences]:
+
+
+@routes.get(summary="Read a user's preferences", operation_class=example_of(answer=EXAMPLE))
+async def read_preferences(user_id: FromPath[str], preferences_store: Store) -> Response[Preferences]:
     """Returns the user's choices and opt-outs. Categories that are not listed have their defaults."""
     return _tagged(await preferences_store.read(USER.id_of(user_id)))
 
 
-@put(
-    "/users/{user_id:str}/preferences",
-    guards=[requires("users:write")],
-    tags=["preferences"],
+@routes.put(
     summary="Replace a user's preferences",
     operation_class=example_of(request=EXAMPLE, answer=EXAMPLE),
-    responses=CHANGE_REFUSED,
+    errors=CHANGE_REFUSED,
 )
 async def set_preferences(
     user_id: FromPath[str],
     data: JSONBody[NewPreferences],
-    preferences_store: Wishes,
+    preferences_store: Store,
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Preferences]:
@@ -94,19 +87,16 @@ async def set_preferences(
     return _changed(changed, data, request.user)
 
 
-@patch(
-    "/users/{user_id:str}/preferences",
-    guards=[requires("users:write")],
-    tags=["preferences"],
+@routes.patch(
     summary="Change a user's preferences",
     operation_class=example_of(request=PATCH, answer=EXAMPLE),
-    responses=CHANGE_REFUSED | {403: refusals({403: "`missing_scope` or `live_key_required`"})[403]},
+    errors={**CHANGE_REFUSED, 403: "`missing_scope` or `live_key_required`"},
 )
 async def change_preferences(
     *,
     user_id: FromPath[str],
     data: JSONBody[PreferencesPatch],
-    preferences_store: Wishes,
+    preferences_store: Store,
     request: AuthenticatedRequest,
     by: By = "caller",
     if_match: IfMatch = None,
@@ -131,9 +121,6 @@ async def change_preferences(
     else:
         changed = await preferences_store.change(person, edit, actor=actor, if_match=if_match)
     return _changed(changed, edit(Preferences()), request.user)
-
-
-ROUTES: list[ControllerRouterHandler] = [read_preferences, set_preferences, change_preferences]
 
 
 def _changed(stored: Preferences, sent: NewPreferences, caller: Principal) -> Response[Preferences]:

@@ -3,26 +3,22 @@
 from collections.abc import Mapping
 from uuid import UUID
 
-from litestar import post
 from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
 from tidings.contracts.users import Contact
 from tidings.kit.auth import only_services, requires
 from tidings.kit.errors import FieldFault
+from tidings.kit.http.routes import Routes
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.recipients.rules import Named, read_recipient
 from tidings.users.recipients.store import Found, RecipientStore
 
+routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
 
-@post(
-    "/recipients",
-    guards=[requires("users:write"), only_services],
-    status_code=200,
-    include_in_schema=False,
-)
+
+@routes.post(status_code=200)
 async def find_recipients(
     data: JSONBody[RecipientQuery],
     recipient_store: NamedDependency[RecipientStore],
@@ -47,9 +43,6 @@ async def find_recipients(
     return FoundRecipients(
         recipients=[_answer(one, faults, found, contacts, placeholders) for one, faults in read]
     )
-
-
-ROUTES: list[ControllerRouterHandler] = [find_recipients]
 
 
 def _answer(

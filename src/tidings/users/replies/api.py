@@ -5,10 +5,8 @@ from datetime import UTC, datetime
 from typing import Annotated
 from uuid import UUID
 
-from litestar import delete, get, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler, Guard
 from msgspec import structs
 
 from tidings.contracts.replies import AppliedReplyChanges, NewReply, Replies, Reply, ReplyChanges
@@ -16,12 +14,11 @@ from tidings.kit.auth import AuthenticatedRequest, only_services, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.replies.store import ReplyStore
 
-TAGS = ["replies"]
 REPLY = Resource("reply", code="unknown_reply")
 EXAMPLE = Reply(
     id=UUID("01990c3e-7c55-7d02-8b1f-5a0c9e2d4f62"),
@@ -38,15 +35,18 @@ Phone = Annotated[
 ]
 
 
-@get(
-    "/replies",
-    guards=[requires("users:read")],
-    tags=TAGS,
+routes = Routes(
+    "/replies", guards=[requires("users:read")], write_guards=[requires("users:write")], tags=["replies"]
+)
+
+
+@routes.get(
     summary="List replies to text messages",
     operation_class=example_of(answer=Replies(replies=[EXAMPLE])),
-    responses=refusals(
-        {400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`: `phone` is not a valid number"}
-    ),
+    errors={
+        400: "`malformed_request` or `bad_cursor`",
+        422: "`invalid_request`: `phone` is not a valid number",
+    },
 )
 async def list_replies(
     *,
@@ -67,12 +67,10 @@ async def list_replies(
     return Replies(replies=page, next_cursor=next_cursor)
 
 
-@delete(
-    "/replies/{reply_id:str}",
-    guards=[requires("users:write")],
-    tags=TAGS,
+@routes.delete(
+    "/{reply_id:str}",
     summary="Delete a reply",
-    responses=refusals({404: "`unknown_reply`: This is not a valid id, or you use a test key"}),
+    errors={404: "`unknown_reply`: This is not a valid id, or you use a test key"},
 )
 async def delete_reply(reply_id: FromPath[str], reply_store: Store, request: AuthenticatedRequest) -> None:
     """Deletes a reply, also from stored callbacks. Deleting it twice is not an error."""
@@ -83,10 +81,14 @@ async def delete_reply(reply_id: FromPath[str], reply_store: Store, request: Aut
 
 
 # The gateway does not forward these paths.
-_INTERNAL: list[Guard] = [requires("users:write"), only_services]
 
 
-@post("/reply-changes/received", status_code=204, guards=_INTERNAL, include_in_schema=False)
+internal_routes = Routes(
+    "/reply-changes", guards=[requires("users:write"), only_services], include_in_schema=False
+)
+
+
+@internal_routes.post("/received", status_code=204)
 async def add_reply(data: JSONBody[NewReply], reply_store: Store, phone_numbers: Phones) -> None:
     """For the SMS service: stores a reply, even if its number is not valid."""
     with suppress(ValueError):
@@ -94,22 +96,13 @@ async def add_reply(data: JSONBody[NewReply], reply_store: Store, phone_numbers:
     await reply_store.add(data)
 
 
-@get("/reply-changes", guards=_INTERNAL, include_in_schema=False)
+@internal_routes.get()
 async def list_reply_changes(reply_store: Store) -> ReplyChanges:
     """For gateways: the changes that callbacks do not have yet."""
     return await reply_store.changes()
 
 
-@post("/reply-changes/applied", status_code=204, guards=_INTERNAL, include_in_schema=False)
+@internal_routes.post("/applied", status_code=204)
 async def note_applied(data: JSONBody[AppliedReplyChanges], reply_store: Store) -> None:
     """For gateways: these changes are not listed again."""
     await reply_store.note_applied(data)
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    list_replies,
-    delete_reply,
-    add_reply,
-    list_reply_changes,
-    note_applied,
-]

@@ -4,11 +4,10 @@ import re
 from typing import Annotated
 
 import msgspec
-from litestar import Response, delete, get, put
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.senders import DEFAULT_SENDER, NewSender, Sender, Senders
@@ -16,16 +15,13 @@ from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import FieldFault, Forbidden
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 from tidings.kit.mail.addresses import ascii_address, normal_email
 from tidings.kit.mail.headers import CONTROLS
 from tidings.users.senders.store import SenderStore
 from tidings.users.validation import fit, refuse, unstorable
 
-READ = [requires("users:read", "notifications:write")]
-WRITE = [requires("users:write")]
-TAGS = ["senders"]
 LIMITED = "`missing_scope` or `sender_not_allowed`: The API key can only use some senders"
 SENDER = Resource("sender", code="unknown_sender")
 
@@ -46,13 +42,18 @@ SearchedAddress = Annotated[
 ]
 
 
-@get(
+routes = Routes(
     "/senders",
-    guards=READ,
-    tags=TAGS,
+    guards=[requires("users:read", "notifications:write")],
+    write_guards=[requires("users:write")],
+    tags=["senders"],
+)
+
+
+@routes.get(
     summary="List the senders",
     operation_class=example_of(answer=Senders(senders=[EXAMPLE])),
-    responses=refusals({400: "`bad_cursor`", 422: "`invalid_request`"}),
+    errors={400: "`bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_senders(
     sender_store: Store,
@@ -76,22 +77,16 @@ async def list_senders(
     return Senders(senders=page, next_cursor=next_cursor)
 
 
-@put(
-    "/senders/{sender_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.put(
+    "/{sender_id:str}",
     summary="Add or replace a sender",
     operation_class=example_of(request=SHOP, answer=EXAMPLE),
-    responses={
-        201: ResponseSpec(Sender, description="The sender was created"),
-        **refusals(
-            {
-                403: LIMITED,
-                409: "`too_many_senders`",
-                422: "`unknown_domain`, or `invalid_request`: `errors` lists each invalid field",
-                503: "`email_unavailable`",
-            }
-        ),
+    responses={201: ResponseSpec(Sender, description="The sender was created")},
+    errors={
+        403: LIMITED,
+        409: "`too_many_senders`",
+        422: "`unknown_domain`, or `invalid_request`: `errors` lists each invalid field",
+        503: "`email_unavailable`",
     },
 )
 async def put_sender(
@@ -109,13 +104,11 @@ async def put_sender(
     return Response(sender, status_code=201 if is_new else 200)
 
 
-@get(
-    "/senders/{sender_id:str}",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{sender_id:str}",
     summary="Read a sender",
     operation_class=example_of(answer=EXAMPLE),
-    responses=refusals({404: "`unknown_sender`: The sender does not exist, or your API key cannot use it"}),
+    errors={404: "`unknown_sender`: The sender does not exist, or your API key cannot use it"},
 )
 async def read_sender(sender_id: FromPath[str], sender_store: Store, request: AuthenticatedRequest) -> Sender:
     """Returns one sender."""
@@ -123,14 +116,10 @@ async def read_sender(sender_id: FromPath[str], sender_store: Store, request: Au
     return SENDER.found(await sender_store.find(sender_id) if usable else None, sender_id)
 
 
-@delete(
-    "/senders/{sender_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.delete(
+    "/{sender_id:str}",
     summary="Delete a sender",
-    responses=refusals(
-        {403: LIMITED, 404: "`unknown_sender`: This is not a valid id", 409: "`sender_in_use`"}
-    ),
+    errors={403: LIMITED, 404: "`unknown_sender`: This is not a valid id", 409: "`sender_in_use`"},
 )
 async def remove_sender(sender_id: FromPath[str], sender_store: Store, request: AuthenticatedRequest) -> None:
     """Deletes a sender, unless a category or an API key names it. Deleting it twice is not an error."""
@@ -138,9 +127,6 @@ async def remove_sender(sender_id: FromPath[str], sender_store: Store, request: 
     if not is_slug(sender_id):
         raise SENDER.missing(sender_id)
     await sender_store.remove(sender_id, actor=request.user.owner)
-
-
-ROUTES: list[ControllerRouterHandler] = [list_senders, put_sender, read_sender, remove_sender]
 
 
 def _is_usable(sender_id: str, caller: Principal) -> bool:

@@ -5,11 +5,10 @@ from datetime import UTC, datetime
 from typing import Annotated
 from uuid import UUID
 
-from litestar import Response, delete, get, post
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 from msgspec import structs
 
 from tidings.contracts.scopes import Scope
@@ -26,16 +25,13 @@ from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.suppressions.rules import checked_suppression, with_normal_address
 from tidings.users.suppressions.store import SuppressionFilter, SuppressionStore
 from tidings.users.validation import refuse, unstorable
 
-READ = [requires("users:read")]
-WRITE = [requires("users:write")]
-TAGS = ["suppressions"]
 SUPPRESSION = Resource("suppression", code="unknown_suppression")
 INVALID = "`invalid_request`: `errors` lists each invalid field"
 
@@ -68,13 +64,41 @@ Why = Annotated[
 Expired = Annotated[bool, QueryParameter(description="Include expired entries")]
 
 
-@get(
+routes = Routes(
     "/suppressions",
-    guards=READ,
-    tags=TAGS,
+    guards=[requires("users:read")],
+    write_guards=[requires("users:write")],
+    tags=["suppressions"],
+)
+
+
+@routes.post(
+    "/check",
+    status_code=200,
+    guards=[requires("users:read")],
+    summary="Check which addresses are suppressed",
+    operation_class=example_of(
+        request=SuppressionCheck(emails=["ada@example.com", GONE]),
+        answer=SuppressionFindings(suppressed=[GONE]),
+    ),
+    errors={422: INVALID},
+)
+async def check_suppressions(
+    data: JSONBody[SuppressionCheck], suppression_store: Store, phone_numbers: Phones
+) -> SuppressionFindings:
+    """Returns the suppressed addresses and phone numbers, as you wrote them. Case does not matter."""
+    refuse(unstorable(data))
+    written: dict[str, str | None] = dict.fromkeys(data.emails)
+    for phone in data.phones:
+        with suppress(ValueError):  # an invalid number is not on the list
+            written[phone] = phone_numbers.normal(phone)
+    return SuppressionFindings(suppressed=await suppression_store.among(written))
+
+
+@routes.get(
     summary="List suppressions",
     operation_class=example_of(answer=Suppressions(suppressions=[EXAMPLE])),
-    responses=refusals({400: "`malformed_request` or `bad_cursor`", 422: INVALID}),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_suppressions(
     *,
@@ -98,19 +122,16 @@ async def list_suppressions(
     return Suppressions(suppressions=page, next_cursor=next_cursor)
 
 
-@post(
-    "/suppressions",
-    guards=WRITE,
-    tags=TAGS,
+@routes.post(
     summary="Suppress an address, a phone or a push token",
     operation_class=example_of(request=NEW, answer=EXAMPLE),
     responses={
         200: ResponseSpec(
             Suppression,
             description="The address was already on the list for this reason. The later expiry applies",
-        ),
-        **refusals({422: INVALID}),
+        )
     },
+    errors={422: INVALID},
 )
 async def add_suppression(
     data: JSONBody[NewSuppression],
@@ -126,13 +147,11 @@ async def add_suppression(
     return Response(suppression, status_code=201 if is_new else 200)
 
 
-@get(
-    "/suppressions/{suppression_id:str}",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{suppression_id:str}",
     summary="Read a suppression",
     operation_class=example_of(answer=EXAMPLE),
-    responses=refusals({404: "`unknown_suppression`"}),
+    errors={404: "`unknown_suppression`"},
 )
 async def read_suppression(suppression_id: FromPath[str], suppression_store: Store) -> Suppression:
     """Returns an entry of the suppression list, even if it has expired."""
@@ -140,12 +159,10 @@ async def read_suppression(suppression_id: FromPath[str], suppression_store: Sto
     return SUPPRESSION.found(found, suppression_id)
 
 
-@delete(
-    "/suppressions/{suppression_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.delete(
+    "/{suppression_id:str}",
     summary="Delete a suppression",
-    responses=refusals({404: "`unknown_suppression`: This is not a valid id"}),
+    errors={404: "`unknown_suppression`: This is not a valid id"},
 )
 async def remove_suppression(
     suppression_id: FromPath[str],
@@ -160,14 +177,12 @@ async def remove_suppression(
     await suppression_store.remove(SUPPRESSION.id_of(suppression_id), why=why, actor=request.user.owner)
 
 
-@post(
-    "/suppressions/success",
+@routes.post(
+    "/success",
     status_code=204,
-    guards=WRITE,
-    tags=TAGS,
     summary="Report a delivered message",
     operation_class=example_of(request=SuccessReport(email=GONE)),
-    responses=refusals({422: INVALID}),
+    errors={422: INVALID},
 )
 async def report_success(
     data: JSONBody[SuccessReport],
@@ -181,37 +196,3 @@ async def report_success(
     if address is None or (report.email and report.phone):
         raise invalid_field("$", "Give either `email` or `phone`")
     await suppression_store.clear_presumed_dead(address, actor=request.user.owner)
-
-
-@post(
-    "/suppressions/check",
-    status_code=200,
-    guards=READ,
-    tags=TAGS,
-    summary="Check which addresses are suppressed",
-    operation_class=example_of(
-        request=SuppressionCheck(emails=["ada@example.com", GONE]),
-        answer=SuppressionFindings(suppressed=[GONE]),
-    ),
-    responses=refusals({422: INVALID}),
-)
-async def check_suppressions(
-    data: JSONBody[SuppressionCheck], suppression_store: Store, phone_numbers: Phones
-) -> SuppressionFindings:
-    """Returns the suppressed addresses and phone numbers, as you wrote them. Case does not matter."""
-    refuse(unstorable(data))
-    written: dict[str, str | None] = dict.fromkeys(data.emails)
-    for phone in data.phones:
-        with suppress(ValueError):  # an invalid number is not on the list
-            written[phone] = phone_numbers.normal(phone)
-    return SuppressionFindings(suppressed=await suppression_store.among(written))
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    check_suppressions,
-    list_suppressions,
-    read_suppression,
-    add_suppression,
-    remove_suppression,
-    report_success,
-]

@@ -2,16 +2,16 @@
 
 from typing import Any
 
-from litestar import Request, Response, Router, get, post
+from litestar import Request, Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath
-from litestar.types import ControllerRouterHandler
 
 from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, LinkOfTest
 from tidings.contracts.codes import Channel
 from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
+from tidings.kit.http.routes import Routes
 from tidings.kit.signed_links import InvalidLink
 from tidings.users.unsubscribe.pages import page
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre, RecipientVisit
@@ -26,14 +26,53 @@ Centre = NamedDependency[PreferenceCentre]
 PageRequest = Request[Any, Any, Any]
 
 
-@get("/unsubscribe/{token:str}")
+def _broken(request: PageRequest, _: InvalidLink) -> Response[str]:
+    language = _language(request)
+    values = {"heading": language.words.broken, "text": language.words.broken_explained}
+    return page("notice.html", language, values, status=404)
+
+
+def _gone(request: PageRequest, _: Exception) -> Response[str]:
+    language = _language(request)
+    return page(
+        "notice.html", language, {"heading": language.words.gone, "text": language.words.gone_explained}
+    )
+
+
+def _only_test(request: PageRequest, _: LinkOfTest) -> Response[str]:
+    language = _language(request)
+    values = {"heading": language.words.test, "text": language.words.test_explained}
+    return page("notice.html", language, values)
+
+
+def _failed(request: PageRequest, error: Exception) -> Response[str]:
+    answer, language = render_problem(request, error), _language(request)
+    values = {"heading": language.words.failed, "text": language.words.failed_explained}
+    return page("notice.html", language, values, status=answer.status_code or 500, headers=answer.headers)
+
+
+routes = Routes(
+    opt={UNLOGGED_PATH: True},
+    exception_handlers={
+        LinkOfTest: _only_test,
+        InvalidLink: _broken,
+        NotFound: _gone,
+        Gone: _gone,
+        Exception: _failed,
+    },
+    request_max_body_size=MAX_FORM_BYTES,
+    include_in_schema=False,
+)
+
+
+@routes.get("/unsubscribe/{token:str}")
 async def ask(token: FromPath[str], request: PageRequest, preference_centre: Centre) -> Response[str]:
     """Ask whether to stop. Changes nothing: mail scanners open every link."""
     visit = await preference_centre.open(UNSUBSCRIBE, token)
     return _unsubscribe_page(request, visit, preference_centre)
 
 
-@post("/unsubscribe/{token:str}")
+@routes.post("/unsubscribe/{token:str}")
 async def stop(token: FromPath[str], request: PageRequest, preference_centre: Centre) -> Response[str]:
     """Stop at once: for the page's button, and for mail programs (RFC 8058), whose form may be multipart.
 
@@ -48,7 +87,7 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
     return _unsubscribe_page(request, after, preference_centre, 409 if after.always_gets else 200)
 
 
-@get("/preferences/{token:str}")
+@routes.get("/preferences/{token:str}")
 async def show_preferences(
     token: FromPath[str], request: PageRequest, preference_centre: Centre
 ) -> Response[str]:
@@ -57,7 +96,7 @@ async def show_preferences(
     return _preferences_page(request, visit, saved=False)
 
 
-@post("/preferences/{token:str}")
+@routes.post("/preferences/{token:str}")
 async def save_preferences(
     token: FromPath[str], request: PageRequest, preference_centre: Centre
 ) -> Response[str]:
@@ -77,7 +116,7 @@ def _unsubscribe_page(
     resumed: bool = False,
 ) -> Response[str]:
     language = _language(request, visit.user.locale).about(visit.channel)
-    heading, text = (language.words.resumed, None) if resumed else _said(visit, language.words)
+    heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
     values = {
         "heading": _naming(visit.sender, heading),
         "text": text and _naming(visit.sender, text),
@@ -93,22 +132,21 @@ def _unsubscribe_page(
     return page("unsubscribe.html", language, values, sender=visit.sender, status=status)
 
 
-def _said(visit: RecipientVisit, message: Words) -> tuple[str, str]:
-    """The heading and the sentence below it."""
+def _heading_and_text(visit: RecipientVisit, words: Words) -> tuple[str, str]:
     if visit.always_gets:
-        return message.always_sent, message.always_sent_explained
+        return words.always_sent, words.always_sent_explained
     only_sender = _is_one_of_several(visit.sender)
     match visit.gets_them, visit.category:
         case True, None if only_sender:
-            return message.stop_sender, message.sender_explained
+            return words.stop_sender, words.sender_explained
         case True, None:
-            return message.stop_email, message.email_explained
+            return words.stop_email, words.email_explained
         case True, _:
-            return message.stop_category, message.category_explained
+            return words.stop_category, words.category_explained
         case False, None:
-            return message.stopped, message.sender_stopped if only_sender else message.email_stopped
+            return words.stopped, words.sender_stopped if only_sender else words.email_stopped
         case _:
-            return message.stopped, message.category_stopped
+            return words.stopped, words.category_stopped
 
 
 def _is_one_of_several(sender: PageSender) -> bool:
@@ -152,48 +190,5 @@ def _preferences_page(request: PageRequest, visit: RecipientVisit, *, saved: boo
     return page("preferences.html", language, values, sender=visit.sender)
 
 
-def _broken(request: PageRequest, _: InvalidLink) -> Response[str]:
-    language = _language(request)
-    values = {"heading": language.words.broken, "text": language.words.broken_explained}
-    return page("notice.html", language, values, status=404)
-
-
-def _gone(request: PageRequest, _: Exception) -> Response[str]:
-    language = _language(request)
-    return page(
-        "notice.html", language, {"heading": language.words.gone, "text": language.words.gone_explained}
-    )
-
-
-def _only_test(request: PageRequest, _: LinkOfTest) -> Response[str]:
-    language = _language(request)
-    values = {"heading": language.words.test, "text": language.words.test_explained}
-    return page("notice.html", language, values)
-
-
-def _failed(request: PageRequest, error: Exception) -> Response[str]:
-    answer, language = render_problem(request, error), _language(request)
-    values = {"heading": language.words.failed, "text": language.words.failed_explained}
-    return page("notice.html", language, values, status=answer.status_code or 500, headers=answer.headers)
-
-
 def _language(request: PageRequest, locale: str | None = None) -> Language:
     return language_for(locale, request.headers.get("accept-language", ""))
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    Router(
-        opt={UNLOGGED_PATH: True},
-        path="/",
-        route_handlers=[ask, stop, show_preferences, save_preferences],
-        exception_handlers={
-            LinkOfTest: _only_test,
-            InvalidLink: _broken,
-            NotFound: _gone,
-            Gone: _gone,
-            Exception: _failed,
-        },
-        request_max_body_size=MAX_FORM_BYTES,
-        include_in_schema=False,
-    )
-]

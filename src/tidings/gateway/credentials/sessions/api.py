@@ -3,10 +3,9 @@
 from datetime import UTC, datetime
 from uuid import UUID
 
-from litestar import Response, delete, get, post
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.scopes import ROLE_SCOPES, Role
 from tidings.contracts.sessions import IssuedSession, NewOpenIdSession, Session, Sessions
@@ -17,9 +16,8 @@ from tidings.kit.auth import SESSION, AuthenticatedRequest, authenticated, crede
 from tidings.kit.errors import NotFound
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
+from tidings.kit.http.routes import Routes
 
-TAGS = ["sessions"]
 NO_SESSION = "`session_required`: The credential is not a session"
 INVALID = "`invalid_request`: `errors` lists each invalid field"
 UNAVAILABLE = "`database_unavailable`"
@@ -46,15 +44,13 @@ NEW = NewOpenIdSession(
 Checks = NamedDependency[SessionChecks]
 
 
-@post(
-    "/v1/sessions",
-    guards=[authenticated],
-    tags=TAGS,
+routes = Routes("/v1/sessions", guards=[authenticated], tags=["sessions"], errors={503: UNAVAILABLE})
+
+
+@routes.post(
     summary="Sign in with an API key",
     operation_class=example_of(answer=ISSUED),
-    responses=refusals(
-        {403: "`api_key_required`: Only an API key can be exchanged for a session", 503: UNAVAILABLE}
-    ),
+    errors={403: "`api_key_required`: Only an API key can be exchanged for a session"},
 )
 async def sign_in(request: AuthenticatedRequest, session_checks: Checks) -> Response[IssuedSession]:
     """Exchanges an API key for a session with the same permissions, for pages such as the console.
@@ -65,21 +61,19 @@ async def sign_in(request: AuthenticatedRequest, session_checks: Checks) -> Resp
     return Response(issued, status_code=201, headers={"Cache-Control": "no-store"})
 
 
-@post(
-    "/v1/sessions/openid",
-    tags=TAGS,
+@routes.post(
+    "/openid",
     summary="Sign in with an OpenID provider",
     operation_class=example_of(request=NEW, answer=ISSUED),
     security=[{}],
-    responses=refusals(
-        {
-            401: "`invalid_id_token`",
-            403: "`no_role`: The person has no role in this installation",
-            404: "`no_openid_provider`: No OpenID provider is set up",
-            422: "`invalid_request`: `errors` lists each invalid field",
-            503: f"`openid_unavailable` or {UNAVAILABLE}",
-        }
-    ),
+    guards=[],
+    errors={
+        401: "`invalid_id_token`",
+        403: "`no_role`: The person has no role in this installation",
+        404: "`no_openid_provider`: No OpenID provider is set up",
+        422: "`invalid_request`: `errors` lists each invalid field",
+        503: f"`openid_unavailable` or {UNAVAILABLE}",
+    },
 )
 async def sign_in_with_openid(
     data: JSONBody[NewOpenIdSession],
@@ -98,13 +92,11 @@ async def sign_in_with_openid(
     return Response(issued, status_code=201, headers={"Cache-Control": "no-store"})
 
 
-@get(
-    "/v1/sessions",
+@routes.get(
     guards=[requires("api-keys:read")],
-    tags=TAGS,
     summary="List sessions, newest first",
     operation_class=example_of(answer=Sessions(sessions=[EXAMPLE])),
-    responses=refusals({400: "`malformed_request` or `bad_cursor`", 422: INVALID, 503: UNAVAILABLE}),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
 )
 async def list_sessions(
     request: AuthenticatedRequest,
@@ -120,59 +112,36 @@ async def list_sessions(
     return Sessions(sessions=page, next_cursor=next_cursor)
 
 
-@get(
-    "/v1/sessions/current",
-    guards=[authenticated],
-    tags=TAGS,
+@routes.get(
+    "/current",
     summary="Read your session",
     operation_class=example_of(answer=EXAMPLE),
     security=[{SESSION: []}],
-    responses=refusals({403: NO_SESSION, 503: UNAVAILABLE}),
+    errors={403: NO_SESSION},
 )
 async def read_current_session(request: AuthenticatedRequest, session_checks: Checks) -> Session:
     """Returns who is signed in, and their permissions."""
     return await session_checks.current(credential_in(request))
 
 
-@delete(
-    "/v1/sessions/current",
-    guards=[authenticated],
-    tags=TAGS,
-    summary="Sign out",
-    security=[{SESSION: []}],
-    responses=refusals({403: NO_SESSION, 503: UNAVAILABLE}),
-)
+@routes.delete("/current", summary="Sign out", security=[{SESSION: []}], errors={403: NO_SESSION})
 async def sign_out(request: AuthenticatedRequest, session_checks: Checks) -> None:
     """The session ends at gateways within 10 s, and at other services within 40 s."""
     current = await session_checks.current(credential_in(request))
     await session_checks.end(current.id, request.user)
 
 
-@delete(
-    "/v1/sessions/{session_id:uuid}",
+@routes.delete(
+    "/{session_id:uuid}",
     guards=[requires("api-keys:write")],
-    tags=TAGS,
     summary="End a session",
-    responses=refusals(
-        {
-            403: "`missing_scope` or `cannot_grant`: A test key cannot end the session of a live key",
-            404: "`unknown_session`: This is not a valid id",
-            503: UNAVAILABLE,
-        }
-    ),
+    errors={
+        403: "`missing_scope` or `cannot_grant`: A test key cannot end the session of a live key",
+        404: "`unknown_session`: This is not a valid id",
+    },
 )
 async def end_session(
     session_id: FromPath[UUID], request: AuthenticatedRequest, session_checks: Checks
 ) -> None:
     """Signs a person out. Ending a session twice is not an error."""
     await session_checks.end(session_id, request.user)
-
-
-SESSION_ROUTES: list[ControllerRouterHandler] = [
-    sign_in,
-    sign_in_with_openid,
-    list_sessions,
-    read_current_session,
-    sign_out,
-    end_session,
-]

@@ -2,24 +2,23 @@
 
 from typing import Annotated
 
-from litestar import Response, delete, get, post
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
 from litestar.params import FromPath, JSONBody, QueryParameter
-from litestar.types import ControllerRouterHandler
 
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob, ReplayJobs, ReplayPlan
 from tidings.gateway.dead_letters import examples
-from tidings.gateway.dead_letters.api import INVALID, READ, TAGS, WRITE, Caller
+from tidings.gateway.dead_letters.api import INVALID
 from tidings.gateway.dead_letters.replays.store import ReplayStore
 from tidings.gateway.dead_letters.replays.worker import ReplayWorker
-from tidings.kit.auth import Principal
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.problems import refusals
 from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
 
 Replays = NamedDependency[ReplayStore]
 REPLAY = Resource("replay job", code="unknown_replay")
@@ -34,10 +33,17 @@ Outcome = Annotated[
 ]
 
 
-@post(
+routes = Routes(
     "/v1/dead-letters/replays",
-    guards=WRITE,
-    tags=TAGS,
+    guards=[requires("dead-letters:read")],
+    write_guards=[requires("dead-letters:write")],
+    tags=["dead letters"],
+    not_found=UNKNOWN,
+    errors={503: "`database_unavailable`"},
+)
+
+
+@routes.post(
     status_code=202,
     summary="Replay many dead letters",
     operation_class=example_of(request=examples.NEW_JOB),
@@ -52,12 +58,12 @@ Outcome = Annotated[
             description="The job has started",
             examples=[Example(value=examples.JOB)],
         ),
-        **refusals({422: INVALID, 503: "`database_unavailable`"}),
     },
+    errors={422: INVALID},
 )
 async def start_replay_job(
     data: JSONBody[NewReplayJob],
-    request: Caller,
+    request: AuthenticatedRequest,
     replays: Replays,
     replay_worker: NamedDependency[ReplayWorker],
 ) -> Response[ReplayJob | ReplayPlan]:
@@ -77,18 +83,13 @@ async def start_replay_job(
     )
 
 
-@get(
-    "/v1/dead-letters/replays",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
     summary="List replay jobs, newest first",
     operation_class=example_of(answer=examples.JOBS),
-    responses=refusals(
-        {400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`", 503: "`database_unavailable`"}
-    ),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_replay_jobs(
-    request: Caller, replays: Replays, cursor: Cursor = None, limit: PageSize = 50
+    request: AuthenticatedRequest, replays: Replays, cursor: Cursor = None, limit: PageSize = 50
 ) -> ReplayJobs:
     """Lists running and finished jobs with their counts."""
     found = await replays.jobs(before=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox)
@@ -96,38 +97,24 @@ async def list_replay_jobs(
     return ReplayJobs(replays=page, next_cursor=next_cursor)
 
 
-@get(
-    "/v1/dead-letters/replays/{job_id:str}",
-    guards=READ,
-    tags=TAGS,
-    summary="Read a replay job",
-    operation_class=example_of(answer=examples.JOB),
-    responses=refusals({404: UNKNOWN, 503: "`database_unavailable`"}),
-)
-async def read_replay_job(job_id: FromPath[str], request: Caller, replays: Replays) -> ReplayJob:
+@routes.get("/{job_id:str}", summary="Read a replay job", operation_class=example_of(answer=examples.JOB))
+async def read_replay_job(
+    job_id: FromPath[str], request: AuthenticatedRequest, replays: Replays
+) -> ReplayJob:
     """Counts the dead letters that were replayed, were skipped (by reason) or remain."""
     return await _job(replays, job_id, request.user)
 
 
-@get(
-    "/v1/dead-letters/replays/{job_id:str}/items",
-    guards=READ,
-    tags=TAGS,
+@routes.get(
+    "/{job_id:str}/items",
     summary="List the results of a replay job",
     operation_class=example_of(answer=examples.ITEMS),
-    responses=refusals(
-        {
-            400: "`malformed_request` or `bad_cursor`",
-            404: UNKNOWN,
-            422: "`invalid_request`",
-            503: "`database_unavailable`",
-        }
-    ),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
 )
 async def list_replay_items(
     *,
     job_id: FromPath[str],
-    request: Caller,
+    request: AuthenticatedRequest,
     replays: Replays,
     outcome: Outcome = None,
     cursor: Cursor = None,
@@ -144,16 +131,16 @@ async def list_replay_items(
     return ReplayItems(items=page, next_cursor=next_cursor)
 
 
-@delete(
-    "/v1/dead-letters/replays/{job_id:str}",
-    guards=WRITE,
-    tags=TAGS,
+@routes.delete(
+    "/{job_id:str}",
     status_code=200,
     summary="Stop a replay job",
     operation_class=example_of(answer=examples.CANCELLED),
-    responses=refusals({404: UNKNOWN, 409: "`replay_over`", 503: "`database_unavailable`"}),
+    errors={409: "`replay_over`"},
 )
-async def cancel_replay_job(job_id: FromPath[str], request: Caller, replays: Replays) -> ReplayJob:
+async def cancel_replay_job(
+    job_id: FromPath[str], request: AuthenticatedRequest, replays: Replays
+) -> ReplayJob:
     """Stops a job permanently. It replays nothing more, but notifications already replayed are still sent."""
     job = await _job(replays, job_id, request.user)
     if not await replays.cancel(job.id, actor=request.user.owner):
@@ -163,12 +150,3 @@ async def cancel_replay_job(job_id: FromPath[str], request: Caller, replays: Rep
 
 async def _job(replays: ReplayStore, text: str, caller: Principal) -> ReplayJob:
     return REPLAY.found(await replays.job(REPLAY.id_of(text), only_tests=caller.sandbox), text)
-
-
-ROUTES: list[ControllerRouterHandler] = [
-    start_replay_job,
-    list_replay_jobs,
-    read_replay_job,
-    list_replay_items,
-    cancel_replay_job,
-]

@@ -117,21 +117,25 @@ def named_types_in(document: Described) -> list[NamedType]:
 
 
 def _operation(
-    method: str, path: str, told: Described, schemas: Described, security: Sequence[Mapping[str, list[str]]]
+    method: str,
+    path: str,
+    operation: Described,
+    schemas: Described,
+    security: Sequence[Mapping[str, list[str]]],
 ) -> Operation:
-    bodies = _contents(told.get("requestBody", {}).get("content", {}), schemas)
-    parameters = [_parameter(one) for one in told.get("parameters", [])]
+    bodies = _contents(operation.get("requestBody", {}).get("content", {}), schemas)
+    parameters = [_parameter(one) for one in operation.get("parameters", [])]
     return Operation(
-        anchor=told["operationId"],
+        anchor=operation["operationId"],
         method=method.upper(),
         path=path,
-        tag=(told.get("tags") or ["other"])[0],
-        summary=told.get("summary") or path,
-        description=told.get("description", ""),
+        tag=(operation.get("tags") or ["other"])[0],
+        summary=operation.get("summary") or path,
+        description=operation.get("description", ""),
         scopes=sorted({scope for needed in security for scopes in needed.values() for scope in scopes}),
         parameters=parameters,
         bodies=bodies,
-        answers=[_answer(status, one, schemas) for status, one in sorted(told["responses"].items())],
+        answers=[_answer(status, one, schemas) for status, one in sorted(operation["responses"].items())],
         commands=[
             Sample(
                 title=title,
@@ -139,7 +143,7 @@ def _operation(
                     method.upper(),
                     path,
                     credential=_credential(security),
-                    query=dict(_query(told.get("parameters", []))),
+                    query=dict(_query(operation.get("parameters", []))),
                     body=body,
                 ),
             )
@@ -170,9 +174,9 @@ def _query(parameters: Sequence[Described]) -> Iterator[tuple[str, str]]:
             yield one["name"], one.get("example", f"${one['name'].upper()}")
 
 
-def _parameter(told: Described) -> Field:
-    schema = without_null(told.get("schema", {}))
-    return _field(told["name"], schema, where=told["in"], required=told.get("required", False))
+def _parameter(parameter: Described) -> Field:
+    schema = without_null(parameter.get("schema", {}))
+    return _field(parameter["name"], schema, where=parameter["in"], required=parameter.get("required", False))
 
 
 def _field(name: str, schema: Schema, *, where: str = "", required: bool) -> Field:
@@ -192,28 +196,28 @@ def _members(schema: Schema) -> list[Field]:
     return [_field(name, member, required=name in required) for name, member in members]
 
 
-def _answer(status: str, told: Described, schemas: Described) -> AnswerShape:
-    contents = _contents(told.get("content", {}), schemas)
-    return AnswerShape(status=status, description=told.get("description", ""), contents=contents)
+def _answer(status: str, response: Described, schemas: Described) -> AnswerShape:
+    contents = _contents(response.get("content", {}), schemas)
+    return AnswerShape(status=status, description=response.get("description", ""), contents=contents)
 
 
-def _contents(told: Described, schemas: Described) -> list[BodyShape]:
-    return [_content(media_type, one, schemas) for media_type, one in told.items()]
+def _contents(contents: Described, schemas: Described) -> list[BodyShape]:
+    return [_content(media_type, one, schemas) for media_type, one in contents.items()]
 
 
-def _content(media_type: str, told: Described, schemas: Described) -> BodyShape:
-    schema = told.get("schema", {})
+def _content(media_type: str, content: Described, schemas: Described) -> BodyShape:
+    schema = content.get("schema", {})
     shape = shape_of(schema)
     referred = schemas.get(shape[0].text, {}) if len(shape) == 1 and shape[0].anchor else schema
     return BodyShape(
-        media_type=media_type, shape=shape, fields=_members(referred), samples=[*_samples(told, schema)]
+        media_type=media_type, shape=shape, fields=_members(referred), samples=[*_samples(content, schema)]
     )
 
 
-def _samples(told: Described, schema: Schema) -> Iterator[Sample]:
-    for named in told.get("examples", {}).values():
+def _samples(content: Described, schema: Schema) -> Iterator[Sample]:
+    for named in content.get("examples", {}).values():
         yield Sample(title=named.get("summary", ""), text=_text(named.get("value")))
-    if not told.get("examples"):
+    if not content.get("examples"):
         yield from (Sample(title="", text=_text(value)) for value in schema.get("examples", []))
 
 

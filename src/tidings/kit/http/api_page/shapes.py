@@ -63,19 +63,19 @@ def without_null(schema: Schema) -> Schema:
 
 def limits_of(schema: Schema) -> list[str]:
     """The other conditions for a value, one phrase each."""
-    said = [
+    phrases = [
         _range(schema.get("minLength"), schema.get("maxLength"), "character"),
         _range(schema.get("minItems"), schema.get("maxItems"), "item"),
         _range(schema.get("minimum"), schema.get("maximum"), ""),
         _pattern(schema["pattern"]) if "pattern" in schema else None,
         f"default {json.dumps(schema['default'])}" if schema.get("default") is not None else None,
     ]
-    return [phrase for phrase in said if phrase]
+    return [phrase for phrase in phrases if phrase]
 
 
 def _pattern(expression: str) -> str:
-    message = WORDS.get(expression) or WORDS.get(expression.removesuffix("$") + LINE_END)
-    return f"text {message}" if message else f"matches {expression}"
+    words = WORDS.get(expression) or WORDS.get(expression.removesuffix("$") + LINE_END)
+    return f"text {words}" if words else f"matches {expression}"
 
 
 def _joined(options: Sequence[Sequence[Part]]) -> list[Part]:
@@ -90,10 +90,10 @@ def _range(least: float | None, most: float | None, of_what: str) -> str | None:
         case None, None:
             return None
         case _, None:
-            message = f"at least {least:,.15g}"
+            words = f"at least {least:,.15g}"
         case None, _:
-            message = f"at most {most:,.15g}"
+            words = f"at most {most:,.15g}"
         case _:
-            message = f"{least:,.15g} to {most:,.15g}" if least != most else f"exactly {most:,.15g}"
+            words = f"{least:,.15g} to {most:,.15g}" if least != most else f"exactly {most:,.15g}"
     plural = "" if not of_what or (most or least) == 1 else "s"
-    return f"{message} {of_what}{plural}".strip()
+    return f"{words} {of_what}{plural}".strip()

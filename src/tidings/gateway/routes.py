@@ -1,0 +1,104 @@
+"""The routes of the gateway, with the limits, known parameters and idempotency keys of its public API."""
+
+from copy import copy
+from typing import Any
+
+from litestar import Request, Response
+from litestar.handlers import HTTPRouteHandler
+
+import tidings
+from tidings.gateway.accept import api as accept
+from tidings.gateway.audit import api as audit
+from tidings.gateway.batches import api as batches
+from tidings.gateway.broadcasts import api as broadcasts
+from tidings.gateway.callbacks import api as callbacks
+from tidings.gateway.callbacks import delivery_api as callback_deliveries
+from tidings.gateway.callbacks.examples import WEBHOOKS
+from tidings.gateway.cancel import api as cancel
+from tidings.gateway.credentials import api as credentials
+from tidings.gateway.credentials import token_api as tokens
+from tidings.gateway.credentials.sessions import api as sessions
+from tidings.gateway.dead_letters import api as dead_letters
+from tidings.gateway.dead_letters.replays import api as replays
+from tidings.gateway.diagnosis import api as diagnosis
+from tidings.gateway.diagnosis import buffering
+from tidings.gateway.events import api as events
+from tidings.gateway.explain import api as explain
+from tidings.gateway.http.description import describe
+from tidings.gateway.idempotency.middleware import IdempotencyMiddleware, keep_responses
+from tidings.gateway.inbox.api import INBOX_ROUTES
+from tidings.gateway.limits import api as limits
+from tidings.gateway.limits.middleware import count_request, tell_what_is_left
+from tidings.gateway.limits.usage import CallerLimits
+from tidings.gateway.outbox.attachments import read_attachment
+from tidings.gateway.providers import api as providers
+from tidings.gateway.proxy import webhooks
+from tidings.gateway.proxy.public_pages import PUBLIC_PAGES
+from tidings.gateway.proxy.schema_pages import service_page_routes
+from tidings.gateway.proxy.services import DESCRIPTION, forwarding_routes
+from tidings.gateway.resend import api as resend
+from tidings.gateway.schedules import api as schedules
+from tidings.gateway.search import api as search
+from tidings.gateway.statistics import api as statistics
+from tidings.gateway.statistics import backlog, rejections
+from tidings.gateway.tracking.engagement import take_engagement
+from tidings.kit.auth import Principal
+from tidings.kit.http.collaborators import collaborator
+from tidings.kit.http.query_parameters import refuse_unknown_parameters
+from tidings.kit.http.service import HttpApi
+
+PUBLIC_API = (
+    *accept.routes,
+    *search.routes,
+    *statistics.routes,
+    *backlog.routes,
+    *rejections.routes,
+    read_attachment,
+    *events.routes,
+    *batches.routes,
+    *cancel.routes,
+    *schedules.routes,
+    *broadcasts.routes,
+    *explain.routes,
+    *resend.routes,
+    *credentials.routes,
+    *credentials.internal_routes,
+    *sessions.routes,
+    *tokens.routes,
+    *audit.routes,
+    *callbacks.routes,
+    *callback_deliveries.routes,
+    *dead_letters.routes,
+    *replays.routes,
+    *limits.routes,
+    *diagnosis.routes,
+    *buffering.routes,
+    *providers.routes,
+    *PUBLIC_PAGES,
+    take_engagement,
+    *forwarding_routes(),
+)
+
+
+async def _begin(request: Request[Principal | None, Any, Any]) -> Response[bytes] | None:
+    """Runs after the guards, and before the body is read."""
+    await count_request(collaborator(request.scope, CallerLimits), request)
+    await refuse_unknown_parameters(request)
+    return await collaborator(request.scope, IdempotencyMiddleware).begin(request)
+
+
+def _public(route: HTTPRouteHandler) -> HTTPRouteHandler:
+    route = copy(route)
+    route.before_request = _begin
+    route.middleware = [tell_what_is_left, keep_responses]
+    describe(route)
+    return route
+
+
+API = HttpApi(
+    name="gateway",
+    version=tidings.__version__,
+    description=DESCRIPTION,
+    webhooks=WEBHOOKS,
+    routes=[*map(_public, [*PUBLIC_API, *webhooks.routes, *INBOX_ROUTES]), *service_page_routes()],
+)

@@ -1,0 +1,100 @@
+"""The routes of every service for monitoring: health and metrics."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from time import perf_counter, time
+from typing import Any, Literal
+
+import msgspec
+from litestar import MediaType, Request, Response
+from litestar.datastructures import State
+from prometheus_client import CONTENT_TYPE_LATEST, Gauge, generate_latest
+
+from tidings.kit.auth import from_this_machine
+from tidings.kit.http.routes import Routes
+
+CHECK_TIMEOUT = 2.0
+
+# Prometheus knows when it sent the request, so the difference is the error of the clock.
+Gauge("tidings_clock_seconds", "The clock of this process, in seconds since 1970").set_function(time)
+
+Verdict = Literal["pass", "warn", "fail"]
+
+
+class CheckResult(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The result of one dependency's health check; `ms` is its duration.
+
+    `warn`: the dependency is not responding, but the service can work without it, with restrictions.
+    """
+
+    status: Verdict
+    ms: float
+    detail: str | None = None
+
+
+class Health(msgspec.Struct, frozen=True, kw_only=True):
+    """Whether a service can do its work (draft-inadarei-api-health-check-06)."""
+
+    status: Verdict
+    service: str
+    checks: dict[str, CheckResult] = {}
+
+
+routes = Routes(tags=["health"], security=[{}])
+
+
+@routes.get("/health/live", summary="Check that the process is running")
+async def read_liveness(request: Request[Any, Any, Any]) -> Health:
+    return Health(status="pass", service=request.app.state.service)
+
+
+@routes.get("/health/ready", summary="Check the service and its dependencies")
+async def read_readiness(request: Request[Any, Any, Any]) -> Response[Health]:
+    return await _readiness(request.app.state)
+
+
+@routes.get("/health", summary="Check the service and its dependencies")
+async def read_health(request: Request[Any, Any, Any]) -> Response[Health]:
+    return await _readiness(request.app.state)
+
+
+@routes.get("/metrics", guards=[from_this_machine], media_type=MediaType.TEXT, include_in_schema=False)
+async def metrics(request: Request[Any, Any, Any]) -> Response[bytes]:
+    """Prometheus metrics of this process.
+
+    If several services share the process, only one of them shows the metrics. Otherwise they would be counted
+    several times. The others return an empty page, so Prometheus can also read their ports.
+    """
+    service, metrics_of = request.app.state.service, request.app.state.metrics_of
+    if service != metrics_of:
+        page = f"# {service} runs in the same process as {metrics_of}, which shows the metrics of both.\n"
+        return Response(page.encode(), headers={"Content-Type": CONTENT_TYPE_LATEST})
+    await asyncio.gather(*(reading() for reading in request.app.state.readings))
+    return Response(generate_latest(), headers={"Content-Type": CONTENT_TYPE_LATEST})
+
+
+async def _readiness(state: State) -> Response[Health]:
+    results = await asyncio.gather(
+        *(_ping(check, "fail") for check in state.checks.values()),
+        *(_ping(check, "warn") for check in state.optional_checks.values()),
+    )
+    found = {result.status for result in results}
+    status: Verdict = "fail" if "fail" in found else "warn" if "warn" in found else "pass"
+    named = dict(zip([*state.checks, *state.optional_checks], results, strict=True))
+    health = Health(status=status, service=state.service, checks=named)
+    return Response(health, status_code=503 if status == "fail" else 200)
+
+
+async def _ping(check: Callable[[], Awaitable[None]], verdict: Verdict) -> CheckResult:
+    started = perf_counter()
+    try:
+        async with asyncio.timeout(CHECK_TIMEOUT):
+            await check()
+    except Exception as error:  # noqa: BLE001 - whatever it is, it is the answer
+        message = str(error) or type(error).__name__
+        return CheckResult(status=verdict, ms=_ms_since(started), detail=message[:200])
+    return CheckResult(status="pass", ms=_ms_since(started))
+
+
+def _ms_since(started: float) -> float:
+    return round((perf_counter() - started) * 1000, 2)

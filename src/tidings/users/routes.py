@@ -1,0 +1,47 @@
+"""The routes of the user service."""
+
+from tidings import __version__
+from tidings.kit.audit import api as audit
+from tidings.kit.diagnosis.api import diagnose
+from tidings.kit.http.service import HttpApi
+from tidings.users.audiences import api as audiences
+from tidings.users.audiences import slices
+from tidings.users.categories import api as categories
+from tidings.users.contacts import api as contacts
+from tidings.users.devices import api as devices
+from tidings.users.imports import api as imports
+from tidings.users.people import api as people
+from tidings.users.people import erasures, search, time_zone_changes
+from tidings.users.preferences import api as preferences
+from tidings.users.recipients import api as recipients
+from tidings.users.replies import api as replies
+from tidings.users.senders import api as senders
+from tidings.users.suppressions import api as suppressions
+from tidings.users.unsubscribe import api as unsubscribe
+
+API = HttpApi(
+    name="users",
+    version=__version__,
+    routes=[
+        *search.routes,
+        *people.routes,
+        *erasures.routes,
+        *time_zone_changes.routes,
+        *imports.routes,
+        *devices.routes,
+        *contacts.routes,
+        *contacts.internal_routes,
+        *recipients.routes,
+        *preferences.routes,
+        *categories.routes,
+        *senders.routes,
+        *audiences.routes,
+        *slices.routes,
+        *suppressions.routes,
+        *replies.routes,
+        *replies.internal_routes,
+        *audit.routes,
+        diagnose,
+        *unsubscribe.routes,
+    ],
+)
