@@ -5,43 +5,24 @@ import re
 import subprocess
 import sys
 from collections import defaultdict
+from functools import cache
 from pathlib import Path
 
 import pytest
 
 from architecture.sources import PACKAGE, ROOT, SERVICES, shown, sources
+from tidings.contracts.channels import SINGLE_KINDS, channels_with
 from tidings.contracts.codes import Channel
 
 SOURCE = sources(PACKAGE)
-ABOUT_ONE_CHANNEL = {
-    "console/overview/api.py": "an example of a first request",
-    "gateway/diagnosis/api.py": "an example",
-    "gateway/providers/api.py": "an example",
-    "users/preferences/api.py": "an example",
-    "console/notifications/one.py": "the headers of an email",
-    "console/sending/draft.py": "the sender of an email",
-    "console/providers/rules.py": "a device belongs to one provider",
-    "console/templates/previews.py": "the text form of an email",
-    "console/people/inbox.py": "the inbox of a person",
-    "console/people/person.html": "the same",
-    "client/api/installation.py": "services with an audit log",
-    "gateway/audit/api.py": "the same",
-    "gateway/proxy/services.py": "paths of the inbox service",
-    "gateway/proxy/webhooks.py": "paths of the first release, which name no channel",
-    "contracts/queues.py": "tickets of pushes",
-    "gateway/accept/email_options.py": "attachments, copies and headers",
-    "gateway/credentials/recipient_tokens.py": "tokens that open an inbox",
-    "gateway/outbox/store.py": "attachments",
-    "intake/requests.py": "emails that arrive over SMTP",
-    "users/categories/store.py": "columns of the first release",
-    "users/imports/consent.py": "lists of other email services",
-    "users/opt_outs/store.py": "opt-outs of devices",
-    "client/internal/links.py": "links of earlier releases, which are about email",
-    "templates/previews/rendered.py": "the length of links in text messages",
-    "users/unsubscribe/api.py": "the texts about emails",
-    "users/unsubscribe/words/__init__.py": "the same",
+NAMES = {str(channel): channel for channel in Channel} | {
+    kind.name: channels_with(kind)[0] for kind in SINGLE_KINDS
 }
-"""Files about features that only one channel has."""
+"""The names of channels and of kinds of address, each with its channel."""
+SPELLINGS = {"email": "e-?mail", "sms": "(?<!mechani)sms|text.?message"}
+MOST_FILES = {"email": 250, "push": 75, "inbox": 55, "sms": 36, "phone": 80}
+"""How many shared files may name a channel or a kind of address. These numbers may only shrink."""
+MOST_FILES_OF_NEW = 10
 
 
 def test_import_contracts() -> None:
@@ -80,19 +61,26 @@ def test_class_names_are_unique_within_their_package() -> None:
     assert {name: where for name, where in places.items() if len(where) > 1} == {}
 
 
-def test_other_files_loop_over_channels() -> None:
-    """Only files in the recipe "Add a channel" name one, and those about features of a single channel."""
-    recipe = (ROOT / "CONTRIBUTING.md").read_text().partition("### Add a channel")[2].partition("###")[0]
-    allowed = {*re.findall(r"`([a-z_/]+\.(?:py|toml))`", recipe), *ABOUT_ONE_CHANNEL}
-    folders = (f"{name}/" for name in (*Channel, "simulator", "cli/demo", "cli/prove"))
-    own = (*folders, *(f"contracts/{channel}.py" for channel in Channel))
-    # "email" alone can also mean an address.
-    named = re.compile(rf"\bChannel\.[A-Z]+\b|['\"]({'|'.join(set(Channel) - {Channel.EMAIL})})['\"]")
-    found = {
-        name
-        for path in [*SOURCE, *PACKAGE.rglob("*.html")]
-        if not (name := str(path.relative_to(PACKAGE))).startswith(own) and path.name != "examples.py"
-        if named.search(path.read_text())
-    }
-    assert sorted(found - allowed) == []
-    assert sorted(set(ABOUT_ONE_CHANNEL) - found) == []
+@cache
+def code_of(path: Path) -> str:
+    """The names and strings in a Python file, without docstrings and comments; any other file as it is."""
+    if path.suffix != ".py":
+        return path.read_text()
+    nodes = list(ast.walk(ast.parse(path.read_text())))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    words = (value for node in nodes if node not in docstrings for _, value in ast.iter_fields(node))
+    return "\n".join(word for word in words if isinstance(word, str))
+
+
+@pytest.mark.parametrize(("word", "channel"), NAMES.items())
+def test_few_files_name_a_channel(word: str, channel: Channel) -> None:
+    """Outside a channel's folder and contract, code reads its definition instead of naming it."""
+    own = (f"{channel}/", f"contracts/{channel}.py", "simulator/")
+    files = [
+        *SOURCE,
+        *(path for suffix in ("html", "js", "sql", "toml") for path in PACKAGE.rglob(f"*.{suffix}")),
+    ]
+    shared = [path for path in files if not str(path.relative_to(PACKAGE)).startswith(own)]
+    mention = re.compile(SPELLINGS.get(word, word), re.IGNORECASE)
+    found = sorted(shown(path) for path in shared if mention.search(code_of(path)))
+    assert len(found) <= MOST_FILES.get(word, MOST_FILES_OF_NEW), "\n".join(found)

@@ -104,10 +104,10 @@ async def test_suppressed_push_token(users: UsersClient, remote: Remote) -> None
 async def test_delivered_address_is_reported(users: UsersClient, remote: Remote) -> None:
     """The request names the address that accepted a message. If the service stays down, the call fails."""
     remote.replies(Reply(status=204))
-    await users.succeeded("ada@example.com")
+    await users.succeeded(email="ada@example.com")
     assert [(asked.method, asked.path, asked.body) for asked in remote.asked] == [
         ("POST", "/suppressions/success", {"email": "ada@example.com"})
     ]
     remote.replies(problem(503, "database_unavailable"))
     with pytest.raises(RemoteUnavailable):
-        await users.succeeded("ada@example.com")
+        await users.succeeded(email="ada@example.com")

@@ -30,18 +30,8 @@ from upgrades.conftest import PACKAGE, process_of
 
 LINES = (
     ("contracts/codes.py", '    PUSH = "push"\n', '    FAX = "fax"\n'),
-    ("contracts/users/preferences.py", "    push: bool = True\n", "    fax: bool = True\n"),
-    ("contracts/users/preferences.py", "    push: bool | None = None\n", "    fax: bool | None = None\n"),
-    (
-        "contracts/users/preferences.py",
-        "    push: bool | UnsetType | None = UNSET\n",
-        "    fax: bool | UnsetType | None = UNSET\n",
-    ),
-    (
-        "users/unsubscribe/channels.toml",
-        'pt = "Notificações push"\n',
-        "[fax]\n" + "".join(f'{language} = "Fax"\n' for language in ("ar", "de", "en", "es", "fr", "pt")),
-    ),
+    ("contracts/channels.py", "import Incoming\n", "from tidings.contracts import fax\n"),
+    ("contracts/channels.py", "    Channel.PUSH: push.DEFINITION,\n", "    Channel.FAX: fax.DEFINITION,\n"),
 )
 """Lines of the recipe "Add a channel" in CONTRIBUTING.md: the file, the line before, and what is added."""
 SAID = """
@@ -70,17 +60,23 @@ def next_release(tmp_path):
         before, found, after = file.read_text().partition(line)
         assert found, f"{name} has no line {line!r}"
         file.write_text(f"{before}{found}{added}{after}")
-    # A fax has the same content as a push notification.
-    push = (tmp_path / "next" / "tidings" / "contracts" / "push.py").read_text()
-    (tmp_path / "next" / "tidings" / "contracts" / "fax.py").write_text(_as_fax(push))
-    contents = tmp_path / "next" / "tidings" / "contracts" / "contents.py"
-    fields = re.compile(r"^(?:    push: |from tidings.contracts.push ).*\n", re.MULTILINE)
-    contents.write_text(fields.sub(lambda line: line[0] + _as_fax(line[0]), contents.read_text()))
+    # A fax has the same content and the same addresses as a push notification.
+    contracts = tmp_path / "next" / "tidings" / "contracts"
+    fax = _as_fax((contracts / "push.py").read_text()).replace("NO_FAX_TOKEN", "NO_PUSH_TOKEN")
+    (contracts / "fax.py").write_text(fax)
+    fields = re.compile(r"^(?:    push: |    sms_url: |from tidings.contracts.push ).*\n", re.MULTILINE)
+    for file in (contracts / "contents.py", contracts / "channels.py"):
+        file.write_text(fields.sub(lambda line: line[0] + _as_fax(line[0]), file.read_text()))
     return process_of(tmp_path / "next")
 
 
 def _as_fax(source):
-    return source.replace("push", "fax").replace("Push", "Fax").replace("PUSH", "FAX")
+    return (
+        source.replace("sms_url", "fax_url")
+        .replace("push", "fax")
+        .replace("Push", "Fax")
+        .replace("PUSH", "FAX")
+    )
 
 
 @pytest.fixture

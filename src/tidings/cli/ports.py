@@ -6,13 +6,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
 from tidings.cli.errors import CannotContinue
-from tidings.contracts.services import OPTIONAL_SERVICES
+from tidings.contracts.channels import CHANNELS, ENABLED_BY
 
 LOOPBACK = "127.0.0.1"
-SERVICES = (
-    *("simulator", "users", "templates", "gateway"),
-    *("email", "push", "inbox", "sms", "console", "intake"),
-)
+SERVICES = ("simulator", "users", "templates", "gateway", *map(str, CHANNELS), "console", "intake")
 """Every service that `tidings run` can start, in the order of their dependencies."""
 ALL = "all"
 TOGETHER = tuple(name for name in SERVICES if name != "simulator")
@@ -20,18 +17,16 @@ TOGETHER = tuple(name for name in SERVICES if name != "simulator")
 STORING = ("gateway", "users", "templates", "inbox")
 """The services that have their own schema and migrate it."""
 
-DEFAULT_PORTS = {
+_PORTS = {
     "gateway": 8000,
     "users": 8001,
     "templates": 8002,
-    "email": 8003,
-    "push": 8004,
     "console": 8005,
     "intake": 8006,
-    "inbox": 8007,
-    "sms": 8008,
     "simulator": 8025,
 }
+_PORTS |= {str(channel): one.port for channel, one in CHANNELS.items()}
+DEFAULT_PORTS = dict(sorted(_PORTS.items(), key=lambda pair: pair[1]))
 _OFFSETS = {name: port - 8000 for name, port in DEFAULT_PORTS.items()}
 _SMTP_PORTS = {"simulator": (1025, 26), "intake": (2587, 27)}
 """The SMTP servers: each with its default port, and its offset from `--port-base`."""
@@ -45,11 +40,7 @@ def set_up(services: Iterable[str], environ: Mapping[str, str]) -> tuple[str, ..
     return tuple(
         service
         for service in services
-        if service not in OPTIONAL_SERVICES
-        or any(
-            environ.get(f"TIDINGS_{service.upper()}_{OPTIONAL_SERVICES[service]}{end}")
-            for end in ("", "_FILE")
-        )
+        if service not in ENABLED_BY or any(environ.get(ENABLED_BY[service] + end) for end in ("", "_FILE"))
     )
 
 
@@ -73,6 +64,12 @@ class Ports:
     def url(self, service: str) -> str:
         """The URL of a service for clients on this machine."""
         return f"http://{self.host}:{self.http[service]}"
+
+
+def described_offsets() -> str:
+    """The ports that follow from `--port-base N`, for its help."""
+    smtp = {name: f" (SMTP N+{offset})" for name, (_, offset) in _SMTP_PORTS.items()}
+    return ", ".join(f"{name} N{f'+{n}' if n else ''}{smtp.get(name, '')}" for name, n in _OFFSETS.items())
 
 
 def plan_ports(port_base: int | None, environ: Mapping[str, str]) -> Ports:

@@ -16,11 +16,6 @@ class Channel(StrEnum):
         """Whether an installation can lack this channel, because it was added after the first release."""
         return self not in {Channel.EMAIL, Channel.PUSH}
 
-    @property
-    def has_webhooks(self) -> bool:
-        """Whether its providers send delivery reports."""
-        return self in {Channel.EMAIL, Channel.SMS}
-
 
 class Priority(StrEnum):
     """How urgent a notification is. Lower priorities never delay higher ones."""

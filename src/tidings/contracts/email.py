@@ -1,15 +1,16 @@
-"""The content of an email: in a template, in a request, on the broker, and as it is sent."""
+"""The email channel, and its content: in a template, in a request, on the broker, and as it is sent."""
 
 import re
 from collections.abc import Iterator, Mapping
-from typing import Annotated, ClassVar, Self
+from typing import Annotated, ClassVar, Final, Self
 from uuid import UUID
 
 import msgspec
 from msgspec import UNSET, Meta, UnsetType, structs
 
 from tidings.contracts.base import Html, Incoming, Line, Outgoing, RenderedMessage, Slug
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.definitions import AddressKind, ChannelDefinition
 
 Address = Annotated[str, Meta(max_length=254, examples=["ada@example.com"])]
 FileName = Annotated[str, Meta(min_length=1, max_length=255, examples=["invoice.pdf"])]
@@ -324,3 +325,37 @@ def _given(**fields: str | None) -> dict[str, str]:
 
 def _on_one_line(text: str) -> str:
     return _CONTROLS.sub(" ", text).strip()
+
+
+def _normal_address(text: str) -> str:
+    from tidings.kit.mail.addresses import normal_email  # noqa: PLC0415 - slow, and most services do not need it
+
+    return normal_email(text)
+
+
+EMAIL_ADDRESS: Final = AddressKind(
+    name="email",
+    noun="email address",
+    missing=Reason.NO_EMAIL_ADDRESS,
+    normal=_normal_address,
+    suppression_table="suppressions",
+    matches=lambda text: "@" in text,
+    ignores_case=True,
+    is_personal=True,
+)
+DEFINITION: Final = ChannelDefinition(
+    name="Email",
+    notification="email",
+    names_for_recipients={
+        "ar": "البريد الإلكتروني",
+        "de": "E-Mail",
+        "en": "Email",
+        "es": "Correo electrónico",
+        "fr": "E-mail",
+        "pt": "E-mail",
+    },
+    fields={"subject": "Subject", "text": "Text", "html": "HTML"},
+    address=EMAIL_ADDRESS,
+    port=8003,
+    has_webhooks=True,
+)

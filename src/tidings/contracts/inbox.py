@@ -1,14 +1,15 @@
-"""The content of inbox messages: in templates, in requests, on the broker, and as the inbox stores it."""
+"""The inbox channel, and its content: in templates, in requests, on the broker, and as it is stored."""
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Annotated, Any, ClassVar, Self
+from typing import Annotated, Any, ClassVar, Final, Self
 
 import msgspec
 from msgspec import Meta, structs
 
 from tidings.contracts.base import Incoming, Line, Outgoing, RenderedMessage, Slug, UnfitText
 from tidings.contracts.codes import Channel
+from tidings.contracts.definitions import ChannelDefinition
 
 MAX_BYTES = 65_536
 """The maximum size of an inbox message, as JSON. A page of the list contains up to 100 of them."""
@@ -245,3 +246,22 @@ def _from_fields(source: InboxContent | InboxForm, texts: Mapping[str, str]) -> 
 
 def _button(number: int, part: str) -> str:
     return f"actions[{number}].{part}"
+
+
+DEFINITION: Final = ChannelDefinition(
+    name="Inbox",
+    notification="inbox message",
+    names_for_recipients={
+        "ar": "داخل التطبيق",
+        "de": "In der App",
+        "en": "In the app",
+        "es": "En la aplicación",
+        "fr": "Dans l’application",  # noqa: RUF001 - French
+        "pt": "No aplicativo",
+    },
+    fields={"title": "Title", "body": "Text", "link": "Link to open"},
+    address=None,
+    port=8007,
+    enabled_by="DATABASE_URL",
+    has_quiet_hours=False,
+)

@@ -1,18 +1,20 @@
-"""The content of push notifications: in templates, in requests, on the broker, and as it is sent."""
+"""The push channel, and its content: in templates, in requests, on the broker, and as it is sent."""
 
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime
-from typing import Annotated, Any, ClassVar, Literal, Self
+from typing import Annotated, Any, ClassVar, Final, Literal, Self
 from uuid import UUID
 
 import msgspec
 from msgspec import Meta, structs
 
 from tidings.contracts.base import Incoming, Line, Outgoing, RenderedMessage, Slug, UnfitText
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.definitions import AddressKind, ChannelDefinition
 
 _RESERVED_DATA = re.compile(r"from|message_type|(google|gcm)\..*", re.DOTALL)
+_HEXADECIMAL = re.compile(r"[0-9A-Fa-f-]{32,}")
 _DATA = "data."
 _BADGE_DIGITS = 9
 _MAY_BE_EMPTY = frozenset({"image", "badge", "collapse_key"})
@@ -292,3 +294,42 @@ def _badge(text: str) -> int | None:
     if text.isascii() and text.isdigit() and len(text) <= _BADGE_DIGITS:
         return int(text)
     raise UnfitText("badge", f"is not a whole number: {text[:50]!r}")
+
+
+def normal_token(written: str) -> str:
+    """The token without white space. Hexadecimal ones, such as Apple's and OneSignal's, become lower case.
+
+    The migration `0009_normal_tokens` does the same in SQL.
+
+    Raises:
+        ValueError: the token is empty.
+    """
+    token = "".join(written.split())
+    if not token:
+        raise ValueError("This token is empty")
+    return token.lower() if _HEXADECIMAL.fullmatch(token) else token
+
+
+DEVICE: Final = AddressKind(
+    name="token",
+    noun="device for push notifications",
+    missing=Reason.NO_PUSH_TOKEN,
+    normal=normal_token,
+    suppression_table="suppressions",
+    list_field="tokens",
+)
+DEFINITION: Final = ChannelDefinition(
+    name="Push",
+    notification="push notification",
+    names_for_recipients={
+        "ar": "الإشعارات الفورية",
+        "de": "Push-Benachrichtigungen",
+        "en": "Push notifications",
+        "es": "Notificaciones push",
+        "fr": "Notifications push",
+        "pt": "Notificações push",
+    },
+    fields={"title": "Title", "body": "Text", "link": "Link to open", "image": "Picture"},
+    address=DEVICE,
+    port=8004,
+)

@@ -6,6 +6,7 @@ from typing import Annotated
 import msgspec
 from msgspec import Meta
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority
 
 STATUS_QUEUE = "status.queue"
@@ -23,7 +24,7 @@ CRITICAL_QUEUES = frozenset(name for (_, priority), name in _LANES.items() if pr
 RECEIPTS_QUEUES = {
     channel: f"{channel}.receipts" if channel.is_optional else "receipts.queue"
     for channel in Channel
-    if channel.has_webhooks
+    if CHANNELS[channel].has_webhooks
 }
 """The queues of providers' delivery reports."""
 

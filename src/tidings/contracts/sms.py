@@ -1,4 +1,4 @@
-"""The content of text messages (SMS): in templates, in requests, on the broker, and as it is sent."""
+"""The SMS channel, and its content: in templates, in requests, on the broker, and as it is sent."""
 
 from collections.abc import Iterator, Mapping
 from typing import Annotated, ClassVar, Final, Self
@@ -7,7 +7,8 @@ import msgspec
 from msgspec import Meta, structs
 
 from tidings.contracts.base import Incoming, Outgoing, RenderedMessage, UnfitText
-from tidings.contracts.codes import Channel, WhenAmbiguous
+from tidings.contracts.codes import Channel, Reason, WhenAmbiguous
+from tidings.contracts.definitions import AddressKind, ChannelDefinition
 from tidings.kit.gsm import Length, length_of, with_cheap_characters, without_typography
 
 MOST_PARTS: Final = 10
@@ -186,3 +187,43 @@ def _too_long(rendered: RenderedSms) -> str | None:
     if rendered.parts <= most:
         return None
     return f"needs {rendered.length}. The limit is {most}. Shorten it, or raise `max_parts`"
+
+
+def _normal_number(text: str) -> str:
+    from tidings.kit.phone_numbers import normal_phone  # noqa: PLC0415 - slow, and most services do not need it
+
+    return normal_phone(text)
+
+
+def _is_number(text: str) -> bool:
+    from tidings.kit.phone_numbers import is_phone  # noqa: PLC0415 - the same
+
+    return is_phone(text)
+
+
+PHONE_NUMBER: Final = AddressKind(
+    name="phone",
+    noun="phone number",
+    hint="A mobile number with its country code, such as +447900900123.",
+    missing=Reason.NO_PHONE_NUMBER,
+    normal=_normal_number,
+    suppression_table="suppressed_phones",
+    matches=_is_number,
+)
+DEFINITION: Final = ChannelDefinition(
+    name="SMS",
+    notification="text message",
+    names_for_recipients={
+        "ar": "الرسائل النصية",
+        "de": "SMS",
+        "en": "Text messages",
+        "es": "SMS",
+        "fr": "SMS",
+        "pt": "SMS",
+    },
+    fields={"text": "Text"},
+    address=PHONE_NUMBER,
+    port=8008,
+    enabled_by="PROVIDERS_FILE",
+    has_webhooks=True,
+)

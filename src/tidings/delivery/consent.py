@@ -4,13 +4,13 @@ from collections.abc import Iterable, Iterator
 from datetime import UTC, datetime, time, timedelta, tzinfo
 from zoneinfo import ZoneInfo
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority, Reason, Step, Verdict
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import (
-    ADDRESS_FIELDS,
     Category,
     Contact,
     QuietHours,
@@ -81,10 +81,9 @@ def _suppression(
     contact: Contact, category: Category, channel: Channel, trace: Trace
 ) -> SuppressionReason | None:
     """The reason why the address is suppressed, if it applies to this category."""
-    field = ADDRESS_FIELDS[channel].suppressed
-    if field is None:
+    if CHANNELS[channel].single_kind is None:
         return None
-    listed: SuppressionReason | None = getattr(contact, field)
+    listed = contact.suppression_on(channel)
     if listed is None:
         trace.note(Step.SUPPRESSION, Verdict.PASSED)
     elif category.required and listed is SuppressionReason.UNSUBSCRIBE:

@@ -5,11 +5,12 @@ from collections.abc import Sequence
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.templates import TemplatesClient
 from tidings.client.internal.users import UsersClient
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason
 from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
-from tidings.contracts.users import ADDRESS_FIELDS, AddressedContactQuery, Category, Contact
+from tidings.contracts.users import AddressedContactQuery, Category, Contact
 from tidings.delivery.outcome import Failed, Retry
 
 SERVICE_DOWN_SECONDS = 5.0
@@ -39,10 +40,10 @@ class Directory:
 
     async def addressed(self, message: DeliveryMessage, contact: Contact) -> Contact | Failed | Retry:
         """The contact with the address that the request named, even if the user has another one now."""
-        fields, named = ADDRESS_FIELDS[message.channel], message.address
-        if not (named and fields.address) or named.lower() == (fields.single_of(contact) or "").lower():
+        kind, named = CHANNELS[message.channel].single_kind, message.address
+        if not (named and kind) or kind.key(named) == kind.key(getattr(contact, kind.name) or ""):
             return contact
-        query = AddressedContactQuery(user_id=contact.user_id, **{fields.address: named})
+        query = AddressedContactQuery(user_id=contact.user_id, **{kind.name: named})
         try:
             return await self._users.addressed(query) or _unknown(message)
         except (RemoteUnavailable, RemoteProblem) as error:

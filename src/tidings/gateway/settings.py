@@ -4,6 +4,7 @@ from typing import Annotated
 
 from msgspec import Meta
 
+from tidings.contracts.channels import OptionalChannelSettings
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import RETRY_DELAYS, RetryDelays
 from tidings.contracts.scopes import Role
@@ -13,13 +14,12 @@ from tidings.kit.settings import (
     SECRET,
     BrokerUrl,
     Port,
-    StorageSettings,
     TemplatesUrl,
     UsersUrl,
 )
 
 
-class GatewaySettings(StorageSettings, frozen=True, kw_only=True):
+class GatewaySettings(OptionalChannelSettings, frozen=True, kw_only=True):
     """Where the gateway keeps, sends and asks."""
 
     port: Port = 8000
@@ -40,26 +40,6 @@ class GatewaySettings(StorageSettings, frozen=True, kw_only=True):
         Annotated[
             str,
             Meta(description="the push service, for dry runs", examples=["http://push:8004"]),
-        ]
-        | None
-    ) = None
-    inbox_url: (
-        Annotated[
-            str,
-            Meta(
-                description="the inbox service; without it, notifications on this channel are rejected",
-                examples=["http://inbox:8007"],
-            ),
-        ]
-        | None
-    ) = None
-    sms_url: (
-        Annotated[
-            str,
-            Meta(
-                description="the SMS service; without it, notifications on this channel are rejected",
-                examples=["http://sms:8008"],
-            ),
         ]
         | None
     ) = None
@@ -339,7 +319,7 @@ class GatewaySettings(StorageSettings, frozen=True, kw_only=True):
     @property
     def channel_urls(self) -> dict[str, str]:
         """The addresses of the channels' services, by the names of the channels."""
-        urls = {str(channel): getattr(self, f"{channel}_url", None) for channel in Channel}
+        urls = {str(channel): getattr(self, f"{channel}_url") for channel in Channel}
         return {channel: url for channel, url in urls.items() if url}
 
     @property
@@ -350,7 +330,7 @@ class GatewaySettings(StorageSettings, frozen=True, kw_only=True):
     @property
     def absent_channels(self) -> frozenset[Channel]:
         """The channels that this installation does not have: optional ones whose service has no address."""
-        return frozenset(one for one in Channel if one.is_optional and one not in self.channel_urls)
+        return frozenset(Channel).difference(self.channels)
 
     def __post_init__(self) -> None:
         """Check that the OpenID settings are complete."""

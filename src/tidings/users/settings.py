@@ -3,12 +3,12 @@ from typing import Annotated
 
 from msgspec import Meta
 
-from tidings.contracts.codes import Channel
+from tidings.contracts.channels import OptionalChannelSettings
 from tidings.kit.phone_numbers import unknown_country
-from tidings.kit.settings import SHARED, CacheUrl, GatewayUrl, Port, SettingsError, StorageSettings
+from tidings.kit.settings import CacheUrl, GatewayUrl, Port, SettingsError
 
 
-class UsersSettings(StorageSettings, frozen=True, kw_only=True):
+class UsersSettings(OptionalChannelSettings, frozen=True, kw_only=True):
     """Settings of the user service."""
 
     port: Port = 8001
@@ -20,30 +20,6 @@ class UsersSettings(StorageSettings, frozen=True, kw_only=True):
             Meta(
                 description="sender that the pages for recipients show: a name, or the sender of emails",
                 examples=["Example Ltd", "Example <hello@example.com>"],
-            ),
-        ]
-        | None
-    ) = None
-    inbox_url: (
-        Annotated[
-            str,
-            Meta(
-                description="the inbox service; without it, recipients cannot choose what they get in the "
-                "in-app inbox",
-                examples=["http://inbox:8007"],
-                extra=SHARED,
-            ),
-        ]
-        | None
-    ) = None
-    sms_url: (
-        Annotated[
-            str,
-            Meta(
-                description="the SMS service; without it, recipients cannot choose what they get as text "
-                "messages",
-                examples=["http://sms:8008"],
-                extra=SHARED,
             ),
         ]
         | None
@@ -89,11 +65,6 @@ class UsersSettings(StorageSettings, frozen=True, kw_only=True):
         if unknown := unknown_country([self.phone_country] if self.phone_country else []):
             fault = f"TIDINGS_USERS_PHONE_COUNTRY is malformed: {unknown}"
             raise SettingsError(f"The user service cannot start.\n  {fault}")
-
-    @property
-    def channels(self) -> tuple[Channel, ...]:
-        """The channels of this installation. Optional ones need an address here."""
-        return tuple(one for one in Channel if not one.is_optional or getattr(self, f"{one}_url", None))
 
     @property
     def sender_name(self) -> str | None:

@@ -1,20 +1,18 @@
 """Validates addresses, push tokens, languages and time zones, which a schema cannot."""
 
-import re
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from functools import lru_cache
 from typing import TypeVar
 
 import msgspec
 
+from tidings.contracts.channels import SINGLE_KINDS
+from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import NewUser, UserPatch
 from tidings.kit.errors import FieldFault, invalid_fields
 from tidings.kit.language_tags import known_tag
-from tidings.kit.mail.addresses import normal_email
 from tidings.kit.wall_clock import UNKNOWN_ZONE, zone_named
 from tidings.users.phone_numbers import PhoneNumbers
-
-_HEXADECIMAL = re.compile(r"[0-9A-Fa-f-]{32,}")
 
 Person = TypeVar("Person", bound=NewUser | UserPatch)
 Fields = TypeVar("Fields", bound=msgspec.Struct)
@@ -36,13 +34,17 @@ def checked_user(person: Person, phones: PhoneNumbers) -> Person:
 def fit_user(person: Person, phones: PhoneNumbers) -> tuple[Person, list[FieldFault]]:
     """A user with addresses and locale in their normal form, and the errors in the fields."""
     forms: dict[str, Callable[[str], str | None]] = {
-        "email": normal_email,
-        "phone": phones.normal,
+        **address_forms(SINGLE_KINDS, phones),
         "locale": normal_locale,
         "time_zone": known_time_zone,
     }
     normalised, faults = fit(person, forms)
     return normalised, [*unstorable(person), *faults]
+
+
+def address_forms(kinds: Iterable[AddressKind], phones: PhoneNumbers) -> dict[str, Callable[[str], str]]:
+    """The functions that normalise these kinds of address, by field. Phone numbers depend on a setting."""
+    return {kind.name: kind.normal for kind in kinds} | {"phone": phones.normal}
 
 
 def fit(struct: Fields, forms: Mapping[str, Callable[[str], str | None]]) -> tuple[Fields, list[FieldFault]]:
@@ -114,17 +116,3 @@ def _holds_nul(value: object) -> bool:
             case list(items) | tuple(items):
                 waiting += items
     return False
-
-
-def normal_token(written: str) -> str:
-    """The token without white space. Hexadecimal ones, such as Apple's and OneSignal's, become lower case.
-
-    The migration `0009_normal_tokens` does the same in SQL.
-
-    Raises:
-        ValueError: the token is empty.
-    """
-    token = "".join(written.split())
-    if not token:
-        raise ValueError("This token is empty")
-    return token.lower() if _HEXADECIMAL.fullmatch(token) else token

@@ -14,7 +14,7 @@ from rich.console import Console
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
 from tidings.cli.options import home_option
-from tidings.cli.ports import Ports, plan_ports, refuse_taken
+from tidings.cli.ports import Ports, described_offsets, plan_ports, refuse_taken
 from tidings.cli.ready_file import ReadyFiles, describe_ready
 from tidings.cli.up.environment import email_server, service_environment
 from tidings.cli.up.progress import Progress, show_ready
@@ -42,9 +42,7 @@ class UpOptions:
     "--port-base",
     type=click.IntRange(1, 65_000),
     metavar="N",
-    help="First port: gateway N, users N+1, templates N+2, email N+3, push N+4, console N+5, intake N+6 "
-    "(SMTP N+27), inbox N+7, sms N+8, simulator N+25 (SMTP N+26). [default: 8000, with SMTP on 2587 and "
-    "1025]",
+    help=f"First port: {described_offsets()}. [default: 8000, with SMTP on 2587 and 1025]",
 )
 @click.option(
     "--broker",

@@ -10,8 +10,9 @@ from uuid import UUID
 
 import msgspec
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.users import ADDRESS_FIELDS
+from tidings.contracts.sms import PHONE_NUMBER
 from tidings.kit.ids import now
 from tidings.kit.signed_links import InvalidLink, parts_of, read, read_bytes, seal, sign, sign_bytes, unseal
 
@@ -202,7 +203,7 @@ def _sealed(secret: str, link: RecipientLink, address: str) -> bytes:
 
 
 def _is_by_phone(channel: Channel) -> bool:
-    return ADDRESS_FIELDS[channel].address == "phone"
+    return CHANNELS[channel].address is PHONE_NUMBER
 
 
 def _decoded(encoded: bytes) -> _Content:

@@ -8,6 +8,7 @@ from uuid import UUID
 
 import structlog
 from cachetools import TTLCache
+from msgspec import structs
 from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
@@ -215,26 +216,24 @@ class UsersClient:
     async def suppress(
         self,
         *,
-        email: str | None = None,
-        phone: str | None = None,
-        token: str | None = None,
         reason: SuppressionReason,
         source: str,
         notification_id: UUID | None = None,
+        **address: str | None,
     ) -> None:
-        """Add an address, a phone or a push token (exactly one of them) to the suppression list.
+        """Add one address, such as `email=…` or `token=…`, to the suppression list.
 
         Adding it twice is not an error. The reason decides whether it stays for 30 days or permanently.
         `source` is shortened if it is too long, and ends with the id of the notification.
 
         Raises:
-            RemoteProblem: `email` is not a valid address, or `phone` not a valid number.
+            RemoteProblem: the address is not valid.
             RemoteUnavailable: the user service is not responding.
         """
         about = f" (notification {notification_id})" if notification_id else ""
         # often a provider's error message
-        message = source.replace("\0", "")[: SOURCE_CHARACTERS - len(about)]
-        new = NewSuppression(email=email, phone=phone, token=token, reason=reason, source=message + about)
+        shortened = source.replace("\0", "")[: SOURCE_CHARACTERS - len(about)]
+        new = structs.replace(NewSuppression(reason=reason, source=shortened + about), **address)
         await self._http.call("POST", "/suppressions", body=new, attempts=3)
 
     async def end_suppression(
@@ -267,13 +266,13 @@ class UsersClient:
         answer = await self._http.call("POST", "/suppressions/check", body=query, attempts=3)
         return frozenset(answer.read(SuppressionFindings).suppressed)
 
-    async def succeeded(self, email: str | None = None, *, phone: str | None = None) -> None:
-        """Report that an address or a phone got a message. This ends a suppression that was only presumed.
+    async def succeeded(self, **address: str | None) -> None:
+        """Report that an address got a message. This ends a suppression that was only presumed.
 
         Raises:
             RemoteUnavailable: the user service is not responding.
         """
-        report = SuccessReport(email=email, phone=phone)
+        report = SuccessReport(**address)
         await self._http.call("POST", "/suppressions/success", body=report, attempts=3)
 
     async def erasures(self, *, after: int) -> Erasures:

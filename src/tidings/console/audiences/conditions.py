@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
-from tidings.console.layout.words import CHANNELS
+from tidings.contracts.channels import CHANNELS
 
 ATTRIBUTES: Final = "attributes."
 Filter = Mapping[str, Any]

@@ -9,7 +9,7 @@ from msgspec import UNSET
 from tidings.console.dead_letters.correction import expiry_of, saved_of
 from tidings.console.layout import datetimes
 from tidings.console.layout.forms import Form
-from tidings.console.layout.words import CHANNELS
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.contents import INLINE, InlineContent, MessageContent
 from tidings.contracts.dead_letters import DeadLetterDetail, DeadLetterPatch
 

@@ -27,9 +27,10 @@ from tidings.console.layout.submitting import Rejection, submit
 from tidings.console.variables.fields import by_field, fields_of
 from tidings.console.variables.previews import Preview, preview_of, unreadable
 from tidings.console.variables.typed import as_json
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.dead_letters import DeadLetterDetail, DeadLetterPatch
 from tidings.contracts.secrets import HIDDEN, hidden
-from tidings.contracts.users import ADDRESS_FIELDS, User
+from tidings.contracts.users import User
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
@@ -155,7 +156,7 @@ def _new_address(letter: DeadLetterDetail, person: User | None) -> str | None:
     message = letter.message
     if person is None or message is None or message.address is None or message.secrets:
         return None
-    current = ADDRESS_FIELDS[message.channel].single_of(person)
+    current = CHANNELS[message.channel].address_of(person)
     return current if current and current.lower() != message.address.lower() else None
 
 

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from tidings.console.layout.words import in_words
+from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason
 
 
@@ -38,12 +39,10 @@ CAUSES: Final = {
         "The provider stopped responding, and the template allows no second attempt. A replay may be one.",
     ),
     Reason.UNKNOWN_USER: CauseExplanation("The person does not exist", "Add the person, then replay."),
-    Reason.NO_EMAIL_ADDRESS: CauseExplanation(
-        "The person has no email address", "Add the address, then replay."
-    ),
-    Reason.NO_PHONE_NUMBER: CauseExplanation(
-        "The person has no phone number", "Add the phone number, then replay."
-    ),
+    **{
+        kind.missing: CauseExplanation(f"The person has no {kind.noun}", f"Add the {kind.noun}, then replay.")
+        for kind in SINGLE_KINDS
+    },
     Reason.NO_PUSH_TOKEN: CauseExplanation(
         "The person has no device for push notifications", "Replay once an app has registered a device."
     ),

@@ -2,16 +2,17 @@
 
 from typing import Final
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Status
 from tidings.contracts.notifications import Notification
-from tidings.contracts.users import ADDRESS_FIELDS, User
+from tidings.contracts.users import User
 
 _UNSENT: Final = (Status.FAILED, Status.SUPPRESSED)
 
 
 def address_or_note(one: Notification) -> str | None:
     """The address of record, or why there is none. None on channels without a single address."""
-    if not ADDRESS_FIELDS[one.channel].is_single:
+    if CHANNELS[one.channel].single_kind is None:
         return None
     if one.recipient and one.recipient.address:
         return one.recipient.address
@@ -24,6 +25,6 @@ def address_or_note(one: Notification) -> str | None:
 
 def changed_address(one: Notification, person: User | None) -> str | None:
     """The person's current address, if the notification has another one."""
-    current = ADDRESS_FIELDS[one.channel].single_of(person) if person else None
+    current = CHANNELS[one.channel].address_of(person) if person else None
     recorded = one.recipient.address if one.recipient else None
     return current if current and recorded and current.lower() != recorded.lower() else None

@@ -17,7 +17,6 @@ from tidings.console.layout import datetimes
 from tidings.console.layout.addresses import address_or_note
 from tidings.console.layout.rights import roles_with
 from tidings.console.layout.words import (
-    CHANNELS,
     OTHERS,
     SUPPRESSED,
     in_words,
@@ -25,9 +24,10 @@ from tidings.console.layout.words import (
     listed,
     percent,
 )
+from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.codes import Channel, Status
+from tidings.contracts.definitions import ChannelDefinition
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import ADDRESS_FIELDS
 
 POLICY: Final = (
     "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; "
@@ -61,7 +61,7 @@ class Pages:
                 "number": lambda value: f"{value:,}",
                 "mark": _mark,
                 "why_suppressed": lambda reason: SUPPRESSED[reason],
-                "channel": _label,
+                "channel": _definition,
                 "address_or_note": address_or_note,
                 "roles_with": lambda scope: roles_with(Scope(scope)),
             },
@@ -71,6 +71,7 @@ class Pages:
                 "openid": openid,
                 "statuses": list(Status),
                 "other_channels": list(OTHERS),
+                "address_kinds": SINGLE_KINDS,
             },
         )
 
@@ -130,9 +131,8 @@ def _mark(status: str, reason: str | None = None) -> dict[str, str]:
     return label_of(Status(status), reason)._asdict()  # templates cannot read the fields of tuples
 
 
-def _label(channel: str) -> dict[str, Any]:
-    label = CHANNELS[Channel(channel)]
-    return {**label._asdict(), "plural": label.plural, "address": ADDRESS_FIELDS[Channel(channel)].address}
+def _definition(channel: str) -> ChannelDefinition:
+    return CHANNELS[Channel(channel)]
 
 
 def redirect(address: str) -> Redirect:

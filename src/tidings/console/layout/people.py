@@ -36,7 +36,7 @@ async def people_with(context: RequestContext, user_ids: Iterable[str]) -> dict[
 async def names_of(context: RequestContext, user_ids: Iterable[str]) -> dict[str, str]:
     """The name, address or phone number of each person. People without any are left out."""
     people = await people_with(context, user_ids)
-    return {user_id: name for user_id, one in people.items() if (name := one.name or one.email or one.phone)}
+    return {user_id: name for user_id, one in people.items() if (name := one.name or one.address)}
 
 
 def is_id(text: str) -> bool:

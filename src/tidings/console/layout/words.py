@@ -3,7 +3,8 @@
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
-from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Reason, Status
 from tidings.contracts.contents import SHORT
 from tidings.contracts.users import SuppressionReason
 
@@ -56,44 +57,6 @@ SUPPRESSED: Final = {
 """Why an address is on the suppression list, after "because"."""
 
 
-class ChannelLabel(NamedTuple):
-    """How a channel is called, one notification of it, and the fields that people write in it.
-
-    `unreachable` is said of people whom it cannot reach.
-    """
-
-    name: str
-    notification: str
-    unreachable: str
-    fields: Mapping[str, str]
-
-    @property
-    def plural(self) -> str:
-        """Several notifications."""
-        return f"{self.notification}s"
-
-
-CHANNELS: Final = {
-    Channel.EMAIL: ChannelLabel(
-        "Email",
-        "email",
-        "They have no email address",
-        {"subject": "Subject", "text": "Text", "html": "HTML"},
-    ),
-    Channel.PUSH: ChannelLabel(
-        "Push",
-        "push notification",
-        "They have no device for push notifications",
-        {"title": "Title", "body": "Text", "link": "Link to open", "image": "Picture"},
-    ),
-    Channel.INBOX: ChannelLabel(
-        "Inbox",
-        "inbox message",
-        "They have no inbox",
-        {"title": "Title", "body": "Text", "link": "Link to open"},
-    ),
-    Channel.SMS: ChannelLabel("SMS", "text message", "They have no phone number", {"text": "Text"}),
-}
 OTHERS: Final = {channel: CHANNELS[channel] for channel in SHORT}
 """The channels whose notifications are written in a few short fields."""
 

@@ -25,10 +25,13 @@ from tidings.console.notifications.one import RefusedForm, show_one
 from tidings.console.notifications.secrets import deleted_secrets
 from tidings.console.variables.fields import by_field
 from tidings.console.variables.reading import values_of
+from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
 from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.definitions import AddressKind
+from tidings.contracts.email import EMAIL_ADDRESS
 from tidings.contracts.notifications import Notification, Notifications
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import ADDRESS_FIELDS, User
+from tidings.contracts.users import User
 from tidings.kit.http.routes import Routes
 
 COLUMNS: Final = (
@@ -107,9 +110,9 @@ async def download_notifications(context: SignedIn) -> Response[Any]:
     if context.may(Scope.USERS_READ):
         columns |= {
             "name": lambda row: getattr(row[1], "name", None),
-            "email": _address("email"),
+            "email": _address(EMAIL_ADDRESS),
             "external_id": _external_id,
-            "phone": _address("phone"),
+            **{kind.name: _address(kind) for kind in SINGLE_KINDS if kind is not EMAIL_ADDRESS},
         }
     rows = _with_people(context, context.tidings.notifications.find(**wanted.asked))
     return await download("notifications", rows, columns)
@@ -223,8 +226,8 @@ def _column(name: str) -> Callable[[Recipient], object]:
     return lambda row: getattr(row[0], name)
 
 
-def _address(field: str) -> Callable[[Recipient], object]:
-    return lambda row: address_or_note(row[0]) if ADDRESS_FIELDS[row[0].channel].address == field else None
+def _address(kind: AddressKind) -> Callable[[Recipient], object]:
+    return lambda row: address_or_note(row[0]) if CHANNELS[row[0].channel].address is kind else None
 
 
 def _external_id(row: Recipient) -> str | None:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Final, NamedTuple
 
+from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason
 from tidings.contracts.explaining import Explanation
 from tidings.contracts.notifications import Notification
@@ -23,13 +24,13 @@ _PROVIDERS: Final = Remedy("/providers", "Check the providers")
 _BY_REASON: Final[Mapping[Reason, Remedy]] = {
     Reason.ADDRESS_SUPPRESSED: _BLOCKED,
     Reason.HARD_BOUNCE: _BLOCKED,
-    Reason.NO_EMAIL_ADDRESS: _ADDRESS,
     Reason.RECIPIENT_REFUSED: _ADDRESS,
     Reason.CHANNEL_SWITCHED_OFF: _WISHES,
     Reason.CATEGORY_SWITCHED_OFF: _WISHES,
     Reason.FREQUENCY_CAPPED: _WISHES,
     Reason.QUIET_HOURS: _WISHES,
-    Reason.NO_PHONE_NUMBER: Remedy("/people/{person}/details", "Add their phone number"),
+    **{kind.missing: Remedy(_ADDRESS.path, f"Add their {kind.noun}") for kind in SINGLE_KINDS},
+    Reason.NO_EMAIL_ADDRESS: _ADDRESS,
     Reason.NO_PUSH_TOKEN: Remedy("/people/{person}/devices", "Check their devices"),
     Reason.NO_PUSH_PROVIDER: _PROVIDERS,
     Reason.CREDENTIAL_REFUSED: _PROVIDERS,

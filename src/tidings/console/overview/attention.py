@@ -10,7 +10,7 @@ from tidings.console.layout.words import in_words
 from tidings.console.providers.rules import standing_of
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.contracts.callbacks import CallbackEndpoint, EndpointStatus
-from tidings.contracts.codes import Reason
+from tidings.contracts.channels import ADDRESS_KINDS
 from tidings.contracts.dead_letters import DeadLetterGroups
 from tidings.contracts.providers import BreakerState, ProviderStates
 from tidings.kit.diagnosis.findings import Area, Diagnosis, Severity
@@ -27,7 +27,7 @@ _HEADINGS: Final = {
     Area.PROVIDERS: "A provider has a problem",
 }
 """Headings that everyone understands. The finding itself is below, for operators."""
-UNREACHABLE: Final = frozenset({Reason.NO_EMAIL_ADDRESS, Reason.NO_PHONE_NUMBER, Reason.NO_PUSH_TOKEN})
+UNREACHABLE: Final = frozenset(kind.missing for kind in ADDRESS_KINDS)
 """Reasons that concern single people, not the installation."""
 
 

@@ -6,9 +6,10 @@ from typing import Any, Final
 import msgspec
 
 from tidings.console.layout.forms import Form
+from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.users import User, UserPatch
 
-FIELDS: Final = ("name", "email", "phone", "external_id", "locale", "time_zone")
+FIELDS: Final = ("name", *SINGLE_FIELDS, "external_id", "locale", "time_zone")
 
 
 def fields_of(user: User) -> dict[str, str]:

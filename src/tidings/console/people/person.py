@@ -48,7 +48,7 @@ class KnownPerson:
         user = self.user
         if user.erased_at:
             return "Erased person"
-        return user.name or user.email or user.phone or user.external_id or "A person without a name"
+        return user.name or user.address or user.external_id or "A person without a name"
 
     @property
     def path(self) -> str:

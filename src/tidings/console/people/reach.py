@@ -5,8 +5,9 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final, Literal
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.users import ADDRESS_FIELDS, Category, Contact, SuppressionReason, User
+from tidings.contracts.users import Category, Contact, SuppressionReason, User
 
 MOST_SHOWN: Final = 3
 """How many categories a sentence names before it only counts the others."""
@@ -62,20 +63,16 @@ def reach_of(
 
 
 def _lack(user: User, contact: Contact | None, channel: Channel) -> UnreachableChannel | None:
-    fields = ADDRESS_FIELDS[channel]
-    if not fields.are_set(user):
+    if not CHANNELS[channel].reaches(user):
         return UnreachableChannel(channel, "absent")
     if not getattr(user.preferences, channel):
         since = _refused_since(user, None, channel)
         return UnreachableChannel(channel, "refused" if since else "off", since)
     if contact is None:
         return None
-    if fields.address is None or fields.suppressed is None:
-        return None if fields.are_set(contact) else UnreachableChannel(channel, "suppressed")
-    reason = getattr(contact, fields.suppressed)
-    if not reason:
-        return None
-    return UnreachableChannel(channel, "suppressed", reason=reason)
+    reason = contact.suppression_on(channel)
+    is_suppressed = reason if CHANNELS[channel].single_kind else not CHANNELS[channel].reaches(contact)
+    return UnreachableChannel(channel, "suppressed", reason=reason) if is_suppressed else None
 
 
 def _switched_off(

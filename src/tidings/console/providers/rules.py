@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from tidings.console.layout.words import CHANNELS
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.providers import BreakerState, ChannelStates, ProviderState
 

@@ -16,14 +16,13 @@ from tidings.console.variables.samples import emptied, unfilled
 from tidings.console.variables.shapes import FieldKind, Shape, shape_of
 from tidings.console.variables.typed import Typed, turned, typed_of
 from tidings.contracts.base import is_slug
+from tidings.contracts.channels import kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import Template, Templates
 from tidings.contracts.users import User
 from tidings.kit.ids import new_id, now
-from tidings.kit.mail.addresses import normal_email
-from tidings.kit.phone_numbers import is_phone, normal_phone
 
 TEMPLATES: Final = 200
 """How many are offered. Others can be selected by their id."""
@@ -71,10 +70,11 @@ class NotificationDraft:
     @property
     def new_address(self) -> str | None:
         """The typed address or phone number, if no user has it yet. The notification creates the user."""
-        if self.people:
+        kind = kind_of(self.to)
+        if self.people or kind is None:
             return None
         try:
-            return normal_phone(self.to) if is_phone(self.to) else normal_email(self.to)
+            return kind.normal(self.to)
         except ValueError:
             return None
 

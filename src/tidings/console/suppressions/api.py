@@ -18,11 +18,12 @@ from tidings.console.layout.people import people_known_as
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import INVALID_FIELDS, Rejection, or_none, submit
 from tidings.console.suppressions.words import STANDINGS, words_of_source
+from tidings.contracts.channels import SINGLE_FIELDS, kind_of
 from tidings.contracts.notifications import Notification
+from tidings.contracts.push import DEVICE
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import NewSuppression, Suppression, SuppressionReason
 from tidings.kit.http.routes import Routes
-from tidings.kit.phone_numbers import is_phone
 
 ENTRIES: Final = 50
 LONGEST_REASON: Final = 500
@@ -56,7 +57,7 @@ async def suppression_of(
 ) -> Response[Any]:
     """Open the entry of a person's address, or of their phone with `field=phone`."""
     user = await context.tidings.users.read(user_id)
-    address = (user.phone if field == "phone" else user.email) or ""
+    address = (getattr(user, field) if field in SINGLE_FIELDS else user.email) or ""
     if address:
         found = await context.tidings.suppressions.find(**_named(address)).page(limit=1)
         if found.suppressions:
@@ -79,7 +80,7 @@ async def add(context: SignedIn) -> Response[Any]:
     if form.text("do") == "fill":
         return _adding(context, form)
     text, day, reason = form.text("address").strip(), form.text("until"), form.text("reason")
-    if len(text) < SHORTEST_TOKEN and "@" not in text and not is_phone(text):
+    if len(text) < SHORTEST_TOKEN and kind_of(text) is None:
         return _adding(context, form, {"address": "Enter an email address, a phone number or a device token"})
     try:
         until = datetime.combine(datetime.fromisoformat(day), time.max, context.zone) if day else None
@@ -113,7 +114,7 @@ async def remove(entry_id: FromPath[UUID], context: SignedIn) -> Response[Any]:
     if fault := _fault_in(why):
         return await _entry(context, entry, why=why, fault=fault)
     await context.tidings.suppressions.remove(entry_id, why=why)
-    return await _matching(context, {"email": entry.email or entry.phone or entry.token or ""})
+    return await _matching(context, {"email": entry.address or entry.token or ""})
 
 
 async def _matching(context: RequestContext, asked: Mapping[str, str]) -> Response[str]:
@@ -123,7 +124,7 @@ async def _matching(context: RequestContext, asked: Mapping[str, str]) -> Respon
     found = context.tidings.suppressions.find(**_named(text), reason=known, expired=expired)
     both = asyncio.gather(
         found.page(cursor=asked.get("cursor"), limit=ENTRIES),
-        people_known_as(context.tidings, text if "@" in text or is_phone(text) else ""),
+        people_known_as(context.tidings, text if kind_of(text) else ""),
     )
     result = await submit(both, only={INVALID_FIELDS})
     if isinstance(result, Rejection):
@@ -144,9 +145,7 @@ async def _matching(context: RequestContext, asked: Mapping[str, str]) -> Respon
 
 def _named(text: str) -> dict[str, Any]:
     """The search term: an address, a phone number, or the token of a device."""
-    if is_phone(text):
-        return {"phone": text}
-    return {"email": text} if "@" in text else {"token": text or None}
+    return {(kind_of(text) or DEVICE).name: text or None}
 
 
 def _fault_in(why: str) -> str:

@@ -3,18 +3,12 @@
 Callers and services import everything from here.
 """
 
+from tidings.contracts.channels import ChannelChoice, ChannelChoicePatch
 from tidings.contracts.users.categories import (
     Categories,
     Category,
     CategoryWords,
     NewCategory,
-)
-from tidings.contracts.users.contacts import (
-    ADDRESS_FIELDS,
-    AddressedContactQuery,
-    Contact,
-    ContactQuery,
-    Contacts,
 )
 from tidings.contracts.users.devices import NewPushToken, PushToken, SubscriptionKeys, WebPushSubscription
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
@@ -26,6 +20,10 @@ from tidings.contracts.users.imports import (
     ImportSummary,
 )
 from tidings.contracts.users.people import (
+    AddressedContactQuery,
+    Contact,
+    ContactQuery,
+    Contacts,
     Erasure,
     Erasures,
     Moves,
@@ -37,8 +35,6 @@ from tidings.contracts.users.people import (
     UserSearch,
 )
 from tidings.contracts.users.preferences import (
-    ChannelChoice,
-    ChannelChoicePatch,
     FrequencyCap,
     NewPreferences,
     OptOut,
@@ -64,7 +60,6 @@ from tidings.contracts.users.suppressions import (
 )
 
 __all__ = [
-    "ADDRESS_FIELDS",
     "AddressedContactQuery",
     "Categories",
     "Category",

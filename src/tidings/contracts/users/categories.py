@@ -5,8 +5,9 @@ from typing import Annotated
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Locale, Outgoing, Slug
+from tidings.contracts.channels import ChannelSwitches
 from tidings.contracts.codes import Channel
-from tidings.contracts.users.preferences import ChannelSwitches, NewPreferences
+from tidings.contracts.users.preferences import NewPreferences
 
 CategoryName = Annotated[str, Meta(min_length=1, max_length=200, examples=["News and offers"])]
 CategoryDescription = Annotated[str, Meta(max_length=1_000)]

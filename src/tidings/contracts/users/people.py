@@ -1,4 +1,4 @@
-"""Users, to whom notifications are sent."""
+"""Users, to whom notifications are sent, and their contacts, which channels need to reach them."""
 
 from datetime import datetime
 from typing import Annotated, Any
@@ -7,14 +7,18 @@ from uuid import UUID
 from msgspec import UNSET, Meta, UnsetType
 
 from tidings.contracts.base import Incoming, Locale, Outgoing
+from tidings.contracts.channels import CHANNELS, WithAddresses
+from tidings.contracts.codes import Channel
 from tidings.contracts.replies import Reply
+from tidings.contracts.senders import Sender
+from tidings.contracts.users.categories import Category
 from tidings.contracts.users.devices import PushToken
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
 from tidings.contracts.users.preferences import OptOut, Preferences
-from tidings.contracts.users.suppressions import Suppression
+from tidings.contracts.users.suppressions import Suppression, SuppressionReason
 
 
-class NewUser(Incoming, frozen=True, kw_only=True):
+class NewUser(Incoming, WithAddresses, frozen=True, kw_only=True):
     """A user to whom you can send notifications."""
 
     external_id: ExternalId | None = None
@@ -41,7 +45,7 @@ class UserPatch(Incoming, frozen=True, kw_only=True):
     attributes: dict[str, Any] | UnsetType = UNSET
 
 
-class User(Outgoing, frozen=True, kw_only=True):
+class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
     """A user with preferences and devices. After `erased_at`, no personal data is left."""
 
     id: UUID
@@ -72,6 +76,51 @@ class UserSearch(Incoming, frozen=True, kw_only=True):
 
     text: Annotated[str, Meta(min_length=1, max_length=254, examples=["love"])]
     limit: Annotated[int, Meta(ge=1, le=100)] = 20
+
+
+class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
+    """The addresses and preferences of a user, as channels need them. Suppressed devices are left out."""
+
+    user_id: UUID
+    external_id: str | None = None
+    email: str | None = None
+    email_suppressed: SuppressionReason | None = None
+    phone: str | None = None
+    phone_suppressed: SuppressionReason | None = None
+    name: str | None = None
+    locale: str | None = None
+    time_zone: str | None = None
+    preferences: Preferences
+    tokens: list[PushToken] = []
+
+    def suppression_on(self, channel: Channel) -> SuppressionReason | None:
+        """The reason why the single address for a channel is suppressed; None if it is not."""
+        return getattr(self, f"{kind.name}_suppressed") if (kind := CHANNELS[channel].single_kind) else None
+
+
+class ContactQuery(Incoming, frozen=True, kw_only=True):
+    """A request for many contacts."""
+
+    user_ids: Annotated[list[str], Meta(max_length=500)]
+
+
+class AddressedContactQuery(Incoming, frozen=True, kw_only=True, omit_defaults=True):
+    """A request for the contact that a user would have with another address or phone number."""
+
+    user_id: UUID
+    email: str | None = None
+    phone: str | None = None
+
+
+class Contacts(Outgoing, frozen=True, kw_only=True):
+    """The contacts by the requested ids, and all categories and senders. Unknown ids are missing.
+
+    `senders` is null if the user service does not know senders, because it is of an earlier release.
+    """
+
+    contacts: dict[str, Contact]
+    categories: dict[str, Category] = {}
+    senders: dict[str, Sender] | None = None
 
 
 class WaitingBroadcast(Outgoing, frozen=True, kw_only=True):

@@ -5,43 +5,13 @@ from datetime import datetime
 from enum import StrEnum
 from typing import Annotated, Literal
 
-import msgspec
 from msgspec import UNSET, Meta, UnsetType
 
 from tidings.contracts.base import Incoming, Outgoing
+from tidings.contracts.channels import CHANNELS, ChannelChoice, ChannelChoicePatch, ChannelSwitches
 from tidings.contracts.codes import Channel
 
 DAY_MINUTES = 24 * 60
-
-
-class ChannelSwitches(msgspec.Struct, frozen=True, kw_only=True):
-    """One switch for each channel, on by default."""
-
-    email: bool = True
-    push: bool = True
-    inbox: bool = True
-    sms: bool = True
-
-
-class ChannelChoice(Incoming, frozen=True, kw_only=True):
-    """A choice for each channel. `null` selects the default."""
-
-    email: bool | None = None
-    push: bool | None = None
-    inbox: bool | None = None
-    sms: bool | None = None
-
-
-class ChannelChoicePatch(Incoming, frozen=True, kw_only=True):
-    """Changes to the choice for each channel.
-
-    Channels that you leave out do not change. `null` selects the default.
-    """
-
-    email: bool | UnsetType | None = UNSET
-    push: bool | UnsetType | None = UNSET
-    inbox: bool | UnsetType | None = UNSET
-    sms: bool | UnsetType | None = UNSET
 
 
 _SENDER = "sender:"
@@ -104,7 +74,7 @@ class QuietHours(Incoming, frozen=True, kw_only=True):
 
     def apply_to(self, channel: Channel) -> bool:
         """Whether notifications on this channel wait for the end of these hours."""
-        if channel is Channel.INBOX:
+        if not CHANNELS[channel].has_quiet_hours:
             return False
         return channel in self.channels or {Channel.EMAIL, Channel.PUSH}.issubset(self.channels)
 

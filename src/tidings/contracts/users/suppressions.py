@@ -8,6 +8,7 @@ from uuid import UUID
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing
+from tidings.contracts.channels import WithAddresses
 from tidings.contracts.users.fields import EmailAddress, PhoneNumber
 
 
@@ -36,7 +37,7 @@ class NewSuppression(Incoming, frozen=True, kw_only=True):
     expires_at: Annotated[datetime, Meta(tz=True)] | None = None
 
 
-class Suppression(Outgoing, frozen=True, kw_only=True):
+class Suppression(Outgoing, WithAddresses, frozen=True, kw_only=True):
     """An entry of the suppression list."""
 
     id: UUID
@@ -56,7 +57,7 @@ class Suppressions(Outgoing, frozen=True, kw_only=True):
     next_cursor: str | None = None
 
 
-class SuccessReport(Incoming, frozen=True, kw_only=True):
+class SuccessReport(Incoming, WithAddresses, frozen=True, kw_only=True):
     """An address or a phone to which a message was delivered. Its presumed failures are removed."""
 
     email: EmailAddress | None = None

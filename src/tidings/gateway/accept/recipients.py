@@ -11,10 +11,11 @@ import structlog
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import ADDRESS_FIELDS, Contact
+from tidings.contracts.users import Contact
 from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     FieldFault,
@@ -65,7 +66,7 @@ class RecipientFinder:
         wanted = WantedRecipient(
             to=request.to,
             actor=caller.owner,
-            id_is_enough=ADDRESS_FIELDS[request.channel].address is None,
+            id_is_enough=CHANNELS[request.channel].address is None,
         )
         return await self._look_up(wanted, caller, dry_run=dry_run)
 

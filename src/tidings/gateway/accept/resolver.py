@@ -8,6 +8,7 @@ from zoneinfo import ZoneInfo
 
 import msgspec
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
@@ -15,7 +16,6 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
 from tidings.contracts.templates import DEFAULT_CATEGORY
-from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.email_options import Enclosed, enclosed, parts_for
 from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content, content_for
@@ -261,7 +261,7 @@ def _messages(
             request_id=request.request_id or key,
             channel=channel,
             user_id=user_id,
-            address=ADDRESS_FIELDS[channel].single_of(named),
+            address=CHANNELS[channel].address_of(named),
             template_id=request.template_id or INLINE_ID,
             template_version=template.version,
             variables=request.variables,

@@ -15,6 +15,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.audiences import MAX_SLICE, AddressKeysQuery
 from tidings.contracts.broadcasts import BroadcastStatus, SkipReason
+from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.broadcasts.addresses import move_holders
 from tidings.gateway.broadcasts.rules import CREATED, SKIPPED, Counts, digest_of
@@ -27,8 +28,7 @@ OF_THE_USER: Final = frozenset(
     {
         Reason.UNKNOWN_USER,
         Reason.USER_ERASED,
-        Reason.NO_EMAIL_ADDRESS,
-        Reason.NO_PHONE_NUMBER,
+        *(kind.missing for kind in SINGLE_KINDS),
         Reason.CHANNEL_SWITCHED_OFF,
         Reason.CATEGORY_SWITCHED_OFF,
         Reason.FREQUENCY_CAPPED,

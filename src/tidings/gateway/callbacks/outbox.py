@@ -20,10 +20,11 @@ from tidings.contracts.callbacks import (
     NotificationNews,
     ReplyCallback,
 )
+from tidings.contracts.channels import channels_with
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import RecordedRecipient, StatusEvent
 from tidings.contracts.replies import Reply
-from tidings.contracts.users import ADDRESS_FIELDS
+from tidings.contracts.sms import PHONE_NUMBER
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.outbox.id_spans import span_of
 from tidings.gateway.outbox.recipients import RECIPIENT
@@ -31,7 +32,7 @@ from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
 
 _STATES: Final = {status: EventType(f"notification.{status}") for status in Status if status.settled}
-_BY_PHONE: Final = [channel for channel, fields in ADDRESS_FIELDS.items() if fields.address == "phone"]
+_BY_PHONE: Final = channels_with(PHONE_NUMBER)
 _REMARKS: Final = {
     Reason.DEFERRED: EventType.DEFERRED,
     Reason.COMPLAINED: EventType.COMPLAINED,

@@ -12,6 +12,7 @@ from uuid import UUID
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
+from tidings.contracts.channels import kind_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.keys import NewAccessToken, TokenRecipient
 from tidings.contracts.recipients import FoundRecipient, Recipient, WantedRecipient
@@ -23,7 +24,6 @@ from tidings.gateway.credentials.verification import KeyChecks
 from tidings.kit.access_tokens import AccessTokens
 from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unauthenticated, Unavailable, invalid_field, invalid_fields
-from tidings.kit.phone_numbers import is_phone
 
 RECIPIENT_AUDIENCE: Final = "tidings/recipient"
 INBOX: Final = str(Channel.INBOX)
@@ -100,16 +100,12 @@ def warnings_about(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[Re
     It stays an id: people who can choose their id must not open the inbox of any address.
     """
     given = wanted.recipient
-    if (
-        not isinstance(given, str)
-        or _PLACEHOLDER_CLAIM not in claims
-        or not ("@" in given or is_phone(given))
-    ):
+    kind = kind_of(given) if isinstance(given, str) and _PLACEHOLDER_CLAIM in claims else None
+    if kind is None:
         return []
-    field = "email" if "@" in given else "phone"
     message = (
         "A `recipient` that is a text is an `external_id`, and nothing has been sent to this one. For the "
-        f'inbox of the address, write {{"{field}": "{given}"}}'
+        f'inbox of the address, write {{"{kind.name}": "{given}"}}'
     )
     return [RequestWarning(code="recipient_is_external_id", field="$.recipient", message=message)]
 

@@ -15,6 +15,7 @@ import msgspec
 import structlog
 from prometheus_client import Counter
 
+from tidings.contracts.channels import ADDRESS_KINDS
 from tidings.contracts.codes import Reason
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.queues import FAILED_QUEUE, WORK_QUEUES
@@ -37,10 +38,8 @@ BY_THE_WORKER = frozenset(
         Reason.ATTEMPTS_EXHAUSTED,
         Reason.CONTENT_REFUSED,
         Reason.MALFORMED_MESSAGE,
-        Reason.NO_EMAIL_ADDRESS,
-        Reason.NO_PHONE_NUMBER,
+        *(kind.missing for kind in ADDRESS_KINDS),
         Reason.NO_PUSH_PROVIDER,
-        Reason.NO_PUSH_TOKEN,
         Reason.OUTCOME_UNKNOWN,
         Reason.RECIPIENT_REFUSED,
         Reason.RENDER_FAILED,

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from time import monotonic
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
-from tidings.contracts.services import OPTIONAL_SERVICES
+from tidings.contracts.channels import ENABLED_BY
 from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.api import PROCESS
 from tidings.kit.diagnosis.configuration import fault_and_remedy
@@ -133,8 +133,8 @@ def _silent(subject: Subject, variable: str, reports: Iterable[ProcessReport]) -
         fault, remedy = fault_and_remedy(failed.failed_start or "")
         return subject.error(f"It could not start at {failed.process}: {fault}", remedy)
     remedy = "Start it, or read the end of its log. "
-    if setting := OPTIONAL_SERVICES.get(subject.name):
-        remedy += f"`tidings run all` only starts it if TIDINGS_{subject.name.upper()}_{setting} is set. "
+    if setting := ENABLED_BY.get(subject.name):
+        remedy += f"`tidings run all` only starts it if {setting} is set. "
     remedy += f"If it runs, check whether {variable} is its address"
     if setting or subject.name in _FRONT_ENDS:
         remedy += ". If you do not use it, remove that variable"

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from typing import Final
 
+from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification
 
@@ -14,10 +15,9 @@ _ALLOW_COUNTRY: Final = (
 
 _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.UNKNOWN_USER: "Check the id. It may be misspelt, or the user was erased.",
-    Reason.NO_EMAIL_ADDRESS: f"Add an email address for the user, {_REPLAY}.",
+    **{kind.missing: f"Add {kind.with_article} for the user, {_REPLAY}." for kind in SINGLE_KINDS},
     Reason.NO_PUSH_TOKEN: f"Wait until the user's app or browser has registered, {_REPLAY}.",
     Reason.NO_PUSH_PROVIDER: f"Set up a provider for this kind of device, {_REPLAY}.",
-    Reason.NO_PHONE_NUMBER: f"Add a phone number for the user, {_REPLAY}.",
     Reason.CHANNEL_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their preferences.",
     Reason.CATEGORY_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their "
     "preferences.",

@@ -19,6 +19,7 @@ from litestar.response.base import ASGIResponse
 from multidict import CIMultiDict
 
 from tidings.client.http import open_session
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.kit.breaker import CallBreaker
@@ -98,7 +99,7 @@ async def open_webhooks(channel_urls: Mapping[str, str]) -> AsyncIterator[Webhoo
 
     It has its own connections, so a flood of webhooks does not delay new notifications.
     """
-    urls = {name: url for name, url in channel_urls.items() if Channel(name).has_webhooks}
+    urls = {name: url for name, url in channel_urls.items() if CHANNELS[Channel(name)].has_webhooks}
     async with open_session(connections=CONNECTIONS) as session:
         yield WebhookForwarder(session, urls)
 

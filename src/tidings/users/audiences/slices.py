@@ -19,9 +19,10 @@ from tidings.contracts.audiences import (
     Reachable,
     ReachableQuery,
 )
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
-from tidings.contracts.users import ADDRESS_FIELDS
+from tidings.contracts.sms import PHONE_NUMBER
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
 from tidings.kit.http.routes import Routes
@@ -134,7 +135,7 @@ class AudienceSlices:
         end, after, until = query.up_to or await self._greatest(), query.after, monotonic() + REACH_SECONDS
         everyone = AudienceSliceQuery(channel=query.channel, details=bool(query.details))
         fates, lacking = Counter[str](), Counter[str]()
-        countries, by_phone = Counter[str](), ADDRESS_FIELDS[query.channel].address == "phone"
+        countries, by_phone = Counter[str](), CHANNELS[query.channel].address is PHONE_NUMBER
         while True:
             part = await self._read(selection, Span(start=after or FIRST, end=end), everyone)
             contacts = await self._contacts.contacts([person.user_id for person in part.people])

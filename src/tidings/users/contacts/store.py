@@ -6,9 +6,11 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
+from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
 from tidings.contracts.users import AddressedContactQuery, Contact
 from tidings.kit.database import Connection, Database
+from tidings.users.addresses import is_address
 from tidings.users.opt_outs.rules import with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.placeholders import end_placeholders
@@ -22,16 +24,21 @@ _STRONGEST = """
     )
     limit 1
 """
+_ADDRESSES = ", ".join(
+    f"""
+    {kind.name}, (
+        select reason from {kind.suppression_table}
+        where {is_address(kind, f"users.{kind.name}")} and {_STRONGEST}
+    ) as {kind.name}_suppressed
+    """  # noqa: S608 - constants of ours
+    for kind in SINGLE_KINDS
+)
+_OTHER_ADDRESSES = ", ".join(
+    f"coalesce(${number}, {name}) as {name}" for number, name in enumerate(SINGLE_FIELDS, start=3)
+)
 _CONTACT = f"""
     select
-        id as user_id, external_id, email, phone, name, locale, time_zone, preferences,
-        (
-            select reason from suppressions
-            where lower(suppressions.email) = lower(users.email) and {_STRONGEST}
-        ) as email_suppressed,
-        (
-            select reason from suppressed_phones where suppressed_phones.phone = users.phone and {_STRONGEST}
-        ) as phone_suppressed,
+        id as user_id, external_id, name, locale, time_zone, preferences, {_ADDRESSES},
         coalesce(
             (
                 select json_agg({DEVICE_AS_JSON} order by id) from push_tokens
@@ -48,8 +55,7 @@ _CONTACT = f"""
 SELECT_CONTACTS = f"{_CONTACT} from users where id = any($1) and erased_at is null"
 SELECT_ADDRESSED = f"""
     {_CONTACT} from (
-        select id, external_id, coalesce($3, email) as email, coalesce($4, phone) as phone, name, locale,
-            time_zone, preferences
+        select id, external_id, name, locale, time_zone, preferences, {_OTHER_ADDRESSES}
         from users where id = $1 and erased_at is null
     ) as users
 """  # noqa: S608 - the same
@@ -66,17 +72,14 @@ class ContactStore:
         """The contacts of those users that exist and are not erased, in one statement."""
         async with self._database.connection() as connection:
             found = await self.read(connection, user_ids)
-            await end_placeholders(
-                connection, [one for one, its in found.items() if not (its.email or its.phone)]
-            )
+            await end_placeholders(connection, [one for one, its in found.items() if not its.addresses])
         return found
 
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """A user's contact with another address, and with the suppressions and opt-outs of that address."""
+        addresses = [getattr(query, name) for name in SINGLE_FIELDS]
         async with self._database.connection() as connection:
-            row = await connection.fetchrow(
-                SELECT_ADDRESSED, query.user_id, self._opt_outs.keys, query.email, query.phone
-            )
+            row = await connection.fetchrow(SELECT_ADDRESSED, query.user_id, self._opt_outs.keys, *addresses)
         return None if row is None else _contact(row)
 
     async def read(self, connection: Connection, user_ids: Collection[UUID]) -> dict[UUID, Contact]:

@@ -9,9 +9,10 @@ from urllib.parse import urlsplit
 import msgspec
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, EllipticCurvePublicKey
 
+from tidings.contracts.push import normal_token
 from tidings.contracts.users import NewPushToken, WebPushSubscription
 from tidings.kit.errors import FieldFault
-from tidings.users.validation import fit, known_time_zone, normal_locale, normal_token, refuse, unstorable
+from tidings.users.validation import fit, known_time_zone, normal_locale, refuse, unstorable
 
 SECRET_BYTES = 16
 """The length of a subscription's authentication secret (RFC 8291, section 3.2)."""

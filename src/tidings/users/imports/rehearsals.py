@@ -2,8 +2,9 @@
 
 from uuid import UUID
 
+from msgspec.structs import replace
+
 from tidings.contracts.users import NewUser
-from tidings.users.recipients.store import addresses_of
 
 
 class Rehearsal:
@@ -20,7 +21,7 @@ class Rehearsal:
 
     def creates(self, person: NewUser, stored: tuple[UUID, str | None] | None) -> bool:
         """Whether a line adds a user. `stored` is the id and the external id of the user that it finds."""
-        addresses = [one.lower() for one in addresses_of(person)]
+        addresses = [one.lower() for one in person.addresses.values()]
         if person.external_id is not None:
             known = person.external_id in self._external_ids or self._names(addresses, person, stored)
             self._external_ids.add(person.external_id)
@@ -28,7 +29,7 @@ class Rehearsal:
             known = bool(stored) or not self._addresses.isdisjoint(addresses[:1])
             known = known or self._takes(addresses, person)
             if not known:
-                self._nameless |= dict.fromkeys(addresses, NewUser(email=person.email, phone=person.phone))
+                self._nameless |= dict.fromkeys(addresses, replace(person, attributes={}))
         self._addresses.update(addresses)
         return not known
 
@@ -43,8 +44,8 @@ class Rehearsal:
         """Whether a line completes the user of an earlier line that had no external id."""
         for address in addresses:
             earlier = self._nameless.get(address)
-            if earlier and not (address == person.phone and earlier.email and person.email):
-                for one in addresses_of(earlier):
+            if earlier and not (earlier.email and person.email and address != person.email.lower()):
+                for one in earlier.addresses.values():
                     self._nameless.pop(one.lower(), None)
                 return True
         return False

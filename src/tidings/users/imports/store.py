@@ -9,12 +9,14 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.base import is_slug
+from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS
 from tidings.contracts.readings import Reading
 from tidings.contracts.users import NewSuppression, NewUser
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, NotFound, invalid_field
 from tidings.kit.ids import new_id
+from tidings.users.addresses import FIELD_COLUMNS, NAMING_TYPES, USER_TYPES, given_rows, naming_columns
 from tidings.users.audiences.members import add_members, lock_list
 from tidings.users.audiences.store import AUDIENCE
 from tidings.users.audiences.walk import BY_KEY
@@ -23,11 +25,11 @@ from tidings.users.imports.consent import Consent
 from tidings.users.imports.formats import Row
 from tidings.users.imports.rehearsals import Rehearsal
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.store import FIELD_COLUMNS, Forget, columns_of
+from tidings.users.people.store import Forget
+from tidings.users.recipients.rules import key_of, updated
 from tidings.users.recipients.store import (
     LOCK,
     TAKE_TURNS,
-    addresses_of,
     find_ids,
     taken_ids,
     turn_of,
@@ -38,53 +40,51 @@ from tidings.users.suppressions.store import SuppressionStore
 BATCH_TIMEOUT = 10.0
 """Time limit of a batch. It is longer than for a page, because imports run longer anyway."""
 
-_SAID = f"""
-    unnest(
-        $1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[], $8::jsonb[],
-        $9::jsonb[]
-    ) as said (id, {FIELD_COLUMNS}, readings)
-"""
+_GIVEN = given_rows(USER_TYPES | {"readings": "jsonb"})
+
+
+def _first_set(first: str, second: str, names: Sequence[str]) -> str:
+    """Assignments of the columns of the row `first`, or of the row `second` where they are null."""
+    return ", ".join(f"{name} = coalesce({first}.{name}, {second}.{name})" for name in names)
+
 
 # Fields that a line leaves out do not change, because imports often have only a few columns.
 IMPORT_USERS = f"""
-    insert into users as kept (id, {FIELD_COLUMNS}, readings) select * from {_SAID}
+    insert into users as kept (id, {FIELD_COLUMNS}, readings)
+    select id, {FIELD_COLUMNS}, readings from {_GIVEN}
     on conflict (external_id) do update set
         name = merged_name(excluded.name, excluded.attributes, kept.name, kept.attributes),
-        email = coalesce(excluded.email, kept.email),
-        phone = coalesce(excluded.phone, kept.phone),
-        locale = coalesce(excluded.locale, kept.locale),
-        time_zone = coalesce(excluded.time_zone, kept.time_zone),
+        {_first_set("excluded", "kept", (*SINGLE_FIELDS, "locale", "time_zone"))},
         attributes = kept.attributes || excluded.attributes,
         readings = kept.readings || excluded.readings,
         updated_at = now()
     returning id, external_id
 """  # noqa: S608 - constants of ours
 
-_MOVING = """
-    select users.id
-    from unnest($1::text[], $2::text[], $3::text[]) as said (external_id, email, phone)
-    join users on users.external_id = said.external_id
-    where users.email is distinct from coalesce(said.email, users.email)
-        or users.phone is distinct from coalesce(said.phone, users.phone)
-"""
+_CHANGES_ADDRESS = " or ".join(
+    f"users.{name} is distinct from coalesce(given.{name}, users.{name})" for name in SINGLE_FIELDS
+)
+_MOVING = f"""
+    select users.id from {given_rows(NAMING_TYPES)} join users on users.external_id = given.external_id
+    where {_CHANGES_ADDRESS}
+"""  # noqa: S608 - the same
 
-# The owner of a phone number only gets an address if they have none.
+# An email address is only set if the user has none, so that it keeps its upper and lower case.
+_OTHER_FIELDS = [name for name in SINGLE_FIELDS if name != "email"]
 _UPDATE_KNOWN = f"""
     update users set
-        name = merged_name(said.name, said.attributes, users.name, users.attributes),
-        email = coalesce(users.email, said.email),
-        phone = coalesce(said.phone, users.phone),
-        locale = coalesce(said.locale, users.locale),
-        time_zone = coalesce(said.time_zone, users.time_zone),
-        attributes = users.attributes || said.attributes,
-        readings = users.readings || said.readings,
+        name = merged_name(given.name, given.attributes, users.name, users.attributes),
+        email = coalesce(users.email, given.email),
+        {_first_set("given", "users", (*_OTHER_FIELDS, "locale", "time_zone"))},
+        attributes = users.attributes || given.attributes,
+        readings = users.readings || given.readings,
         updated_at = now()
-    from {_SAID} where users.id = said.id
-"""  # noqa: S608 - constants of ours
+    from {_GIVEN} where users.id = given.id
+"""  # noqa: S608 - the same
 _NAME = """
-    update users set external_id = said.external_id
-    from unnest($1::uuid[], $2::text[]) as said (id, external_id)
-    where users.id = said.id and users.external_id is null and erased_at is null
+    update users set external_id = given.external_id
+    from unnest($1::uuid[], $2::text[]) as given (id, external_id)
+    where users.id = given.id and users.external_id is null and erased_at is null
 """
 
 
@@ -153,7 +153,10 @@ class ImportStore:
 
     async def rehearse_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
         """The number of entries that would be new. `seen` collects those of earlier batches."""
-        by_key = {f"{(one.email or '').lower()} {one.phone} {one.token}": one for one in entries}
+        by_key = {
+            " ".join(kind.key(getattr(one, kind.name) or "") for kind in ADDRESS_KINDS): one
+            for one in entries
+        }
         unseen = [one for key, one in by_key.items() if key not in seen]
         seen.update(by_key)
         async with self._transaction(undone=True) as connection:
@@ -182,8 +185,8 @@ class ImportStore:
         await self._name_known(connection, [one.person for one in by_key.values()])
         ids = await self._with_external_id(connection, proposed, by_key)
         ids |= await self._with_address(connection, proposed, by_key)
-        updated = set(ids.values()).difference(proposed)
-        stored = Stored(created=len(set(ids.values())) - len(updated), updated=len(updated))
+        known = set(ids.values()).difference(proposed)
+        stored = Stored(created=len(set(ids.values())) - len(known), updated=len(known))
         opted_out = await self._keep_consent(connection, [(ids[key], one) for key, one in by_key.items()])
         detail = {**asdict(stored), **({"opted_out": opted_out} if opted_out else {})}
         if audience is not None:
@@ -191,15 +194,15 @@ class ImportStore:
             await add_members(connection, audience, set(ids.values()))
             detail["audience"] = audience
         await record(connection, actor, "users.imported", str(import_id), detail)
-        if updated:
-            await self._forget(updated)
+        if known:
+            await self._forget(known)
         return stored.created
 
     async def _name_known(self, connection: Connection, people: Sequence[NewUser]) -> None:
         """Lock the recipients, and give users known by their address alone the external id of their line."""
-        addresses = [one for person in people if not person.external_id for one in addresses_of(person)]
+        addresses = [one for person in people if not person.external_id for one in person.addresses.values()]
         nameless = await _nameless(connection, people)
-        addresses += [one for person in nameless.values() for one in addresses_of(person)]
+        addresses += [one for person in nameless.values() for one in person.addresses.values()]
         # This comes first, as in requests that name recipients, so that the two cannot deadlock.
         await connection.execute(TAKE_TURNS, sorted(set(map(turn_of, addresses))))
         nameless = await _nameless(connection, people)
@@ -225,8 +228,8 @@ class ImportStore:
         if not own:
             return {}
         columns = _columns([by_key[key] for _, key, _ in own])
-        external_ids, _, emails, phones, *_ = columns
-        moving = [row["id"] for row in await connection.fetch(_MOVING, external_ids, emails, phones)]
+        naming = naming_columns([by_key[key].person for _, key, _ in own])
+        moving = [row["id"] for row in await connection.fetch(_MOVING, *naming)]
         ids = [user_id for *_, user_id in own]
         rows = await self._move(connection, moving, IMPORT_USERS, ids, *columns)
         keys = {external_id: key for external_id, key, _ in own}
@@ -250,7 +253,7 @@ class ImportStore:
         return ids
 
     async def _update_known(self, connection: Connection, people: Mapping[str, _Imported]) -> dict[str, UUID]:
-        """Update the users who are stored with the address or the phone number of a line."""
+        """Update the users who are stored with an address of a line."""
         found = await find_ids(connection, [one.person for one in people.values()])
         owners = {user_id: list(people)[place] for place, (user_id, _) in reversed(found.items())}
         rows = {row["id"]: row for row in await connection.fetch(LOCK, list(owners))} if owners else {}
@@ -261,7 +264,7 @@ class ImportStore:
             user_id
             for user_id, one in known.items()
             if (one.person.email and not rows[user_id]["email"])
-            or one.person.phone not in {None, rows[user_id]["phone"]}
+            or any(getattr(one.person, name) not in {None, rows[user_id][name]} for name in _OTHER_FIELDS)
         ]
         await self._move(connection, moving, _UPDATE_KNOWN, list(known), *_columns(list(known.values())))
         return {owners[user_id]: user_id for user_id in known}
@@ -300,13 +303,13 @@ def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
     for row in rows:
         if row.person is None:
             continue
-        key = _key(row.line, row.person)
+        key = " ".join(key_of(row.person) or ("line", str(row.line)))
         earlier = known.get(key)
         known[key] = (
             _Imported(row.person, row.consent, row.readings)
             if earlier is None
             else _Imported(
-                _updated(earlier.person, row.person),
+                updated(earlier.person, row.person),
                 earlier.consent | row.consent,
                 {**earlier.readings, **row.readings},
             )
@@ -314,29 +317,14 @@ def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
     return known
 
 
-def _key(line: int, person: NewUser) -> str:
-    if person.external_id is not None:
-        return f"id {person.external_id}"
-    if person.email is not None:
-        return f"email {person.email.lower()}"
-    return f"line {line}" if person.phone is None else f"phone {person.phone}"
-
-
 async def _nameless(connection: Connection, people: Sequence[NewUser]) -> dict[UUID, NewUser]:
-    """The users without an external id who have the address or phone number of a line with one."""
-    own = [one for one in people if one.external_id and addresses_of(one)]
+    """The users without an external id who have an address of a line with one."""
+    own = [one for one in people if one.external_id and one.addresses]
     own.sort(key=lambda one: one.external_id or "")
     found = await find_ids(connection, own)
     return {user_id: own[place] for place, (user_id, name) in reversed(found.items()) if name is None}
 
 
-def _updated(earlier: NewUser, later: NewUser) -> NewUser:
-    given = {name: value for name, value in msgspec.structs.asdict(later).items() if value is not None}
-    return msgspec.structs.replace(
-        earlier, **given | {"attributes": {**earlier.attributes, **later.attributes}}
-    )
-
-
 def _columns(people: Sequence[_Imported]) -> list[list[object]]:
-    rows = [(*columns_of(one.person), one.readings) for one in people]
+    rows = [(*msgspec.structs.astuple(one.person), one.readings) for one in people]
     return [list(column) for column in zip(*rows, strict=True)]

@@ -10,10 +10,11 @@ import msgspec
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.decoding import convert
+from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import (
-    ADDRESS_FIELDS,
     ChannelChoicePatch,
     OptOut,
     Preferences,
@@ -24,14 +25,6 @@ from tidings.contracts.users import (
 
 BLOCK_BYTES = 64
 """The block size of SHA-256, to which HMAC pads its key (RFC 2104)."""
-
-ADDRESS_COLUMNS = frozenset({"email", "phone"})
-"""The fields of a user to whose values opt-outs belong. Opt-outs must be copied when one changes."""
-BY_PHONE = frozenset(channel for channel, fields in ADDRESS_FIELDS.items() if fields.address == "phone")
-"""The channels whose opt-outs belong to the phone number.
-
-Colleagues may share a number, so an opt-out from emails does not apply to everyone with the same one.
-"""
 
 DIGEST = """
     sha256(substr({pads}, 65)
@@ -77,6 +70,14 @@ def chosen(preferences: Preferences, choices: Iterable[Choice]) -> Preferences:
     return preferences
 
 
+def staying_with(kind: AddressKind, choices: Iterable[Choice]) -> list[Choice]:
+    """The choices that apply to all users who share an address of this kind.
+
+    Colleagues may share a phone, so an opt-out from emails does not apply to everyone with the same number.
+    """
+    return [one for one in choices if kind.is_personal or CHANNELS[one.channel].address is kind]
+
+
 def choices_in(patch: PreferencesPatch) -> list[Choice]:
     """The switches that a patch turns. Null removes a choice, including an opt-out."""
     default = ChannelChoicePatch(**dict.fromkeys(Channel))
@@ -99,11 +100,11 @@ def opt_outs(found: Sequence[Mapping[str, Any]], devices: Collection[str]) -> li
     rows = convert(found, list[_Row])
     by_device = Counter((row.channel, row.category) for row in rows if row.subject in devices)
     own = [(row.channel, row.category) for row in rows if row.subject not in devices]
-    everywhere = [said for said, count in by_device.items() if count == len(devices)]
+    everywhere = [switch for switch, count in by_device.items() if count == len(devices)]
     since: dict[tuple[Channel, str | None], datetime] = {}
     for row in rows:
-        said = (row.channel, row.category)
-        since[said] = min(row.said_at, since.get(said, row.said_at))
+        switch = (row.channel, row.category)
+        since[switch] = min(row.said_at, since.get(switch, row.said_at))
     return [
         OptOut(channel=channel, category=category, since=since[channel, category])
         for channel, category in sorted({*own, *everywhere}, key=str)

@@ -1,16 +1,19 @@
-"""SQL for opt-outs. Each belongs to a user, an email address, a phone number or a push token."""
+"""SQL for opt-outs. Each belongs to a user, an address or a push token."""
 
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from uuid import UUID
 
+from tidings.contracts.channels import SINGLE_KINDS, channels_with, kind_of
+from tidings.contracts.definitions import AddressKind
 from tidings.kit.database import Connection, Database
-from tidings.users.opt_outs.rules import BY_PHONE, DIGEST, Choice, padded_keys, refusals
+from tidings.users.addresses import address_columns, is_address
+from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
 
 SPREAD_AT_ONCE = 500
 
 _DIGESTS = f"""
     select {DIGEST.format(pads="pads", address="address")}
-    from unnest(%s::bytea[]) as pads, unnest(array[users.email, users.phone]) as address
+    from unnest(%s::bytea[]) as pads, unnest(array[{address_columns("users")}]) as address
     where address is not null
 """  # noqa: S608 - constants of ours
 
@@ -43,10 +46,18 @@ _REFUSE = """
 _REFUSE_MANY = """
     insert into opt_outs (subject, channel, category)
     select uuid_send(user_id), channel, category
-    from unnest($1::uuid[], $2::text[], $3::text[]) as said (user_id, channel, category)
+    from unnest($1::uuid[], $2::text[], $3::text[]) as given (user_id, channel, category)
     order by 1, 2, 3
     on conflict do nothing
 """
+
+
+def _address_for_row(kind: AddressKind) -> str:
+    """The user's address of this kind if the row of `opt_outs` stays with it, otherwise null."""
+    channels = ", ".join(f"'{channel}'" for channel in channels_with(kind))
+    address = f"users.{kind.name}"
+    return address if kind.is_personal else f"case when opt_outs.channel in ({channels}) then {address} end"
+
 
 # New opt-outs use the current key. Earlier keys are only for opt-outs that were stored with them.
 _SPREAD = f"""
@@ -54,7 +65,7 @@ _SPREAD = f"""
     select distinct reached.subject, opt_outs.channel, opt_outs.category
     from users join opt_outs on opt_outs.subject = uuid_send(users.id), lateral (
         select {DIGEST.format(pads="($2::bytea[])[1]", address="address")}
-        from unnest(array[users.email, case when opt_outs.channel = any($3) then users.phone end]) as address
+        from unnest(array[{", ".join(map(_address_for_row, SINGLE_KINDS))}]) as address
         where address is not null
         union all
         select token_sha256 from push_tokens where user_id = users.id and opt_outs.channel = 'push'
@@ -81,8 +92,8 @@ _LIFT = f"""
         union
         select token_sha256 from push_tokens where user_id = any($1)
     )
-    delete from opt_outs using unnest($3::text[], $4::text[]) as said (channel, category)
-    where opt_outs.channel = said.channel and opt_outs.category = said.category
+    delete from opt_outs using unnest($3::text[], $4::text[]) as given (channel, category)
+    where opt_outs.channel = given.channel and opt_outs.category = given.category
         and subject in (select subject from subjects)
 """  # noqa: S608 - the same
 
@@ -96,25 +107,18 @@ _LIFT_CHOICE = """
 """
 
 # The order of the indexes makes PostgreSQL use them, even while its statistics say that the table is empty.
-_SAME_ADDRESS = """
-    select twin.id, true as by_email from users, lateral (
-        select id from users other where lower(other.email) = lower(users.email) and erased_at is null
+_SAME_ADDRESS = " union all ".join(
+    f"""
+    select twin.id, '{kind.name}' as kind from users own, lateral (
+        select id from users where {is_address(kind, f"own.{kind.name}")} and erased_at is null
         order by created_at desc, id desc
     ) as twin
-    where users.id = any($1)
-    union all
-    select twin.id, false from users, lateral (
-        select id from users other where other.phone = users.phone and erased_at is null
-        order by created_at desc, id desc
-    ) as twin
-    where users.id = any($1) and users.phone is not null
-"""
+    where own.id = any($1) and own.{kind.name} is not null
+    """  # noqa: S608 - constants of ours
+    for kind in SINGLE_KINDS
+)
 
-_WITH_ADDRESS = """
-    select id, true as by_email from users where lower(email) = lower($1) and erased_at is null
-    union all
-    select id, false from users where phone = $1 and erased_at is null
-"""
+_WITH_ADDRESS = "select id, $2::text as kind from users where {} and erased_at is null"
 
 _REFUSE_AT_ADDRESS = f"""
     insert into opt_outs (subject, channel, category)
@@ -124,8 +128,8 @@ _REFUSE_AT_ADDRESS = f"""
 """  # noqa: S608 - the same
 
 _LIFT_AT_ADDRESS = f"""
-    delete from opt_outs using unnest($3::text[], $4::text[]) as said (channel, category)
-    where opt_outs.channel = said.channel and opt_outs.category = said.category and subject in (
+    delete from opt_outs using unnest($3::text[], $4::text[]) as given (channel, category)
+    where opt_outs.channel = given.channel and opt_outs.category = given.category and subject in (
         select {DIGEST.format(pads="pads", address="$1::text")} from unnest($2::bytea[]) as pads
     )
 """  # noqa: S608 - the same
@@ -157,26 +161,24 @@ class OptOuts:
         return [] if row is None else refusals(row["refused"], row["devices"])
 
     async def note(
-        self, connection: Connection, user_id: UUID, said: Collection[Choice], address: str | None = None
+        self, connection: Connection, user_id: UUID, choices: Collection[Choice], address: str | None = None
     ) -> None:
         """Store choices of a recipient: opt-outs or opt-ins. The newest one applies.
 
-        They also apply to `address`, an email address or a phone number that the user may not have any more.
+        They also apply to `address`, which the user may not have any more.
         """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
-        if address:
-            rows += await connection.fetch(_WITH_ADDRESS, address)
-            await self._note_at(connection, address, said)
-        ids = {user_id, *(row["id"] for row in rows)}
-        by_email = {user_id, *(row["id"] for row in rows if row["by_email"])}
-        if refused := [choice for choice in said if not choice.wanted]:
+        if address and (kind := kind_of(address)):
+            rows += await connection.fetch(_WITH_ADDRESS.format(is_address(kind, "$1")), address, kind.name)
+            await self._note_at(connection, address, staying_with(kind, choices))
+        if refused := [choice for choice in choices if not choice.wanted]:
             await connection.execute(_REFUSE, user_id, *_columns(refused))
             await self.spread(connection, [user_id])
-        if wanted := [choice for choice in said if choice.wanted]:
-            await self._lift(connection, by_email, wanted, by=user_id)
-            by_phone = [choice for choice in wanted if choice.channel in BY_PHONE]
-            await self._lift(connection, ids - by_email, by_phone, by=user_id)
-        await self._forget(ids)
+        wanted = [choice for choice in choices if choice.wanted]
+        for kind in SINGLE_KINDS:
+            ids = {user_id, *(row["id"] for row in rows if row["kind"] == kind.name)}
+            await self._lift(connection, ids, staying_with(kind, wanted), by=user_id)
+        await self._forget({user_id, *(row["id"] for row in rows)})
 
     async def refuse(self, connection: Connection, refused: Collection[tuple[UUID, Choice]]) -> None:
         """Store opt-outs of many users from an import. They also apply to the users' addresses."""
@@ -190,7 +192,7 @@ class OptOuts:
 
     async def spread(self, connection: Connection, user_ids: Collection[UUID]) -> None:
         """Copy users' opt-outs to their addresses, so that they apply to all users with the same address."""
-        done = await connection.execute(_SPREAD, list(user_ids), self.keys, list(BY_PHONE))
+        done = await connection.execute(_SPREAD, list(user_ids), self.keys)
         if done != "INSERT 0 0":
             rows = await connection.fetch(_SAME_ADDRESS, list(user_ids))
             await self._forget([row["id"] for row in rows])
@@ -211,19 +213,16 @@ class OptOuts:
             if len(ids) < SPREAD_AT_ONCE:
                 return
 
-    async def _note_at(self, connection: Connection, address: str, said: Collection[Choice]) -> None:
+    async def _note_at(self, connection: Connection, address: str, choices: Collection[Choice]) -> None:
         for statement, wanted in ((_REFUSE_AT_ADDRESS, False), (_LIFT_AT_ADDRESS, True)):
-            choices = [
-                one for one in said if one.wanted == wanted and ("@" in address or one.channel in BY_PHONE)
-            ]
-            if choices:
-                await connection.execute(statement, address, self.keys, *_columns(choices))
+            if some := [one for one in choices if one.wanted == wanted]:
+                await connection.execute(statement, address, self.keys, *_columns(some))
 
     async def _lift(
         self, connection: Connection, ids: Collection[UUID], wanted: Collection[Choice], *, by: UUID
     ) -> None:
         """Remove opt-outs of users with the same address. The preferences of `by` are up to date already."""
-        if not ids or not wanted:
+        if not wanted:
             return
         await connection.execute(_LIFT, list(ids), self.keys, *_columns(wanted))
         others = [user_id for user_id in ids if user_id != by]

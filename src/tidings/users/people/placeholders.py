@@ -8,17 +8,21 @@ all others.
 from collections.abc import Collection, Iterable
 from uuid import UUID
 
+from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.database import Connection
+from tidings.users.addresses import NAMING_TYPES, given_rows, is_meant, naming_columns
 
 _ADD = "insert into placeholders select unnest($1::uuid[])"
 _AMONG = "select user_id from placeholders where user_id = any($1::uuid[])"
 # Rows are locked in the order of their ids, so that two statements cannot deadlock.
 _KEEP = f"delete from placeholders where user_id = any(array({_AMONG} order by user_id for update))"  # noqa: S608 - a constant of ours
-_SETTLE = """
+_MEANS_ANOTHER = " or ".join(
+    f"exists (select from users where {is_meant(kind, 'named')})" for kind in SINGLE_KINDS
+)
+_SETTLE = f"""
     with named as materialized (
-        select user_id, said.email, said.phone
-        from unnest($1::text[], $2::text[], $3::text[]) as said (external_id, email, phone)
+        select user_id, given.* from {given_rows(NAMING_TYPES)}
         join users using (external_id) join placeholders on user_id = users.id
         order by user_id for update of placeholders
     ), used as (
@@ -28,18 +32,8 @@ _SETTLE = """
     where users.id = named.user_id and updated_at = created_at
         and not exists (select from push_tokens where user_id = users.id)
         and not exists (select from audience_members where user_id = users.id)
-        and (
-            exists (
-                select from users other
-                where lower(other.email) = lower(named.email) and other.erased_at is null
-                    and other.external_id is null
-            ) or exists (
-                select from users other
-                where other.phone = named.phone and other.erased_at is null and other.external_id is null
-                    and (named.email is null or other.email is null)
-            )
-        )
-"""
+        and ({_MEANS_ANOTHER})
+"""  # noqa: S608 - the same
 
 
 async def add_placeholders(connection: Connection, user_ids: Collection[UUID]) -> None:
@@ -61,6 +55,6 @@ async def end_placeholders(connection: Connection, user_ids: Collection[UUID]) -
 
 async def settle_placeholders(connection: Connection, people: Iterable[NewUser]) -> None:
     """End the placeholders that a request names, and delete those whose id belongs to another user."""
-    named = [(one.external_id, one.email, one.phone) for one in people if one.external_id is not None]
+    named = [one for one in people if one.external_id is not None]
     if named:
-        await connection.execute(_SETTLE, *map(list, zip(*named, strict=True)))
+        await connection.execute(_SETTLE, *naming_columns(named))

@@ -1,7 +1,7 @@
 """Merges changes into users, and limits what callers see who can change users but not read them."""
 
 from collections.abc import Mapping
-from typing import Any, Final
+from typing import Any
 
 import msgspec
 
@@ -9,8 +9,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.users.people import NewUser, User, UserPatch
 from tidings.contracts.users.preferences import Preferences
 from tidings.kit.auth import Principal
-
-SENT: Final = ("external_id", "name", "email", "phone", "locale", "time_zone")
+from tidings.users.addresses import TEXT_FIELDS
 
 
 def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:
@@ -25,7 +24,7 @@ def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:
         updated_at=user.updated_at,
         preferences=Preferences(),
         attributes={name: value for name, value in user.attributes.items() if name in known},
-        **{name: getattr(user, name) for name in SENT if name in given},
+        **{name: getattr(user, name) for name in TEXT_FIELDS if name in given},
     )
 
 

@@ -8,22 +8,25 @@ from uuid import UUID
 
 import asyncpg
 import msgspec
+from msgspec.structs import astuple
 
+from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
+from tidings.contracts.push import normal_token
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, FieldFault, Gone
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now
-from tidings.users.opt_outs.rules import ADDRESS_COLUMNS, digests_of, opt_outs, with_opt_outs
+from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FIELDS, is_address
+from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.erasures import add_erasure
 from tidings.users.people.filters import remove_from_filters
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.rules import merged
 from tidings.users.replies.store import replies_of
-from tidings.users.validation import normal_token
 
 USER = Resource("user", code="unknown_user")
 
@@ -44,14 +47,10 @@ _USER = f"""
     {REFUSED % "$2"} as refused
 """  # noqa: S608 - constants of ours
 
-FIELD_COLUMNS = "external_id, name, email, phone, locale, time_zone, attributes"
-"""The columns of a user's fields, in the order of `columns_of`."""
+_VALUES = ", ".join(f"${number}" for number, _ in enumerate(FIELDS, start=2))
+_SET_FIELDS = f"({FIELD_COLUMNS}, updated_at) = ({_VALUES}, now())"
 
-_SET_FIELDS = f"({FIELD_COLUMNS}, updated_at) = ($2, $3, $4, $5, $6, $7, $8, now())"
-
-ADD_USER = f"""
-    insert into users (id, {FIELD_COLUMNS}) values ($1, $2, $3, $4, $5, $6, $7, $8)
-"""  # noqa: S608 - a constant of ours
+ADD_USER = f"insert into users (id, {FIELD_COLUMNS}) values ($1, {_VALUES})"  # noqa: S608 - the same
 
 # A violated constraint would write the value, which may be an address, to PostgreSQL's log.
 ADD_NEW_USER = f"{ADD_USER} on conflict (external_id) do nothing returning id"
@@ -69,12 +68,12 @@ LOCK_USER = "select * from users where id = $1 for no key update"
 
 UPDATE_USER = f"update users set {_SET_FIELDS} where id = $1"  # noqa: S608 - the same
 
-ERASE_USER = """
+ERASE_USER = f"""
     update users set
-        external_id = null, name = null, email = null, phone = null, locale = null, time_zone = null,
-        attributes = '{}', preferences = '{}', erased_at = now(), updated_at = now()
+        {", ".join(f"{name} = null" for name in TEXT_FIELDS)},
+        attributes = '{{}}', preferences = '{{}}', erased_at = now(), updated_at = now()
     where id = $1
-"""
+"""  # noqa: S608 - the same
 ERASE_DEVICES = "delete from push_tokens where user_id = $1"
 ERASE_REMOVED_DEVICES = "delete from removed_push_tokens where user_id = $1"
 
@@ -85,14 +84,11 @@ SELECT_REMOVED_DEVICES = """
     from removed_push_tokens where user_id = $1 order by removed_at, id
 """
 
-SELECT_SUPPRESSIONS = """
-    select id, email, token, null as phone, reason, source, created_at, expires_at
-    from suppressions where lower(email) = lower($1) or token_sha256 = any($2)
-    union all
-    select id, null, null, phone, reason, source, created_at, expires_at
-    from suppressed_phones where phone = $3
+SELECT_SUPPRESSIONS = f"""
+    select * from {SUPPRESSIONS} where token_sha256 = any($1)
+        or {" or ".join(is_address(kind, f"${number}") for number, kind in enumerate(SINGLE_KINDS, start=2))}
     order by created_at, id
-"""
+"""  # noqa: S608 - the same
 
 SELECT_LISTS = """
     select audiences.id from audience_members join audiences on number = audience
@@ -138,7 +134,7 @@ class UserStore:
         """
         user_id = new_id()
         async with self._database.transaction() as connection:
-            if await connection.fetchval(ADD_NEW_USER, user_id, *columns_of(new)) is None:
+            if await connection.fetchval(ADD_NEW_USER, user_id, *astuple(new)) is None:
                 raise _taken(new.external_id)
             await record(connection, actor, "user.created", str(user_id), {"fields": fields_given(new)})
             return await self._read(connection, user_id)
@@ -153,7 +149,7 @@ class UserStore:
             known = await connection.fetchval(KNOWN_AS, new.external_id)
             if known is not None:
                 await self._opt_outs.take_over(connection, [known])
-            stored: UUID = await connection.fetchval(PUT_USER, proposed, *columns_of(new))
+            stored: UUID = await connection.fetchval(PUT_USER, proposed, *astuple(new))
             if stored != proposed:
                 await self._opt_outs.spread(connection, [stored])
                 await self._forget([stored])
@@ -207,14 +203,14 @@ class UserStore:
         async with self._database.transaction() as connection:
             row = await lock_user(connection, user_id)
             given["attributes"] = merged(row["attributes"], given.get("attributes", {}))
-            fields = NewUser(**{name: given.get(name, row[name]) for name in NewUser.__struct_fields__})
+            fields = NewUser(**{name: given.get(name, row[name]) for name in FIELDS})
             changed = [name for name in given if given[name] != row[name]]
             if "external_id" in changed and fields.external_id is not None:
                 await _reserve(connection, fields.external_id)
-            is_moving = not ADDRESS_COLUMNS.isdisjoint(changed)
+            is_moving = any(name in changed for name in SINGLE_FIELDS)
             if is_moving:
                 await self._opt_outs.take_over(connection, [user_id])
-            await connection.execute(UPDATE_USER, user_id, *columns_of(fields))
+            await connection.execute(UPDATE_USER, user_id, *astuple(fields))
             if is_moving:
                 await self._opt_outs.spread(connection, [user_id])
             if changed:
@@ -256,7 +252,8 @@ class UserStore:
             removed = [dict(row) for row in await connection.fetch(SELECT_REMOVED_DEVICES, user_id)]
             tokens = [*(token.token for token in user.tokens), *(row["token"] for row in removed)]
             digests = [sha256(normal_token(token).encode()).digest() for token in tokens]
-            suppressions = await connection.fetch(SELECT_SUPPRESSIONS, user.email, digests, user.phone)
+            addresses = [getattr(user, name) for name in SINGLE_FIELDS]
+            suppressions = await connection.fetch(SELECT_SUPPRESSIONS, digests, *addresses)
             lists = await connection.fetch(SELECT_LISTS, user_id)
             replies = await replies_of(connection, user_id, user.phone) if with_replies else []
         found = {
@@ -312,11 +309,6 @@ def fields_given(new: NewUser) -> list[str]:
     The audit log must not contain values, because it outlives the user.
     """
     return [name for name, value in msgspec.structs.asdict(new).items() if value]
-
-
-def columns_of(new: NewUser) -> tuple[object, ...]:
-    """A user's columns after the id, in the order of the statements that store users."""
-    return new.external_id, new.name, new.email, new.phone, new.locale, new.time_zone, new.attributes
 
 
 async def _reserve(connection: Connection, external_id: str) -> None:

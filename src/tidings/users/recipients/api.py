@@ -6,6 +6,7 @@ from uuid import UUID
 from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
 
+from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.recipients import FoundRecipient, FoundRecipients, RecipientFault, RecipientQuery
 from tidings.contracts.users import Contact
 from tidings.kit.auth import only_services, requires
@@ -37,7 +38,7 @@ async def find_recipients(
     if for_token:
         found, placeholders = await recipient_store.find_for_tokens(named)
     elif data.dry_run:
-        found, contacts = await recipient_store.rehearse(named)
+        found, contacts = await recipient_store.dry_run(named)
     else:
         found = await recipient_store.find(named)
     return FoundRecipients(
@@ -59,8 +60,7 @@ def _answer(
     contact = contacts.get(user_id) if user_id else None
     return FoundRecipient(
         user_id=user_id,
-        email=named.person.email,
-        phone=named.person.phone,
         contact=contact,
         placeholder=user_id in placeholders,
+        **{name: getattr(named.person, name) for name in SINGLE_FIELDS},
     )

@@ -7,20 +7,21 @@ from typing import Any
 
 import msgspec
 
+from tidings.contracts.channels import kind_of
+from tidings.contracts.email import EMAIL_ADDRESS
 from tidings.contracts.recipients import Recipient, WantedRecipient
 from tidings.contracts.users import NewUser
 from tidings.kit.errors import FieldFault, Unprocessable
-from tidings.kit.phone_numbers import is_phone
+from tidings.users.addresses import FIELDS, TEXT_FIELDS
 from tidings.users.devices.rules import Device, checked_device
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import fit_user
 
 _WITH_NAME = re.compile(r"([^<>]*)<([^<>]*)>")
 _BLANKS = re.compile(r"[\s\x00-\x1f\x7f]+")
-_FIELDS = ("external_id", "name", "email", "phone", "locale", "time_zone")
 
 Key = tuple[str, str]
-"""Identifies a user in a request: `external_id`, `email`, `phone` or `device`, and its value."""
+"""Identifies a user in a request: `external_id`, the field of an address, or `device`, and its value."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,20 +41,14 @@ class Named:
 
     @property
     def key(self) -> Key:
-        """The external id, otherwise the address, otherwise the phone number, otherwise the device."""
-        person, device = self.person, self.device
-        if person.external_id is not None:
-            return "external_id", person.external_id
-        if person.email is not None:
-            return "email", person.email.lower()
-        if person.phone is not None or device is None:
-            return "phone", person.phone or ""
-        return "device", f"{device.provider} {device.token}"
+        """The external id, otherwise the first address, otherwise the device."""
+        device = self.device
+        return key_of(self.person) or ("device", f"{device.provider} {device.token}" if device else "")
 
     @property
     def has_address(self) -> bool:
         """Whether the request says how to reach the user."""
-        return bool(self.person.email or self.person.phone or self.device)
+        return bool(self.person.addresses or self.device)
 
     @property
     def is_placeholder(self) -> bool:
@@ -66,19 +61,13 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
     to = wanted.to
     given = _alone(to) if isinstance(to, str) else to
     called, address = _parts(given.email or "")
-    person = NewUser(
-        external_id=given.external_id,
-        name=given.name,
-        email=None if given.email is None else address,
-        phone=given.phone,
-        locale=given.locale,
-        time_zone=given.time_zone,
-        attributes=given.attributes,
-    )
+    person = NewUser(**{name: getattr(given, name) for name in FIELDS})
+    if given.email is not None:
+        person = msgspec.structs.replace(person, email=address)
     fitted, faults = fit_user(person, phones)
     if isinstance(to, str):
         faults = [FieldFault(field="$", message=_hinted(to, fault.message)) for fault in faults]
-    elif all(one is None for one in (given.external_id, given.email, given.phone, given.device)):
+    elif given.external_id is None and given.device is None and not person.addresses:
         message = "Name the recipient with an `external_id`, an `email`, a `phone` or a `device`"
         faults.append(FieldFault(field="$", message=message))
     device, wrong = _device(given)
@@ -90,7 +79,7 @@ def each_once(named: Iterable[Named]) -> dict[Key, Named]:
     known: dict[Key, Named] = {}
     for one in named:
         earlier = known.get(one.key)
-        known[one.key] = one if earlier is None else _updated(earlier, one)
+        known[one.key] = one if earlier is None else _merged(earlier, one)
     return known
 
 
@@ -103,10 +92,11 @@ def changes(stored: Mapping[str, Any], named: Named) -> dict[str, Any]:
     person = named.person
     if person.external_id is None and stored["external_id"] is not None:
         return {}
-    given = {name: getattr(person, name) for name in _FIELDS}
+    given = {name: getattr(person, name) for name in TEXT_FIELDS}
     changed = {name: value for name, value in given.items() if value is not None and value != stored[name]}
-    if "email" in changed and (stored["email"] or "").lower() == changed["email"].lower():
-        del changed["email"]
+    for kind, address in person.addresses.items():
+        if kind.key(address) == kind.key(stored[kind.name] or ""):
+            changed.pop(kind.name, None)
     if named.called and not (stored["name"] or person.name):
         changed["name"] = named.called
     attributes = {**stored["attributes"], **person.attributes}
@@ -119,9 +109,22 @@ def as_new(named: Named) -> NewUser:
     return person if person.name else msgspec.structs.replace(person, name=named.called)
 
 
+def key_of(person: NewUser) -> Key | None:
+    """The external id of a user, otherwise the first address; None if they have neither."""
+    if person.external_id is not None:
+        return "external_id", person.external_id
+    return next(((kind.name, kind.key(address)) for kind, address in person.addresses.items()), None)
+
+
+def updated(earlier: NewUser, later: NewUser) -> NewUser:
+    """A user with the fields that `later` sets, and with the attributes of both."""
+    given = {name: value for name, value in msgspec.structs.asdict(later).items() if value is not None}
+    return msgspec.structs.replace(earlier, **given | {"attributes": earlier.attributes | later.attributes})
+
+
 def _alone(to: str) -> Recipient:
-    """A recipient with nothing but an address or a phone number."""
-    return Recipient(phone=to) if is_phone(to) else Recipient(email=to)
+    """A recipient with nothing but an address. A text that is not one gets the errors of an email address."""
+    return msgspec.structs.replace(Recipient(), **{(kind_of(to) or EMAIL_ADDRESS).name: to})
 
 
 def _device(given: Recipient) -> tuple[Device | None, list[FieldFault]]:
@@ -134,14 +137,10 @@ def _device(given: Recipient) -> tuple[Device | None, list[FieldFault]]:
         return None, [FieldFault(field=field, message=message) for field, message in faults]
 
 
-def _updated(earlier: Named, later: Named) -> Named:
-    said = msgspec.structs.asdict(later.person)
-    given = {name: value for name, value in said.items() if value is not None}
-    attributes = {**earlier.person.attributes, **later.person.attributes}
-    person = msgspec.structs.replace(earlier.person, **given | {"attributes": attributes})
+def _merged(earlier: Named, later: Named) -> Named:
     return replace(
         later,
-        person=person,
+        person=updated(earlier.person, later.person),
         called=later.called or earlier.called,
         id_is_enough=earlier.id_is_enough or later.id_is_enough,
     )
@@ -159,7 +158,7 @@ def _parts(written: str) -> tuple[str, str]:
 
 
 def _hinted(to: str, message: str) -> str:
-    if "@" in to or is_phone(to):
+    if kind_of(to):
         return message
     return (
         "This is neither an email address nor a phone number with its country code, such as +447900900123. "

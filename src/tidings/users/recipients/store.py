@@ -6,53 +6,59 @@ from hashlib import sha256
 from typing import Any
 from uuid import UUID
 
+from msgspec.structs import astuple
+
+from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.users import Contact, NewUser
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id
+from tidings.users.addresses import (
+    FIELD_COLUMNS,
+    FIELDS,
+    NAMING_TYPES,
+    USER_TYPES,
+    address_columns,
+    given_rows,
+    is_meant,
+    naming_columns,
+)
 from tidings.users.contacts.store import ContactStore
 from tidings.users.devices.rules import Device
 from tidings.users.devices.store import DeviceStore
-from tidings.users.opt_outs.rules import ADDRESS_COLUMNS
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
-from tidings.users.people.store import FIELD_COLUMNS, Forget, columns_of, fields_given
+from tidings.users.people.store import Forget, fields_given
 from tidings.users.recipients.devices import missing_devices, register_missing
 from tidings.users.recipients.rules import Key, Named, as_new, changes, each_once
 
-# Find the user with the external id, otherwise the first one stored with the address, otherwise the first one
-# with the phone number, otherwise the one with the device. A user only gets an external id from a request if
-# they have none. The same applies to an address for the owner of a phone number or a device.
+_BY_ADDRESS = ", ".join(
+    f"""
+    case when given.{kind.name} is not null then (
+        select id from users where {is_meant(kind, "given")} order by created_at, id limit 1
+    ) end
+    """  # noqa: S608 - constants of ours
+    for kind in SINGLE_KINDS
+)
+# Find the user with the external id, otherwise the first one stored with one of the addresses, otherwise the
+# one with the device.
 # The last `limit` makes PostgreSQL read each user by id. For a plain join, it may read the whole table.
-_MEANT = """
-    select said.place, {}
-    from unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::bytea[]) with ordinality
-        as said (external_id, email, phone, provider, token_sha256, place)
+_MEANT = f"""
+    select given.place, {{}}
+    from {given_rows(NAMING_TYPES | {"provider": "text", "token_sha256": "bytea"})}
     cross join lateral (select * from users where id = coalesce(
-        (select id from users where external_id = said.external_id),
-        (
-            select id from users
-            where lower(email) = lower(said.email) and erased_at is null
-                and (said.external_id is null or external_id is null)
-            order by created_at, id limit 1
-        ),
-        case when said.phone is not null then (
-            select id from users
-            where phone = said.phone and erased_at is null
-                and (said.external_id is null or external_id is null)
-                and (said.email is null or email is null)
-            order by created_at, id limit 1
-        ) end,
+        (select id from users where external_id = given.external_id),
+        {_BY_ADDRESS},
         (
             select owner.id from push_tokens join users owner on owner.id = user_id
-            where provider = said.provider and token_sha256 = said.token_sha256 and (
-                coalesce(said.external_id, said.email, said.phone) is null
-                or coalesce(owner.external_id, owner.email, owner.phone) is null
+            where provider = given.provider and token_sha256 = given.token_sha256 and (
+                coalesce(given.external_id, {address_columns("given")}) is null
+                or coalesce(owner.external_id, {address_columns("owner")}) is null
             )
         )
     ) limit 1) as users
-"""
+"""  # noqa: S608 - the same
 FIND = _MEANT.format("users.*")
 FIND_IDS = _MEANT.format("users.id, users.external_id")
 LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
@@ -64,22 +70,13 @@ TAKE_TURNS = """
     from unnest($1::int[]) as turn
 """
 
-SAID = f"""
-    unnest(
-        $1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[], $8::jsonb[]
-    ) as said (id, {FIELD_COLUMNS})
-"""
-"""Users in a request, with their ids and the columns of their fields."""
 ADD = f"""
-    insert into users (id, {FIELD_COLUMNS}) select * from {SAID}
+    insert into users (id, {FIELD_COLUMNS}) select id, {FIELD_COLUMNS} from {given_rows(USER_TYPES)}
     on conflict (external_id) do nothing returning id
-"""  # noqa: S608 - a constant of ours
+"""  # noqa: S608 - constants of ours
 CHANGE = f"""
-    update users set ({FIELD_COLUMNS}, updated_at) = (
-        said.external_id, said.name, said.email, said.phone, said.locale, said.time_zone,
-        said.attributes, now()
-    )
-    from {SAID} where users.id = said.id
+    update users set {", ".join(f"{name} = given.{name}" for name in FIELDS)}, updated_at = now()
+    from {given_rows(USER_TYPES)} where users.id = given.id
 """  # noqa: S608 - the same
 RESERVE = """
     insert into users (id, external_id) select * from unnest($1::uuid[], $2::text[])
@@ -134,7 +131,7 @@ class RecipientStore:
             )
             return found, await placeholders_among(connection, [one for one in found.values() if one])
 
-    async def rehearse(self, named: Sequence[Named]) -> tuple[Found, dict[UUID, Contact]]:
+    async def dry_run(self, named: Sequence[Named]) -> tuple[Found, dict[UUID, Contact]]:
         """The result that `find` would have, with the contacts of users that it would store or update."""
         async with self._database.connection() as connection:
             transaction = connection.transaction()
@@ -154,7 +151,7 @@ class RecipientStore:
         await connection.execute(TAKE_TURNS, sorted(turns))
         found: Found = {}
         # Users with an external id first, because they may match a user who was stored with an address alone.
-        for kind in ("external_id", "email", "phone", "device"):
+        for kind in (*NAMING_TYPES, "device"):
             left = {key: one for key, one in wanted.items() if key[0] == kind}
             while left:
                 # Users that another transaction has stored meanwhile are found in the next look.
@@ -187,15 +184,15 @@ class RecipientStore:
         # In the same order as imports, so that the two cannot deadlock.
         ordered = sorted(new, key=new.__getitem__)
         people = [as_new(wanted[new[user_id]]) for user_id in ordered]
-        added = await connection.fetch(ADD, ordered, *_columns(map(columns_of, people)))
+        added = await connection.fetch(ADD, ordered, *_columns(map(astuple, people)))
         stored = {row["id"] for row in added}
         await add_placeholders(connection, [one for one in stored if wanted[new[one]].is_placeholder])
-        deeds = [
-            (wanted[new[user_id]].actor, _deed("user.created", user_id, fields_given(person)))
+        actions = [
+            (wanted[new[user_id]].actor, _audited("user.created", user_id, fields_given(person)))
             for user_id, person in zip(ordered, people, strict=True)
             if user_id in stored
         ]
-        await _record(connection, deeds)
+        await _record(connection, actions)
         return {new[user_id]: user_id for user_id in stored}
 
     async def _change(
@@ -212,18 +209,18 @@ class RecipientStore:
         }
         if not differences:
             return {}
-        moving = [user_id for user_id, one in differences.items() if not ADDRESS_COLUMNS.isdisjoint(one)]
+        moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
         if moving:
             await self._opt_outs.take_over(connection, moving)
         fields = [_row({**rows[user_id], **one}) for user_id, one in differences.items()]
         await connection.execute(CHANGE, list(differences), *_columns(fields))
         if moving:
             await self._opt_outs.spread(connection, moving)
-        deeds = [
-            (wanted[changed[user_id]].actor, _deed("user.changed", user_id, list(one)))
+        actions = [
+            (wanted[changed[user_id]].actor, _audited("user.changed", user_id, list(one)))
             for user_id, one in differences.items()
         ]
-        await _record(connection, deeds)
+        await _record(connection, actions)
         await self._forget(differences)
         return {changed[user_id]: user_id for user_id in differences}
 
@@ -239,7 +236,7 @@ async def _known(connection: Connection, named: Sequence[Named]) -> tuple[Found,
 
 async def _look(connection: Connection, wanted: Mapping[Key, Named]) -> dict[Key, Row]:
     people, devices = ([getattr(one, name) for one in wanted.values()] for name in ("person", "device"))
-    rows = await connection.fetch(FIND, *_signs(people, devices))
+    rows = await connection.fetch(FIND, *_identifiers(people, devices))
     keys = list(wanted)
     return {keys[row["place"] - 1]: dict(row) for row in rows}
 
@@ -248,14 +245,14 @@ async def find_ids(connection: Connection, people: Sequence[NewUser]) -> dict[in
     """The id and the external id of each recipient who is stored, by the recipient's place in the list."""
     if not people:
         return {}
-    rows = await connection.fetch(FIND_IDS, *_signs(people, [None] * len(people)))
+    rows = await connection.fetch(FIND_IDS, *_identifiers(people, [None] * len(people)))
     return {row["place"] - 1: (row["id"], row["external_id"]) for row in rows}
 
 
-def _signs(people: Sequence[NewUser], devices: Sequence[Device | None]) -> list[list[object]]:
+def _identifiers(people: Sequence[NewUser], devices: Sequence[Device | None]) -> list[list[object]]:
     """The columns by which users are found."""
     return [
-        *([getattr(one, name) for one in people] for name in ("external_id", "email", "phone")),
+        *naming_columns(people),
         [one and one.provider for one in devices],
         [one and one.digest for one in devices],
     ]
@@ -281,12 +278,12 @@ async def taken_ids(connection: Connection, external_ids: Iterable[str | None]) 
     return set(asked).difference(row["external_id"] for row in reserved)
 
 
-async def _record(connection: Connection, deeds: Sequence[tuple[str, AuditedAction]]) -> None:
-    for actor in dict.fromkeys(actor for actor, _ in deeds):
-        await record_all(connection, actor, [deed for who, deed in deeds if who == actor])
+async def _record(connection: Connection, actions: Sequence[tuple[str, AuditedAction]]) -> None:
+    for actor in dict.fromkeys(actor for actor, _ in actions):
+        await record_all(connection, actor, [action for who, action in actions if who == actor])
 
 
-def _deed(action: str, user_id: UUID, fields: Collection[str]) -> AuditedAction:
+def _audited(action: str, user_id: UUID, fields: Collection[str]) -> AuditedAction:
     return AuditedAction(action=action, subject=str(user_id), detail={"fields": fields})
 
 
@@ -295,17 +292,12 @@ def turn_of(address: str) -> int:
     return sha256(address.lower().encode()).digest()[0]
 
 
-def addresses_of(person: NewUser) -> list[str]:
-    """The email address and the phone number, if there are any."""
-    return [one for one in (person.email, person.phone) if one]
-
-
 def _turns(named: Named) -> list[int]:
-    return [*map(turn_of, addresses_of(named.person) or [" ".join(named.key)])]
+    return [*map(turn_of, named.person.addresses.values() or [" ".join(named.key)])]
 
 
 def _row(fields: Mapping[str, Any]) -> tuple[object, ...]:
-    return tuple(fields[name] for name in FIELD_COLUMNS.split(", "))
+    return tuple(fields[name] for name in FIELDS)
 
 
 def _columns(rows: Iterable[tuple[object, ...]]) -> list[list[object]]:

@@ -11,6 +11,7 @@ from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody, QueryParameter
 from msgspec import structs
 
+from tidings.contracts.channels import SINGLE_FIELDS
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import (
     NewSuppression,
@@ -192,7 +193,6 @@ async def report_success(
 ) -> None:
     """Removes hard bounces and `invalid` entries of an address or a phone that a message has reached."""
     report = with_normal_address(data, phone_numbers)
-    address = report.email or report.phone
-    if address is None or (report.email and report.phone):
-        raise invalid_field("$", "Give either `email` or `phone`")
-    await suppression_store.clear_presumed_dead(address, actor=request.user.owner)
+    if len(report.addresses) != 1:
+        raise invalid_field("$", f"Give either {' or '.join(f'`{name}`' for name in SINGLE_FIELDS)}")
+    await suppression_store.clear_presumed_dead(*report.addresses.popitem(), actor=request.user.owner)

@@ -6,12 +6,12 @@ from typing import TypeVar
 
 import msgspec
 
+from tidings.contracts.channels import ADDRESS_KINDS
 from tidings.contracts.users import NewSuppression, SuppressionReason
 from tidings.kit.errors import FieldFault
 from tidings.kit.ids import now
-from tidings.kit.mail.addresses import normal_email
 from tidings.users.phone_numbers import PhoneNumbers
-from tidings.users.validation import fit, normal_token, refuse, unstorable
+from tidings.users.validation import address_forms, fit, refuse, unstorable
 
 Addressed = TypeVar("Addressed", bound=msgspec.Struct)
 
@@ -29,8 +29,9 @@ def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppres
         Unprocessable: names each invalid field.
     """
     fitted, faults = fit(new, _forms(new, phones))
-    if sum(one is not None for one in (new.email, new.phone, new.token)) != 1:
-        faults.append(FieldFault(field="$", message="Give one of `email`, `phone` and `token`"))
+    if sum(getattr(new, kind.name) is not None for kind in ADDRESS_KINDS) != 1:
+        *others, last = (f"`{kind.name}`" for kind in ADDRESS_KINDS)
+        faults.append(FieldFault(field="$", message=f"Give one of {', '.join(others)} and {last}"))
     if new.reason is SuppressionReason.STOPPED and new.phone is None:
         faults.append(FieldFault(field="$.reason", message="Only a `phone` can have this reason"))
     refuse([*unstorable(new), *faults, *_expiry_faults(new.expires_at)])
@@ -38,7 +39,7 @@ def checked_suppression(new: NewSuppression, phones: PhoneNumbers) -> NewSuppres
 
 
 def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:
-    """The entry with its `email`, `phone` or `token` normalised in the same way as for users.
+    """The entry with its address normalised in the same way as for users.
 
     Raises:
         Unprocessable: it is not an address.
@@ -49,8 +50,7 @@ def with_normal_address(named: Addressed, phones: PhoneNumbers) -> Addressed:
 
 
 def _forms(named: msgspec.Struct, phones: PhoneNumbers) -> dict[str, Callable[[str], str]]:
-    forms = {"email": normal_email, "phone": phones.normal, "token": normal_token}
-    return {name: form for name, form in forms.items() if name in named.__struct_fields__}
+    return address_forms((kind for kind in ADDRESS_KINDS if kind.name in named.__struct_fields__), phones)
 
 
 def default_expiry(reason: SuppressionReason) -> datetime | None:

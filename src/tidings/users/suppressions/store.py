@@ -7,11 +7,15 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
+from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS, SINGLE_KINDS
+from tidings.contracts.definitions import AddressKind
+from tidings.contracts.push import DEVICE
 from tidings.contracts.users import NewSuppression, Suppression, SuppressionReason
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record, record_all
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id, now
+from tidings.users.addresses import SUPPRESSION_TABLES, SUPPRESSIONS, compared, is_address
 from tidings.users.people.store import Forget
 from tidings.users.suppressions.rules import PRESUMED_DEAD
 
@@ -38,60 +42,44 @@ _ADD = """
         end
     returning *
 """
-_ADD_EMAILS = _ADD.format(
-    table="suppressions", address="email", values="$6::text[]", unique="lower(email), reason"
-)
-_ADD_TOKENS = _ADD.format(
-    table="suppressions",
+_ADDS = {
+    kind: _ADD.format(
+        table=kind.suppression_table,
+        address=kind.name,
+        values="$6::text[]",
+        unique=f"{compared(kind, kind.name)}, reason",
+    )
+    for kind in SINGLE_KINDS
+}
+_ADDS[DEVICE] = _ADD.format(
+    table=DEVICE.suppression_table,
     address="token, token_sha256",
     values="$6::text[], $7::bytea[]",
     unique="token_sha256, reason",
 )
-_ADD_PHONES = _ADD.format(
-    table="suppressed_phones", address="phone", values="$6::text[]", unique="phone, reason"
-)
 
-_ADDS = (
-    (_ADD_EMAILS, lambda new: (new.email,)),
-    (_ADD_PHONES, lambda new: (new.phone,)),
-    (_ADD_TOKENS, lambda new: (new.token, new.token and _digest(new.token))),
-)
-"""How to add entries of each kind: the statement, and its own columns."""
-
-_ENTRIES = """
-    select id, email, token, token_sha256, null::text as phone, reason, source, created_at, expires_at
-    from suppressions
-    union all
-    select id, null, null, null, phone, reason, source, created_at, expires_at from suppressed_phones
-"""
-_PAGE = f"select * from ({_ENTRIES}) as entries where %s order by id desc limit $1"  # noqa: S608 - constants of ours
-_READ = f"select * from ({_ENTRIES}) as entries where id = $1"  # noqa: S608 - the same
+_PAGE = f"select * from {SUPPRESSIONS} where %s order by id desc limit $1"  # noqa: S608 - constants of ours
+_READ = f"select * from {SUPPRESSIONS} where id = $1"  # noqa: S608 - the same
 _AMONG = """
-    select said.written from unnest($1::text[], $2::text[]) as said (written, phone)
+    select given.written from unnest($1::text[], $2::text[]) as given (written, phone)
     where exists (
         select from suppressions
-        where lower(email) = lower(said.written) and (expires_at is null or expires_at > $3)
+        where lower(email) = lower(given.written) and (expires_at is null or expires_at > $3)
     ) or exists (
         select from suppressed_phones
-        where suppressed_phones.phone = said.phone and (expires_at is null or expires_at > $3)
+        where suppressed_phones.phone = given.phone and (expires_at is null or expires_at > $3)
     )
 """
-_USERS_OF = """
-    select users.id from unnest($1::text[]) as held (email)
-    join users on lower(users.email) = lower(held.email) and erased_at is null
-    union
-    select users.id from unnest($2::text[]) as held (phone)
-    join users on users.phone = held.phone and erased_at is null
-    union
-    select user_id from push_tokens where token_sha256 = any($3::bytea[])
-"""
-_TABLES = ("suppressions", "suppressed_phones")
+_USERS_BY_ADDRESS = " union ".join(
+    f"""
+    select id from unnest(${number}::text[]) as held (address)
+    join users on {is_address(kind, "held.address")} and erased_at is null
+    """  # noqa: S608 - constants of ours
+    for number, kind in enumerate(SINGLE_KINDS, start=2)
+)
+_USERS_OF = f"{_USERS_BY_ADDRESS} union select user_id from push_tokens where token_sha256 = any($1::bytea[])"  # noqa: S608 - the same
 _REMOVE = "delete from {} where {} returning *"
-_REMOVE_ONE = [_REMOVE.format(table, "id = $1") for table in _TABLES]
-_CLEAR = [
-    _REMOVE.format(table, f"{address} and reason = any($2)")
-    for table, address in zip(_TABLES, ("lower(email) = lower($1)", "phone = $1"), strict=True)
-]
+_REMOVE_ONE = [_REMOVE.format(table, "id = $1") for table in SUPPRESSION_TABLES]
 
 
 class SuppressionFilter(msgspec.Struct, frozen=True, kw_only=True):
@@ -123,7 +111,7 @@ class SuppressionStore:
         async with self._database.transaction() as connection:
             ((row, is_new),) = await self.add_all(connection, [new])
             action = "suppression.added" if is_new else "suppression.extended"
-            await record_all(connection, actor, [_deed(action, row)])
+            await record_all(connection, actor, [_audited(action, row)])
         return _suppression(row), is_new
 
     async def import_all(self, new: Sequence[NewSuppression], *, import_id: UUID, actor: str) -> int:
@@ -141,14 +129,16 @@ class SuppressionStore:
         """Add checked entries in a transaction that is about to end; returns whether each row is new."""
         proposed = {new_id(): one for one in new}
         added: list[asyncpg.Record] = []
-        for statement, address_of in _ADDS:
+        for kind, statement in _ADDS.items():
             rows = [
-                (entry_id, one.reason, one.source, now(), one.expires_at, *address)
+                (entry_id, one.reason, one.source, now(), one.expires_at, address)
                 for entry_id, one in proposed.items()
-                if any(address := address_of(one))
+                if (address := getattr(one, kind.name))
             ]
             if rows:
                 columns = [list(column) for column in zip(*rows, strict=True)]
+                if kind is DEVICE:
+                    columns.append([_digest(token) for token in columns[-1]])
                 added += await connection.fetch(statement, *columns)
         await self._forget_owners(connection, added)
         return [(row, row["id"] in proposed) for row in added]
@@ -181,9 +171,10 @@ class SuppressionStore:
         """Delete an entry. Deleting it twice is not an error."""
         await self._take_off(actor, _REMOVE_ONE, suppression_id, why=why)
 
-    async def clear_presumed_dead(self, address: str, *, actor: str) -> None:
+    async def clear_presumed_dead(self, kind: AddressKind, address: str, *, actor: str) -> None:
         """Delete the entries that an arrived message disproves: hard bounces and invalid addresses."""
-        await self._take_off(actor, _CLEAR, address, list(PRESUMED_DEAD))
+        statement = _REMOVE.format(kind.suppression_table, f"{is_address(kind, '$1')} and reason = any($2)")
+        await self._take_off(actor, [statement], address, list(PRESUMED_DEAD))
 
     async def _take_off(
         self, actor: str, statements: Sequence[str], *values: object, why: str | None = None
@@ -191,12 +182,12 @@ class SuppressionStore:
         async with self._database.transaction() as connection:
             gone = [row for one in statements for row in await connection.fetch(one, *values)]
             if gone:
-                deeds = [_deed("suppression.removed", row, why) for row in gone]
-                await record_all(connection, actor, deeds)
+                actions = [_audited("suppression.removed", row, why) for row in gone]
+                await record_all(connection, actor, actions)
                 await self._forget_owners(connection, gone)
 
     async def _forget_owners(self, connection: Connection, entries: Sequence[asyncpg.Record]) -> None:
-        held = [[row.get(name) for row in entries] for name in ("email", "phone", "token_sha256")]
+        held = [[row.get(name) for row in entries] for name in ("token_sha256", *SINGLE_FIELDS)]
         await self._forget([row["id"] for row in await connection.fetch(_USERS_OF, *held)])
 
 
@@ -219,13 +210,14 @@ def _digest(token: str) -> bytes:
     return sha256(token.encode()).digest()
 
 
-def _deed(action: str, row: asyncpg.Record, why: str | None = None) -> AuditedAction:
+def _audited(action: str, row: asyncpg.Record, why: str | None = None) -> AuditedAction:
     detail = {
         "reason": row["reason"],
-        "of": next(name for name in ("email", "phone", "token") if row.get(name)),
+        "of": next(kind.name for kind in ADDRESS_KINDS if row.get(kind.name)),
     }
-    said = {} if why is None else {"why": why}
-    return AuditedAction(action=action, subject=str(row["id"]), detail=detail | said)
+    if why is not None:
+        detail["why"] = why
+    return AuditedAction(action=action, subject=str(row["id"]), detail=detail)
 
 
 def _suppression(row: asyncpg.Record) -> Suppression:

@@ -3,8 +3,8 @@
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.kit.ids import now
 from tidings.users.audiences.filters.attributes import Attribute
 from tidings.users.audiences.filters.nodes import Condition, Field, Group, Node, Not, Operator
@@ -49,13 +49,13 @@ class Selection:
 
 def address_column(channel: Channel) -> str | None:
     """The column of `users` that contains the address for a channel; None if the address is not in one."""
-    column = ADDRESS_FIELDS[channel].address
-    return None if column in {None, "tokens"} else f"users.{column}"
+    kind = CHANNELS[channel].single_kind
+    return None if kind is None else f"users.{kind.name}"
 
 
 def has_address(channel: Channel) -> str:
     """The SQL condition that a user has an address or a device for a channel."""
-    if ADDRESS_FIELDS[channel].address is None:
+    if CHANNELS[channel].address is None:
         return "true"
     column = address_column(channel)
     return _DEVICE if column is None else f"{column} is not null"

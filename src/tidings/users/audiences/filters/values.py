@@ -12,8 +12,8 @@ import msgspec
 from babel.core import get_global
 
 from tidings.contracts.base import is_slug
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.users import ADDRESS_FIELDS
 from tidings.kit.language_tags import same_tags
 from tidings.kit.wall_clock import zone_named
 from tidings.users.audiences.filters.nodes import Field, Operator
@@ -129,8 +129,8 @@ def _text(value: object) -> str:
 
 
 def _channel(name: str) -> Channel:
-    if name not in ADDRESS_FIELDS:
-        raise ValueError(f"{name[:50]!r} is not a channel. Write one of {', '.join(ADDRESS_FIELDS)}")
+    if name not in CHANNELS:
+        raise ValueError(f"{name[:50]!r} is not a channel. Write one of {', '.join(CHANNELS)}")
     return Channel(name)
 
 

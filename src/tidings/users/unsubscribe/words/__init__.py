@@ -8,12 +8,12 @@ from typing import Literal
 import msgspec
 from babel import Locale, negotiate_locale
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Category, CategoryWords
 from tidings.rendering.locales import nearest_locale
 
 DEFAULT = "en"
-_CHANNELS = files("tidings.users.unsubscribe").joinpath("channels.toml")
 MAX_ACCEPTED = 20
 """Number of languages that are read from `Accept-Language`; browsers send fewer than ten."""
 
@@ -148,13 +148,12 @@ def _weight(parameter: str) -> float:
 @cache
 def _languages() -> Mapping[str, Language]:
     found = [entry for entry in files(__name__).iterdir() if entry.name.endswith(".toml")]
-    names = msgspec.toml.decode(_CHANNELS.read_bytes(), type=dict[Channel, dict[str, str]])
     return {
         tag: Language(
             tag=tag,
             direction="rtl" if Locale.parse(tag).text_direction == "rtl" else "ltr",
             words=msgspec.toml.decode(entry.read_bytes(), type=Words),
-            channels={channel: names[channel][tag] for channel in Channel},
+            channels={channel: one.names_for_recipients[tag] for channel, one in CHANNELS.items()},
         )
         for entry in found
         for tag in [entry.name.removesuffix(".toml")]

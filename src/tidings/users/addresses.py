@@ -1,0 +1,71 @@
+"""Parts of SQL statements that cover every kind of address.
+
+Each single kind has a column in `users`, and each kind has one in its table of the suppression list.
+"""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS, SINGLE_KINDS
+from tidings.contracts.definitions import AddressKind
+from tidings.contracts.users import NewUser
+
+FIELDS: Final = NewUser.__struct_fields__
+"""The columns of `users` that callers set."""
+TEXT_FIELDS: Final = tuple(name for name in FIELDS if name != "attributes")
+FIELD_COLUMNS: Final = ", ".join(FIELDS)
+SUPPRESSION_TABLES: Final = tuple(dict.fromkeys(kind.suppression_table for kind in ADDRESS_KINDS))
+
+
+def address_columns(row: str) -> str:
+    """The addresses in a row, separated by commas."""
+    return ", ".join(f"{row}.{name}" for name in SINGLE_FIELDS)
+
+
+def compared(kind: AddressKind, address: str) -> str:
+    """An address in the form in which it is compared, and which the indexes contain."""
+    return f"lower({address})" if kind.ignores_case else address
+
+
+def is_address(kind: AddressKind, address: str) -> str:
+    """The condition that the row which is being read has this address."""
+    return f"{compared(kind, kind.name)} = {compared(kind, address)}"
+
+
+def is_meant(kind: AddressKind, given: str) -> str:
+    """The condition that the address in the row `given` can mean the user who is being read.
+
+    A user only gets an external id, or an address of an earlier kind, from a request if they have none.
+    """
+    earlier = ("external_id", *SINGLE_FIELDS[: SINGLE_KINDS.index(kind)])
+    free = " and ".join(f"({given}.{name} is null or {name} is null)" for name in earlier)
+    return f"{is_address(kind, f'{given}.{kind.name}')} and erased_at is null and {free}"
+
+
+def given_rows(types: Mapping[str, str]) -> str:
+    """The rows `given` with columns of these types. Each column is a parameter with an array, from `$1`."""
+    arrays = ", ".join(f"${number}::{one}[]" for number, one in enumerate(types.values(), start=1))
+    return f"unnest({arrays}) with ordinality as given ({', '.join(types)}, place)"
+
+
+NAMING_TYPES: Final = dict.fromkeys(("external_id", *SINGLE_FIELDS), "text")
+"""The columns that identify a user in a request, with their types."""
+USER_TYPES: Final = {"id": "uuid", **dict.fromkeys(FIELDS, "text"), "attributes": "jsonb"}
+
+
+def naming_columns(people: Sequence[NewUser]) -> list[list[object]]:
+    """The parameters for the columns in `NAMING_TYPES`."""
+    return [[getattr(one, name) for one in people] for name in NAMING_TYPES]
+
+
+def _entries(table: str) -> str:
+    own = [kind.name for kind in ADDRESS_KINDS if kind.suppression_table == table]
+    names = ", ".join(
+        kind.name if kind.name in own else f"null::text as {kind.name}" for kind in ADDRESS_KINDS
+    )
+    digest = "token_sha256" if "token" in own else "null::bytea as token_sha256"
+    return f"select id, {names}, {digest}, reason, source, created_at, expires_at from {table}"  # noqa: S608 - constants of ours
+
+
+SUPPRESSIONS: Final = f"({' union all '.join(map(_entries, SUPPRESSION_TABLES))}) as entries"
+"""The whole suppression list, for a `from` clause."""
