@@ -14,7 +14,7 @@ import pytest
 from litestar import Litestar
 
 from delivery.situations import add_templates
-from support.servers import PATIENCE, SERVICE_SECRET, client_of, provision
+from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.world import World, fresh_address, open_world
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent, StatusReport
@@ -28,7 +28,18 @@ from tidings.kit.ids import now
 API_KEY = "tdg_live_" + "k" * 32
 TEST_API_KEY = "tdg_test_" + "k" * 32
 
-OpenGateway = Callable[..., AbstractAsyncContextManager[httpx.AsyncClient]]
+
+class Gateway(httpx.AsyncClient):
+    """A client of a gateway in this process, which can also run the jobs of `tidings.gateway.jobs`."""
+
+    def __init__(self, app: Litestar, key: str = API_KEY) -> None:
+        headers = {"Authorization": f"Bearer {key}"}
+        super().__init__(transport=httpx.ASGITransport(app), base_url="http://service.test", headers=headers)
+        self.drain = app.state.jobs.drain
+        self.run = app.state.jobs.run
+
+
+OpenGateway = Callable[..., AbstractAsyncContextManager[Gateway]]
 NewBody = Callable[..., dict[str, Any]]
 
 
@@ -36,7 +47,7 @@ NewBody = Callable[..., dict[str, Any]]
 class Workers:
     """Sends notifications as callers do, and reports events as workers do."""
 
-    gateway: httpx.AsyncClient
+    gateway: Gateway
     broker: Broker
     new_body: NewBody
 
@@ -100,13 +111,16 @@ async def settings(world: World) -> GatewaySettings:
 
 @pytest.fixture(scope="session")
 def open_gateway(settings: GatewaySettings) -> OpenGateway:
-    """Opens another gateway, optionally with other settings; yields a client with the API key."""
+    """Opens another gateway, optionally with other settings; yields a client with the API key.
+
+    With `background=False`, it is cheaper: it consumes no queues, and only works on `drain` and `run`.
+    """
 
     @asynccontextmanager
-    async def open_it(**changed: object) -> AsyncIterator[httpx.AsyncClient]:
+    async def open_it(*, background: bool = True, **changed: object) -> AsyncIterator[Gateway]:
         async with (
-            open_app(msgspec.structs.replace(settings, **changed)) as app,
-            client_of(app, API_KEY) as client,
+            open_app(msgspec.structs.replace(settings, **changed), background=background) as app,
+            Gateway(app) as client,
         ):
             yield client
 
@@ -121,23 +135,23 @@ async def shared_app(settings: GatewaySettings) -> AsyncIterator[Litestar]:
 
 
 @pytest.fixture(scope="session")
-async def gateway(shared_app: Litestar) -> AsyncIterator[httpx.AsyncClient]:
+async def gateway(shared_app: Litestar) -> AsyncIterator[Gateway]:
     """A client of the shared gateway with an API key."""
-    async with client_of(shared_app, API_KEY) as client:
+    async with Gateway(shared_app) as client:
         yield client
 
 
 @pytest.fixture(scope="module")
-async def second_gateway(open_gateway: OpenGateway) -> AsyncIterator[httpx.AsyncClient]:
+async def second_gateway(open_gateway: OpenGateway) -> AsyncIterator[Gateway]:
     """Another gateway on the same database, which also accepts, tracks and sweeps."""
     async with open_gateway() as gateway:
         yield gateway
 
 
 @pytest.fixture(scope="session")
-async def trying(shared_app: Litestar) -> AsyncIterator[httpx.AsyncClient]:
+async def trying(shared_app: Litestar) -> AsyncIterator[Gateway]:
     """A client of the shared gateway with a test key."""
-    async with client_of(shared_app, TEST_API_KEY) as client:
+    async with Gateway(shared_app, TEST_API_KEY) as client:
         yield client
 
 
@@ -175,7 +189,7 @@ async def admin(world: World) -> AsyncIterator[asyncpg.Connection]:
 
 
 @pytest.fixture
-async def workers(gateway: httpx.AsyncClient, world: World, new_body: NewBody) -> AsyncIterator[Workers]:
+async def workers(gateway: Gateway, world: World, new_body: NewBody) -> AsyncIterator[Workers]:
     """The shared gateway and its status queue."""
     async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
         yield Workers(gateway, broker, new_body)

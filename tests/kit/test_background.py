@@ -1,28 +1,8 @@
-"""Repeated background work."""
+"""Tasks that run for as long as a block."""
 
 import asyncio
 
-import pytest
-from structlog.testing import capture_logs
-
-from tidings.kit.background import background, repeat
-from tidings.kit.errors import Unavailable
-
-
-async def test_background_work_continues_after_errors() -> None:
-    """A database outage and a bug are both logged, and the work continues."""
-    away = Unavailable("The database does not answer", code="database_unavailable")
-    outcomes: list[BaseException | None] = [None, away, KeyError("x"), None, asyncio.CancelledError()]
-
-    async def work() -> None:
-        if outcome := outcomes.pop(0):
-            raise outcome
-
-    with capture_logs() as logs, pytest.raises(asyncio.CancelledError):
-        await repeat(work, seconds=0, failed="cleaning_failed")
-    levels = [one["log_level"] for one in logs if one["event"] == "cleaning_failed"]
-    assert levels == ["warning", "error"]
-    assert not outcomes
+from tidings.kit.background import background
 
 
 async def test_background_work_ends_after_a_lost_cancellation() -> None:

@@ -1,40 +1,35 @@
 """Puts the inbox service together."""
 
-from collections.abc import AsyncIterator, Coroutine, Iterator
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from functools import partial
-from typing import Any
 
 from litestar import Litestar
 
+from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
 from tidings.delivery.providers_file import in_order
+from tidings.delivery.reporter import Reporter
 from tidings.delivery.worker import channel_app, consuming, open_runtime
 from tidings.inbox.arrivals.channel import InboxChannel
 from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
 from tidings.inbox.arrivals.store import ArrivalStore
-from tidings.inbox.engagement.store import ReportStore
+from tidings.inbox.engagement.store import NEXT_REPORT, ReportStore
 from tidings.inbox.engagement.worker import ReportsDue, publish_reports
 from tidings.inbox.items.store import ItemStore
-from tidings.inbox.retention.store import RemovalStore
-from tidings.inbox.retention.worker import (
-    ERASURE_SECONDS,
-    EXPIRY_SECONDS,
-    OLD_SECONDS,
-    Trimmer,
-    delete_old,
-    follow_erasures,
-    hide_expired,
-)
+from tidings.inbox.people import NEWS
+from tidings.inbox.retention.store import NEXT_EXPIRY, NEXT_STRAGGLERS, RemovalStore
+from tidings.inbox.retention.worker import Trimmer, delete_old, follow_erasures
 from tidings.inbox.routes import API
 from tidings.inbox.settings import InboxSettings
-from tidings.inbox.streams.changes import open_changes
-from tidings.kit.audit.retention import keeping_audit_log
+from tidings.inbox.streams.changes import InboxChanges
+from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
-from tidings.kit.background import background, repeat
-from tidings.kit.database import open_database
+from tidings.kit.database import Database, open_database
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
+from tidings.kit.jobs import Job, Jobs, Look
+from tidings.kit.listener import listening
 from tidings.rendering.bounded import open_renderer
 
 
@@ -50,11 +45,10 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
             patience=settings.database_seconds,
             migrating=settings.migrate,
         ) as database,
-        keeping_audit_log(database, settings.audit_retention_days),
         open_renderer() as renderer,
-        open_changes(settings.database_direct_url or settings.database_url) as changes,
     ):
-        trimmer = Trimmer(removals := RemovalStore(database), most=settings.max_messages)
+        trimmer = Trimmer(RemovalStore(database), most=settings.max_messages)
+        changes, due = InboxChanges(), ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
         async with (
             open_runtime(
@@ -63,15 +57,21 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
                 in_order({provider.name: InboxConfig()}),
                 lambda _: InboxChannel(renderer, provider),
             ) as runtime,
-            background(
-                publish_reports(ReportStore(database), runtime.collaborators.reporter, due := ReportsDue()),
-                trimmer.run(),
-                *_cleaning(removals, runtime.collaborators.users, settings),
-            ),
+            (
+                jobs := _jobs(
+                    settings,
+                    database,
+                    runtime.collaborators.users,
+                    runtime.collaborators.reporter,
+                    trimmer=trimmer,
+                    changes=changes,
+                    due=due,
+                )
+            ).running(),
             runtime.providers.telling(),
             consuming(runtime, settings),
         ):
-            yield channel_app(
+            app = channel_app(
                 runtime,
                 settings,
                 API,
@@ -85,18 +85,35 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
                 checks={"postgresql": database.ping},
                 on_stop=[changes.end_streams],
             )
+            app.state.jobs = jobs
+            yield app
 
 
-def _cleaning(
-    store: RemovalStore, users: UsersClient, settings: InboxSettings
-) -> Iterator[Coroutine[Any, Any, None]]:
-    yield repeat(partial(hide_expired, store), seconds=EXPIRY_SECONDS, failed="expired_messages_stay")
-    yield repeat(
-        partial(delete_old, store, days=settings.retention_days),
-        seconds=OLD_SECONDS,
-        failed="old_messages_stay",
-    )
-    yield repeat(partial(follow_erasures, store, users), seconds=ERASURE_SECONDS, failed="erasures_wait")
+def _jobs(
+    settings: InboxSettings,
+    database: Database,
+    users: UsersClient,
+    reporter: Reporter,
+    *,
+    trimmer: Trimmer,
+    changes: InboxChanges,
+    due: ReportsDue,
+) -> Jobs:
+    store, url = RemovalStore(database), settings.database_direct_url or settings.database_url
+    reports = partial(publish_reports, ReportStore(database), reporter)
+    old = partial(delete_old, store, days=settings.retention_days)
+    erasures = partial(follow_erasures, store, users)
+    jobs = [
+        listening(url, NEWS, changes.hear, name="tidings-inbox-changes"),
+        Job("reports", reports, due=NEXT_REPORT, wakeup=due, retry=2, waits="reports_wait"),
+        Job("trim", trimmer.trim, wakeup=trimmer.wakeup, waits="inboxes_not_trimmed"),
+        Job("expired_messages", store.hide_expired, due=NEXT_EXPIRY, pause=1, waits="expired_messages_stay"),
+        Job("old_messages", old, every=600, waits="old_messages_stay"),
+        Job("erasures", erasures, every=5, waits="erasures_wait", outages=(RemoteProblem,)),
+        Job("stragglers", store.erase_stragglers, due=NEXT_STRAGGLERS, waits="erasures_wait"),
+        audit_retention(database, settings.audit_retention_days),
+    ]
+    return Jobs("inbox", jobs, Look(database, seconds=2))
 
 
 SERVICE = Service("inbox", InboxSettings, serving(open_inbox))

@@ -6,9 +6,9 @@ from contextlib import suppress
 from typing import Final
 
 import asyncpg
-import structlog
 
 from tidings.kit.database_urls import connect
+from tidings.kit.jobs import Job, Wakeup
 
 RECONNECT_SECONDS: Final = 1.0
 CHECK_SECONDS: Final = 15.0
@@ -23,30 +23,31 @@ _LOST: Final = (
     asyncpg.InternalClientError,  # a connection that ends in the middle of a response
 )
 
-log = structlog.get_logger(__name__)
 
-
-async def listen(
+def listening(
     url: str,
     channel: str,
     hear: Callable[[str | None], None],
     *,
     name: str,
+    wakeup: Wakeup | None = None,
     check_seconds: float = CHECK_SECONDS,
-) -> None:
-    """Call `hear` with the payload of each notification, and with None whenever some may have been missed.
+) -> Job:
+    """A job that calls `hear` with each notification's payload, and with None if some may have been missed.
 
-    Runs until cancelled. `name` identifies the connection in PostgreSQL.
+    `name` identifies the connection in PostgreSQL. With a `wakeup`, it only connects once it is woken.
     """
-    while True:
-        try:
-            await _listen_once(url, channel, hear, name, check_seconds)
-        except _LOST as error:
-            log.warning("events_not_heard", error=repr(error))
-        await asyncio.sleep(RECONNECT_SECONDS)
+    if wakeup is None:
+        (wakeup := Wakeup()).wake()
+
+    async def listen() -> None:
+        await _listen(url, channel, hear, name, check_seconds)
+        wakeup.wake_in(RECONNECT_SECONDS)
+
+    return Job("listen", listen, wakeup=wakeup, endless=True, waits="events_not_heard", outages=_LOST)
 
 
-async def _listen_once(
+async def _listen(
     url: str, channel: str, hear: Callable[[str | None], None], name: str, check_seconds: float
 ) -> None:
     lost = asyncio.Event()

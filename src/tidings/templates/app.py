@@ -7,7 +7,7 @@ from functools import partial
 from litestar import Litestar
 
 from tidings.client.internal.credentials import open_credential_checks
-from tidings.kit.audit.retention import keeping_audit_log
+from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.cache import Cache, open_redis
@@ -17,6 +17,7 @@ from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import build_app, production_checks
+from tidings.kit.jobs import Jobs
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases
@@ -41,7 +42,7 @@ async def open_app(settings: TemplatesSettings) -> AsyncIterator[Litestar]:
         open_storage("templates", settings) as database,
         open_redis(settings.cache_url) as redis,
         open_processes() as processes,
-        keeping_audit_log(database, settings.audit_retention_days),
+        Jobs("templates", [audit_retention(database, settings.audit_retention_days)]).running(),
     ):
         store, partial_store = TemplateStore(database), PartialStore(database)
         cache = Cache(redis, f"templates:{await store.installation()}:")

@@ -7,10 +7,9 @@ from functools import partial
 from litestar import Litestar
 
 from tidings.client.internal.credentials import open_credential_checks
-from tidings.kit.audit.retention import keeping_audit_log
+from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import Authenticator, ServiceTokens
-from tidings.kit.background import background, repeat
 from tidings.kit.cache import Cache, open_redis
 from tidings.kit.database import Database, open_storage
 from tidings.kit.diagnosis.configuration import look_at_settings
@@ -18,6 +17,7 @@ from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.http.service import build_app, production_checks
+from tidings.kit.jobs import Job, Jobs
 from tidings.users.audiences.emptying import empty_deleted_lists
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.slices import AudienceSlices
@@ -37,32 +37,26 @@ from tidings.users.people.time_zone_changes import MoveStore
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.store import RecipientStore
-from tidings.users.replies.store import CLEANING_SECONDS, ReplyStore
+from tidings.users.replies.store import ReplyStore
 from tidings.users.routes import API
 from tidings.users.senders.store import SenderStore
 from tidings.users.settings import UsersSettings
 from tidings.users.suppressions.store import SuppressionStore
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 
-SPREAD_SECONDS = 60.0
-"""How often to look for opt-outs that processes of the first release have stored."""
-
 
 @asynccontextmanager
-async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
+async def open_app(settings: UsersSettings, *, background: bool = True) -> AsyncIterator[Litestar]:
+    """The application. Without `background`, `app.state.jobs` only run on request."""
     tokens = ServiceTokens("users", *settings.service_secrets)
     async with (
         open_credential_checks(settings.gateway_url, partial(tokens.sign, "gateway")) as checks,
         open_storage("users", settings) as database,
         open_redis(settings.cache_url) as redis,
-        keeping_audit_log(database, settings.audit_retention_days),
         open_workbooks() as workbooks,
     ):
         contact_cache = ContactCache(redis)
         opt_outs = OptOuts(settings.service_secrets, contact_cache.forget)
-        spreading = repeat(
-            partial(opt_outs.spread_some, database), seconds=SPREAD_SECONDS, failed="opt_outs_not_spread"
-        )
         reply_store = ReplyStore(database, settings.retention_days)
         concerns = production_checks(settings)
         examination = Examination(
@@ -77,13 +71,9 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
                 ),
             ],
         )
-        async with background(
-            delete_old_removals(database, settings.retention_days),
-            empty_deleted_lists(database),
-            spreading,
-            repeat(reply_store.delete_old, seconds=CLEANING_SECONDS, failed="old_replies_wait"),
-        ):
-            yield build_app(
+        jobs = _jobs(settings, database, opt_outs, reply_store)
+        async with jobs.running(loops=background):
+            app = build_app(
                 API,
                 authenticator=Authenticator(tokens, checks.key, checks.access_token),
                 checks={"postgresql": database.ping},
@@ -95,6 +85,25 @@ async def open_app(settings: UsersSettings) -> AsyncIterator[Litestar]:
                     examination,
                 ],
             )
+            app.state.jobs = jobs
+            yield app
+
+
+def _jobs(settings: UsersSettings, database: Database, opt_outs: OptOuts, reply_store: ReplyStore) -> Jobs:
+    old_removals = partial(delete_old_removals, database, settings.retention_days)
+    jobs = [
+        Job(
+            "deleted_audiences",
+            partial(empty_deleted_lists, database),
+            every=60,
+            waits="deleted_audiences_wait",
+        ),
+        Job("opt_outs", partial(opt_outs.spread_some, database), every=60, waits="opt_outs_not_spread"),
+        Job("removed_devices", old_removals, every=3600, waits="removed_devices_wait"),
+        Job("old_replies", reply_store.delete_old, every=3600, waits="old_replies_wait"),
+        audit_retention(database, settings.audit_retention_days),
+    ]
+    return Jobs("users", jobs)
 
 
 def _collaborators(

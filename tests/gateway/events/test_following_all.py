@@ -18,10 +18,12 @@ from support.servers import PATIENCE, open_schema
 from support.serving import service_process, serving
 from tidings.contracts.codes import Status
 from tidings.gateway.app import open_app
-from tidings.gateway.events.feed import BUFFER, open_feed
+from tidings.gateway.events.feed import BUFFER, Feed
 from tidings.gateway.events.store import StepStore
 from tidings.gateway.events.streams import follow_all
+from tidings.gateway.jobs import event_streams
 from tidings.gateway.settings import GatewaySettings
+from tidings.kit.jobs import Jobs
 
 FEED = "/v1/events"
 
@@ -146,7 +148,10 @@ async def test_slow_reader(settings: GatewaySettings, workers: Workers, person: 
     count = BUFFER + 200
     async with (
         open_schema(settings.database_url, "gateway") as database,
-        open_feed(store := StepStore(database), settings.database_url, most=1) as feed,
+        Jobs(
+            "gateway",
+            event_streams(feed := Feed(store := StepStore(database), most=1), settings.database_url),
+        ).running(),
     ):
         with feed.subscribed(lambda found: found.user_id == person and found.attempt == count) as end:
             stream = follow_all(store, feed, lambda found: found.user_id == person, None)

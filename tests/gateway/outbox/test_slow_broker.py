@@ -9,18 +9,18 @@ import asyncpg
 from gateway.conftest import NewBody, OpenGateway
 from gateway.queues import taking
 from support.polling import eventually
-from support.ports import free_port
 from support.servers import open_schema
 from support.world import World
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
+from tidings.gateway.jobs import dispatching
 from tidings.gateway.outbox.dispatch_store import Dispatch, DispatchStore
-from tidings.gateway.outbox.dispatcher import open_dispatcher
+from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.marks import MANY, QueuedMarks
 from tidings.gateway.settings import GatewaySettings
-from tidings.kit.background import background
 from tidings.kit.broker import open_broker
 from tidings.kit.ids import new_id, now
+from tidings.kit.jobs import Jobs
 
 QUEUE = work_queue(Channel.PUSH, Priority.BULK)
 
@@ -37,10 +37,11 @@ async def test_old_backlog_is_left_to_sweepers(settings: GatewaySettings, world:
         open_schema(settings.database_url, "gateway", pool_size=2) as database,
         open_broker(world.broker_url, topology()) as broker,
         taking(world.broker_url, QUEUE) as taken,
-        open_dispatcher(DispatchStore(database), broker, bundled=False) as dispatcher,
     ):
+        dispatcher = Dispatcher(DispatchStore(database), broker, bundled=False)
         dispatcher.hand_over(published(old, seconds=1))
         dispatcher.hand_over(published(new, seconds=60))
+        await Jobs("gateway", dispatching(dispatcher)).run(f"publish.{QUEUE}")
         await eventually(lambda: str(new) in taken.ids)
         assert str(old) not in taken.ids
 
@@ -49,7 +50,7 @@ async def test_late_confirms_are_marked_first(
     open_gateway: OpenGateway, new_body: NewBody, admin: asyncpg.Connection, settings: GatewaySettings
 ) -> None:
     """Under load, notifications are marked as queued before a sweeper would publish them again."""
-    async with open_gateway(broker_url=f"amqp://127.0.0.1:{free_port()}/") as gateway:
+    async with open_gateway(background=False) as gateway:
         answers = await asyncio.gather(
             *(gateway.post("/v1/notifications", json=new_body()) for _ in range(MANY + 2))
         )
@@ -68,8 +69,9 @@ async def test_late_confirms_are_marked_first(
         marks = QueuedMarks(DispatchStore(database))
         marks.add([published(one, seconds=60) for one in others], at=now())
         marks.add([published(late, seconds=1)], at=now())
-        async with background(marks.write()):
-            await eventually(lambda: are_marked([late]))
+        await marks.write_due()
+        assert await are_marked([late])
+        await marks.write_all()
     assert await are_marked(others)
     rows = await admin.fetch(
         "select id, xmin::text::bigint as transaction from notifications where id = any($1::uuid[])",

@@ -86,9 +86,6 @@ class DeliveryStore:
         Other gateways skip them until the lease ends.
         """
         policy, moment = self._policy, now()
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            if not await connection.fetchval(_ANY_DUE, moment):
-                return []
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             # Two gateways that lease at the same time would each fill the window.
             if not await connection.fetchval(_ALONE):
@@ -218,12 +215,13 @@ def _parcel(order: Order, row: asyncpg.Record) -> CallbackRequest:
 
 
 _ALONE = "select pg_try_advisory_xact_lock(hashtext(current_schema() || '.callbacks'))"
-_ANY_DUE = """
-select exists (
-    select from callback_endpoints e join callback_deliveries d on d.endpoint_id = e.id
-    where e.status = 'active' and (e.rest_until is null or e.rest_until <= $1)
-        and d.status = 'pending' and d.due_at <= $1
-)
+NEXT_CALLBACK = """
+select min(greatest(e.rest_until, d.due_at)) from callback_endpoints e
+cross join lateral (
+    select due_at from callback_deliveries
+    where endpoint_id = e.id and status = 'pending' and due_at is not null order by due_at limit 1
+) d
+where e.status = 'active'
 """
 _LEASE = """
 with chosen as materialized (

@@ -1,6 +1,5 @@
 """Publishes due callbacks to the broker, as many as each endpoint may have at the same time."""
 
-import asyncio
 from datetime import timedelta
 from typing import Final
 
@@ -11,11 +10,9 @@ from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.queues import CALLBACKS_QUEUE
 from tidings.gateway.callbacks.delivery_store import DeliveryStore, Order
 from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
-from tidings.kit.errors import Unavailable
+from tidings.kit.jobs import Wakeup
 
 BURST: Final = 500
-TICK_SECONDS: Final = 1.0
-CLEANING_SECONDS: Final = 60.0
 TRY_AGAIN: Final = timedelta(seconds=2)
 
 log = structlog.get_logger(__name__)
@@ -27,42 +24,17 @@ class CallbackDispatcher:
     def __init__(self, store: DeliveryStore, broker: Broker) -> None:
         self._store = store
         self._broker = broker
-        self._woken = asyncio.Event()
+        self.wakeup = Wakeup()
 
     def wake(self) -> None:
-        """Look for due events immediately instead of at the next tick."""
-        self._woken.set()
+        """Look for due events immediately."""
+        self.wakeup.wake()
 
-    async def run(self) -> None:
-        """Publish due events until cancelled: when woken, and once a second."""
-        while True:
-            await self._next_turn()
-            try:
-                while await self._publish_due():
-                    pass
-            except Unavailable as error:
-                log.warning("callbacks_not_dispatched", error=error.detail)
-                await asyncio.sleep(TICK_SECONDS)
-            except Exception:
-                # Leased events are due again after their lease.
-                log.exception("callbacks_not_dispatched")
-                await asyncio.sleep(TICK_SECONDS)
+    async def drop_old(self) -> bool:
+        """Delete some deliveries that are older than they are kept; returns whether there may be more."""
+        return await self._store.drop_old(limit=BURST) == BURST
 
-    async def drop_old(self) -> None:
-        """Delete deliveries that are older than they are kept."""
-        while await self._store.drop_old(limit=BURST) == BURST:
-            pass
-
-    async def _next_turn(self) -> None:
-        try:
-            async with asyncio.timeout(TICK_SECONDS):
-                await self._woken.wait()
-        except TimeoutError:
-            return
-        finally:
-            self._woken.clear()
-
-    async def _publish_due(self) -> bool:
+    async def publish_due(self) -> bool:
         """Publish one burst; returns whether there may be more."""
         orders = await self._store.lease(limit=BURST)
         if not orders:

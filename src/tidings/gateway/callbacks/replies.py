@@ -1,21 +1,16 @@
 """Polls the user service for replies from phones: announces new ones, and redacts deleted ones."""
 
 from collections.abc import Sequence
-from contextlib import AbstractAsyncContextManager
-from typing import Final
 from uuid import UUID
 
 import msgspec
 from msgspec import structs
 
-from tidings.client.http import RemoteUnavailable, ServiceHttp
+from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.replies import KeptReplies
 from tidings.contracts.callbacks import ReplyCallback
 from tidings.gateway.callbacks.outbox import CallbackOutbox
-from tidings.kit.background import background, repeat
 from tidings.kit.database import Connection, Database
-
-REPLY_SECONDS: Final = 2.0
 
 _STORED = (
     "select id, body from callback_deliveries where type = 'reply.received' and event_id = any($1::uuid[])"
@@ -48,14 +43,6 @@ class ReplyFollower:
                 await self._replies.note_applied(changes)
         except RemoteUnavailable:
             return
-
-
-def following_replies(
-    database: Database, outbox: CallbackOutbox, users: ServiceHttp
-) -> AbstractAsyncContextManager[object]:
-    """Follow the replies for as long as the block runs."""
-    follower = ReplyFollower(database, outbox, KeptReplies(users))
-    return background(repeat(follower.catch_up, seconds=REPLY_SECONDS, failed="replies_wait"))
 
 
 async def _redact(connection: Connection, ids: Sequence[UUID]) -> None:

@@ -2,15 +2,12 @@
 
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import Final
 
 import structlog
 
 from tidings.contracts.callbacks import EventType
 from tidings.gateway.callbacks.store import EndpointStore, Subscription
 from tidings.kit.errors import Unavailable
-
-REFRESH_SECONDS: Final = 2.0
 
 log = structlog.get_logger(__name__)
 

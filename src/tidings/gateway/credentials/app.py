@@ -1,7 +1,6 @@
 """Puts the checks and the management of credentials together."""
 
-from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -29,7 +28,6 @@ from tidings.gateway.credentials.verification import (
     KeyOrSessionChecks,
     LivingTokens,
     refuse_first_keys_in_use,
-    storing_uses,
 )
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.access_tokens import AccessTokens, KeyRing
@@ -42,6 +40,7 @@ from tidings.kit.openid import OpenIdProvider
 class Credentials:
     """The checks of credentials, and the dependencies of the routes that manage them."""
 
+    api_keys: KeyChecks
     check_key: KeyCheck
     check_token: TokenCheck
     recipients: RecipientChecks
@@ -49,11 +48,10 @@ class Credentials:
     provides: list[object]
 
 
-@asynccontextmanager
-async def open_credentials(
+async def build_credentials(
     settings: GatewaySettings, session: aiohttp.ClientSession, database: Database, tokens: ServiceTokens
-) -> AsyncIterator[Credentials]:
-    """Register the first keys from the environment, and regularly store when keys were last used."""
+) -> Credentials:
+    """Register the first keys from the environment, and put the checks together."""
     store = KeyStore(database)
     api_keys = KeyChecks(store)
     for key in (settings.bootstrap_api_key, settings.bootstrap_test_api_key):
@@ -67,24 +65,24 @@ async def open_credentials(
     checks = KeyOrSessionChecks(api_keys, sessions.check)
     access_tokens = AccessTokens(trusted := KeyRing(signing_keys.trusted))
     users = UsersClient(ServiceHttp(session, settings.users_url, partial(tokens.sign, "users")))
-    async with storing_uses(api_keys):
-        yield Credentials(
-            check_key=checks.check,
-            check_token=LivingTokens(access_tokens, api_keys, secrets).check,
-            recipients=RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
-            check_first_keys=partial(refuse_first_keys_in_use, store),
-            provides=[
-                checks,
-                sessions,
-                _id_tokens(settings, session),
-                session_store,
-                people,
-                store,
-                KeyManagement(store, api_keys, users),
-                TokenExchange(signing_keys, secrets, TokenRecipients(users)),
-                signing_keys,
-            ],
-        )
+    return Credentials(
+        api_keys=api_keys,
+        check_key=checks.check,
+        check_token=LivingTokens(access_tokens, api_keys, secrets).check,
+        recipients=RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
+        check_first_keys=partial(refuse_first_keys_in_use, store),
+        provides=[
+            checks,
+            sessions,
+            _id_tokens(settings, session),
+            session_store,
+            people,
+            store,
+            KeyManagement(store, api_keys, users),
+            TokenExchange(signing_keys, secrets, TokenRecipients(users)),
+            signing_keys,
+        ],
+    )
 
 
 def _id_tokens(settings: GatewaySettings, session: aiohttp.ClientSession) -> IdTokens | None:

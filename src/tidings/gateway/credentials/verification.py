@@ -1,7 +1,6 @@
 """Checks API keys and access tokens."""
 
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Sequence
 from datetime import datetime
 from uuid import UUID
 
@@ -19,13 +18,11 @@ from tidings.gateway.credentials.secrets import (
 from tidings.gateway.credentials.store import Holder, KeyStore
 from tidings.kit.access_tokens import AccessTokens, Claims, principal_of
 from tidings.kit.auth import KeyCheck, Principal
-from tidings.kit.background import background, repeat
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unauthenticated, Unavailable
 from tidings.kit.ids import new_id, now
 
 REMEMBERED_SECONDS = 10
-USES_SECONDS = 60.0
 
 log = structlog.get_logger(__name__)
 
@@ -151,17 +148,6 @@ async def refuse_first_keys_in_use(store: KeyStore) -> None:
             "the first API key, which may do everything, is still in use. Give each caller a key of its own, "
             "with a role, and revoke this one"
         )
-
-
-@asynccontextmanager
-async def storing_uses(api_keys: KeyChecks) -> AsyncIterator[None]:
-    """Store once a minute, and at the end, when keys were last used."""
-    storing = repeat(api_keys.store_uses, seconds=USES_SECONDS, failed="key_uses_not_stored")
-    try:
-        async with background(storing):
-            yield
-    finally:
-        await api_keys.store_uses()
 
 
 class LivingTokens:

@@ -5,9 +5,8 @@ dying, there is no such report. The notification is then marked as failed here, 
 recorded state.
 """
 
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
-from datetime import UTC, datetime
+from collections.abc import Sequence
+from datetime import UTC, datetime, timedelta
 from hashlib import sha256
 from itertools import product
 
@@ -18,18 +17,21 @@ from prometheus_client import Counter
 from tidings.contracts.channels import ADDRESS_KINDS
 from tidings.contracts.codes import Reason
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.queues import FAILED_QUEUE, WORK_QUEUES
+from tidings.contracts.queues import WORK_QUEUES
 from tidings.contracts.secrets import without_secrets
 from tidings.gateway.dead_letters.store import DeadLetterStore, FailedMessage, cause_of
 from tidings.gateway.retention.secrets import kept_until
 from tidings.kit.batching import Batcher
 from tidings.kit.broker.deadletters import DETAIL, QUEUE, REASON
-from tidings.kit.broker.port import Acknowledge, Broker, Delay, Delivery, Settlement, consuming
+from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Settlement
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 
 DATABASE_DOWN_SECONDS = 1.0
 CONCURRENCY = 20
+BURST = 500
+REPORTED_WITHIN = timedelta(minutes=10)
+"""Delay after the last attempt, because the report and the dead letter use different queues."""
 BY_THE_BROKER = frozenset({Reason.DELIVERY_LIMIT, Reason.HANDLER_FAILED})
 
 BY_THE_WORKER = frozenset(
@@ -76,21 +78,15 @@ class DeadLetterRecorder:
         log.warning("dead_letter", queue=letter.queue, reason=letter.reason, detail=letter.detail)
         return Acknowledge()
 
+    async def note_providers(self) -> bool:
+        """Add the provider of the last attempt to some dead letters; returns whether there may be more."""
+        return await self._store.note_providers(before=now() - REPORTED_WITHIN, limit=BURST) == BURST
+
     async def _write(self, letters: list[FailedMessage]) -> Sequence[None]:
         await self._store.record(letters)
         for letter in letters:
             DEAD_LETTERS.labels(letter.queue, letter.reason).inc()
         return [None] * len(letters)
-
-
-@asynccontextmanager
-async def recording_dead_letters(
-    store: DeadLetterStore, broker: Broker, *, limit: float
-) -> AsyncIterator[None]:
-    """Record dead letters while the block runs. `limit`: seconds that the last ones may take."""
-    recorder = DeadLetterRecorder(store)
-    async with consuming(broker, FAILED_QUEUE, recorder, concurrency=CONCURRENCY, limit=limit):
-        yield
 
 
 def _letter(delivery: Delivery) -> FailedMessage:

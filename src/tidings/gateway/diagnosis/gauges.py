@@ -1,20 +1,12 @@
 """The doctor's warnings and errors as a metric, so that each finding can raise an alert."""
 
-import asyncio
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
-from typing import Final
-
 from prometheus_client import Gauge
 
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
 from tidings.gateway.diagnosis.collector import Diagnoses
-from tidings.kit.background import background, repeat
 from tidings.kit.diagnosis.findings import Severity
 from tidings.kit.gauges import GaugeReading
-
-PAUSE_SECONDS: Final = 120.0
-"""The least time between two diagnoses for scrapes."""
+from tidings.kit.jobs import Wakeup
 
 FINDINGS = Gauge(
     "tidings_doctor_findings",
@@ -23,26 +15,24 @@ FINDINGS = Gauge(
 )
 
 
-@asynccontextmanager
-async def open_findings_gauge(diagnoses: Diagnoses) -> AsyncIterator[GaugeReading]:
-    """The reading of the metric. A gateway that is not scraped runs no checks.
+class FindingsGauge:
+    """Shows the last diagnosis. A gateway that is not scraped runs no checks.
 
     A diagnosis takes longer than a scrape can wait. So a scrape shows the last one, and asks for the next.
     """
-    scraped = asyncio.Event()
 
-    async def diagnose() -> None:
-        await scraped.wait()
-        await diagnoses.newest()
-        scraped.clear()
+    def __init__(self, diagnoses: Diagnoses) -> None:
+        self._diagnoses = diagnoses
+        self.scraped = Wakeup()
+        self.reading = GaugeReading(self._read, FINDINGS.clear)
 
-    async def read() -> None:
-        scraped.set()
+    async def diagnose(self) -> None:
+        await self._diagnoses.newest()
+
+    async def _read(self) -> None:
+        self.scraped.wake()
         FINDINGS.clear()
-        for one in diagnoses.last.findings if diagnoses.last else ():
+        for one in self._diagnoses.last.findings if self._diagnoses.last else ():
             has_own_alert = one.subject.startswith(PAUSED_SUBJECT)
             if one.severity in {Severity.WARNING, Severity.ERROR} and not has_own_alert:
                 FINDINGS.labels(one.area, one.subject, one.severity).inc()
-
-    async with background(repeat(diagnose, seconds=PAUSE_SECONDS, failed="diagnosis_failed")):
-        yield GaugeReading(read, FINDINGS.clear)

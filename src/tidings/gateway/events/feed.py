@@ -2,19 +2,15 @@
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from enum import StrEnum
 from typing import Final
 
-import asyncpg
-import structlog
-
 from tidings.contracts.events import NotificationStep
 from tidings.gateway.events.store import PlacedStep, Position, StepStore
-from tidings.kit.background import background, repeat
-from tidings.kit.errors import TooManyRequests, Unavailable
-from tidings.kit.listener import listen
+from tidings.kit.errors import TooManyRequests
+from tidings.kit.jobs import Wakeup
 
 CHANNEL: Final = "tidings_events"
 BUFFER: Final = 1_000
@@ -83,11 +79,6 @@ UNHEARD_SECONDS: Final = 5.0
 """How often to look for events without a notification from PostgreSQL."""
 UNCERTAIN_SECONDS: Final = 0.02
 """When to look again for events whose order was uncertain: about as long as a transaction takes."""
-DOWN_SECONDS: Final = 1.0
-CHECK_SECONDS: Final = 3.0
-"""How often to check the readers' credentials."""
-
-log = structlog.get_logger(__name__)
 
 
 class Place:
@@ -107,7 +98,10 @@ class Place:
 
 
 class Feed:
-    """Reads new events once for all streams of this gateway. Without streams, it reads nothing."""
+    """Reads new events once for all streams of this gateway. Without streams, it reads nothing.
+
+    `most` is the maximum number of open streams of one owner in this process.
+    """
 
     def __init__(self, store: StepStore, *, most: int) -> None:
         self._store = store
@@ -115,8 +109,10 @@ class Feed:
         self._streams: set[StreamSubscription] = set()
         self._places: Counter[str] = Counter()
         self._position: Position | None = None
-        self._woken = asyncio.Event()
         self._stopped = False
+        self.wakeup = Wakeup()
+        self.listener = Wakeup()
+        """A gateway only listens to PostgreSQL once it has had a stream."""
 
     def take_place(self, owner: str) -> Place:
         """Count a stream of `owner` until it leaves its place.
@@ -141,6 +137,7 @@ class Feed:
         if self._stopped:
             subscription.finish(StreamEnd.SHUTDOWN)
         self._streams.add(subscription)
+        self.listener.wake()
         try:
             yield subscription
         finally:
@@ -151,11 +148,8 @@ class Feed:
         present = self._position or await self._store.present()
         if self._position is None:
             self._position = present
-            self.wake()
+            self.wakeup.wake()
         return self._position
-
-    def wake(self) -> None:
-        self._woken.set()
 
     def end_streams(self) -> None:
         """End all streams, so that they do not delay the end of the process."""
@@ -168,54 +162,16 @@ class Feed:
         for stream in tuple(self._streams):
             await stream.check()
 
-    async def run(self) -> None:
-        """Send new steps to the streams until cancelled."""
-        patience = UNHEARD_SECONDS
-        while True:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(patience):
-                    await self._woken.wait()
-            self._woken.clear()
-            patience = await self._hand_out_if_possible()
-
-    async def _hand_out_if_possible(self) -> float:
+    async def hand_out(self) -> bool:
+        """Send new steps to the streams; returns whether there may be more."""
         if not self._streams:
             self._position = None  # the next stream starts at the current position
         if self._position is None:
-            return UNHEARD_SECONDS
-        try:
-            behind = await self._hand_out(self._position)
-        except (Unavailable, asyncpg.PostgresError) as error:
-            log.warning("events_not_read", error=repr(error))
-            return DOWN_SECONDS
-        except Exception:
-            # Keep running after any error. The streams continue where they were.
-            log.exception("events_not_read")
-            return DOWN_SECONDS
-        return UNCERTAIN_SECONDS if behind else UNHEARD_SECONDS
-
-    async def _hand_out(self, position: Position) -> bool:
-        read = await self._store.after(position, limit=PAGE)
+            return False
+        read = await self._store.after(self._position, limit=PAGE)
         for placed in read.steps:
             for stream in self._streams:
                 stream.offer(placed)
             self._position = placed.position
-        if len(read.steps) == PAGE:
-            self.wake()
-        return read.behind
-
-
-@asynccontextmanager
-async def open_feed(store: StepStore, url: str, *, most: int) -> AsyncIterator[Feed]:
-    """Open a feed that follows the database at `url` while the block runs.
-
-    `most`: maximum number of open streams of one owner in this process.
-    """
-    feed = Feed(store, most=most)
-    checking = repeat(feed.check_readers, seconds=CHECK_SECONDS, failed="readers_not_checked")
-    listening = listen(url, CHANNEL, lambda _: feed.wake(), name="tidings-gateway-events")
-    async with background(feed.run(), listening, checking):
-        try:
-            yield feed
-        finally:
-            feed.end_streams()
+        self.wakeup.wake_in(UNCERTAIN_SECONDS if read.behind else UNHEARD_SECONDS)
+        return len(read.steps) == PAGE

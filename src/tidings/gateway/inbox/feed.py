@@ -6,29 +6,24 @@ many with one request.
 
 import asyncio
 from collections import defaultdict
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Iterator
-from contextlib import asynccontextmanager, contextmanager, suppress
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
 from typing import Final
 
 import msgspec
-import structlog
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.inboxes import InboxesClient
 from tidings.contracts.inboxes import MOST_OWNERS, InboxOwner
 from tidings.gateway.credentials.recipient_tokens import INBOX
 from tidings.gateway.proxy.forwarding import without_service
-from tidings.kit.background import background, repeat
 from tidings.kit.errors import TooManyRequests
+from tidings.kit.jobs import Wakeup
 
 MOST_STREAMS: Final = 20
 """Open streams of one person at one gateway."""
 DOWN_SECONDS: Final = 1.0
-CHECK_SECONDS: Final = 5.0
-"""How often to check whether the API keys behind the tokens are still valid."""
 
 Permission = Callable[[], Awaitable[bool]]
-log = structlog.get_logger(__name__)
 
 
 class CountStream:
@@ -74,9 +69,10 @@ class CountFeed:
         self._inboxes = inboxes
         self._streams: defaultdict[InboxOwner, set[CountStream]] = defaultdict(set)
         self._due: set[InboxOwner] = set()
-        self._woken = asyncio.Event()
-        self._first = asyncio.Event()
         self._stopped = False
+        self.wakeup = Wakeup()
+        self.follower = Wakeup()
+        """A gateway only contacts the inbox service once it has had a stream."""
 
     def admit(self, owner: InboxOwner) -> None:
         """Check that the person can open another stream.
@@ -102,8 +98,8 @@ class CountFeed:
         if self._stopped:
             stream.finish()
         self._streams[owner].add(stream)
-        self._first.set()
-        self._tell([owner])
+        self.follower.wake()
+        self._mark_due([owner])
         try:
             yield stream
         finally:
@@ -123,58 +119,33 @@ class CountFeed:
             await stream.check()
 
     async def follow(self) -> None:
-        """Receive changes until cancelled. It does not contact the inbox service before the first stream."""
-        await self._first.wait()
-        while self._inboxes is not None:
-            try:
-                async for changed in self._inboxes.changes():
-                    self._tell(list(self._streams) if changed.all else changed.owners)
-            except (RemoteUnavailable, RemoteProblem, msgspec.DecodeError) as error:
-                log.warning("inbox_changes_not_heard", error=str(error))
-            await asyncio.sleep(DOWN_SECONDS)
+        """Receive changes until the connection ends."""
+        if self._inboxes is not None:
+            async for changed in self._inboxes.changes():
+                self._mark_due(list(self._streams) if changed.all else changed.owners)
+            self.follower.wake_in(DOWN_SECONDS)
 
-    async def send(self) -> None:
-        """Send new counts until cancelled."""
-        while True:
-            await self._woken.wait()
-            self._woken.clear()
-            while self._due:
-                await self._send_some()
-
-    def _every_stream(self) -> list[CountStream]:
-        return [stream for streams in self._streams.values() for stream in streams]
-
-    def _tell(self, owners: Iterable[InboxOwner]) -> None:
-        here = [owner for owner in owners if owner in self._streams]
-        if here:
-            self._due.update(here)
-            self._woken.set()
-
-    async def _send_some(self) -> None:
-        if self._inboxes is None:
-            self._due.clear()
-            return
+    async def send_some(self) -> bool:
+        """Send the new counts of some inboxes; returns whether there are more."""
+        if self._inboxes is None or not self._due:
+            return False
         owners = [self._due.pop() for _ in range(min(MOST_OWNERS, len(self._due)))]
         try:
             found = await self._inboxes.counts(owners)
-        except (RemoteUnavailable, RemoteProblem) as error:
-            log.warning("inboxes_not_counted", error=str(error))
-            self._due.update(owner for owner in owners if owner in self._streams)
-            await asyncio.sleep(DOWN_SECONDS)
-            return
+        except Exception:
+            self._mark_due(owners)
+            raise
         for owner, counts in zip(owners, found, strict=True):
             event = b"event: counts\ndata: " + msgspec.json.encode(counts) + b"\n\n"
             for stream in self._streams.get(owner, ()):
                 stream.offer(event)
+        return bool(self._due)
 
+    def _every_stream(self) -> list[CountStream]:
+        return [stream for streams in self._streams.values() for stream in streams]
 
-@asynccontextmanager
-async def open_count_feed(inboxes: InboxesClient | None) -> AsyncIterator[CountFeed]:
-    """Open a feed while the block runs. Without an inbox service, it is not used."""
-    feed = CountFeed(inboxes)
-    checking = repeat(feed.check_readers, seconds=CHECK_SECONDS, failed="readers_not_checked")
-    async with background(feed.follow(), feed.send(), checking):
-        try:
-            yield feed
-        finally:
-            feed.end_streams()
+    def _mark_due(self, owners: Iterable[InboxOwner]) -> None:
+        here = [owner for owner in owners if owner in self._streams]
+        if here:
+            self._due.update(here)
+            self.wakeup.wake()

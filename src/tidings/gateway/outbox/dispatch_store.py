@@ -55,12 +55,6 @@ class DispatchStore:
         async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(_MARK_QUEUED, ids, first, last, at)
 
-    async def due_priorities(self) -> list[Priority]:
-        """The priorities with notifications that are due."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_NEXT_DUE)
-        return [Priority(row["priority"]) for row in rows if row["due_at"] and row["due_at"] <= now()]
-
     async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
         """Committed notifications that should have been published. No other gateway gets them for `lease`.
 
@@ -94,6 +88,16 @@ class DispatchStore:
             return max(business_keys, len(await connection.fetch(_DROP_EXPIRED, now(), limit)))
 
 
+def next_dispatch(priority: Priority) -> str:
+    """The query for the time at which the next notification of a priority is due."""
+    return f"""
+    select dispatch_at from notifications
+    where message ->> 'priority' = '{priority}' and dispatch_at is not null
+        and channel = any('{{{",".join(Channel)}}}'::text[])
+    order by dispatch_at limit 1
+    """  # noqa: S608 - constants of ours
+
+
 def _queue_of(row: asyncpg.Record) -> str:
     return work_queue(Channel(row["channel"]), Priority(row["priority"]))
 
@@ -115,17 +119,6 @@ set dispatch_at = null, queued_at = coalesce(n.queued_at, queued.at),
 from unhurried, locked join unnest($1::uuid[], $4::timestamptz[]) as queued (id, at) using (id)
 where n.id = locked.id and n.id between $2 and $3
 """
-# Without parameters, PostgreSQL plans this once for each connection. Otherwise it would plan it for all
-# partitions four times a second, which takes ten times as long as to run it.
-_NEXT_DUE = f"""
-select priority, (
-    select dispatch_at from notifications
-    where message ->> 'priority' = priority and dispatch_at is not null
-        and channel = any('{{{",".join(Channel)}}}'::text[])
-    order by dispatch_at limit 1
-) as due_at
-from unnest('{{{",".join(Priority)}}}'::text[]) as priorities (priority)
-"""  # noqa: S608 - constants of ours
 _LEASE_DUE = """
 with due as materialized (
     select id from notifications

@@ -7,7 +7,6 @@ because a sweeper would publish the notifications again. If this process dies be
 sweeper does that, and the delivery ledger prevents a second send.
 """
 
-import asyncio
 from collections import OrderedDict
 from collections.abc import Sequence
 from datetime import datetime, timedelta
@@ -19,6 +18,7 @@ import structlog
 from tidings.gateway.outbox.dispatch_store import Dispatch, DispatchStore
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
+from tidings.kit.jobs import Wakeup
 
 WAIT_SECONDS = 0.5
 LONG_WAIT_SECONDS = 5.0
@@ -39,6 +39,7 @@ class QueuedMarks:
     def __init__(self, store: DispatchStore) -> None:
         self._store = store
         self._waiting: OrderedDict[UUID, tuple[datetime, float]] = OrderedDict()
+        self.wakeup = Wakeup()
 
     def add(self, published: Sequence[Dispatch], *, at: datetime) -> None:
         """Mark notifications that the broker got `at` this time or soon after."""
@@ -48,26 +49,26 @@ class QueuedMarks:
             if one.due_at < latest:
                 self._waiting[one.notification_id] = (at, float("-inf"))
                 self._waiting.move_to_end(one.notification_id, last=False)
+        self.wakeup.wake_in(LOOK_SECONDS)
 
-    async def write(self) -> None:
-        """Write marks that have waited long enough, until cancelled. Then write the rest."""
-        try:
-            while True:
-                await asyncio.sleep(LOOK_SECONDS)
-                wait = LONG_WAIT_SECONDS if len(self._waiting) > MANY else WAIT_SECONDS
-                await self._write_until(monotonic() - wait)
-        finally:
-            await self._write_until(float("inf"))
+    async def write_due(self) -> None:
+        """Write the marks that have waited long enough."""
+        wait = LONG_WAIT_SECONDS if len(self._waiting) > MANY else WAIT_SECONDS
+        await self._write_until(monotonic() - wait)
+        if self._waiting:
+            self.wakeup.wake_in(LOOK_SECONDS)
+
+    async def write_all(self) -> None:
+        await self._write_until(float("inf"))
 
     async def _write_until(self, moment: float) -> None:
         while due := self._due(moment):
             try:
                 await self._store.mark_queued(due, at=[self._waiting[one][0] for one in due])
-            except Unavailable as error:
-                log.warning("marks_wait", count=len(self._waiting), error=error.detail)
-                return
+            except Unavailable:
+                raise
             except Exception:
-                # Keep running after any error, such as a deadlock. The sweeper publishes the rest.
+                # These marks are dropped, so that they do not block the others. A sweeper publishes them.
                 log.exception("marking_failed", count=len(due))
             for notification_id in due:
                 self._waiting.pop(notification_id, None)

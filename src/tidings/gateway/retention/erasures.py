@@ -1,7 +1,6 @@
 """Polls the user service for erased users and redacts their notifications."""
 
-import asyncio
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
@@ -11,7 +10,6 @@ import asyncpg
 import structlog
 from prometheus_client import Counter
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
@@ -24,8 +22,10 @@ from tidings.gateway.retention.redaction import ERASED, redact, redact_letters
 from tidings.gateway.schedules.store import end_for_erased
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import Connection, Database
-from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now, spellings_of
+from tidings.kit.jobs import Wakeup
+
+NEXT_ERASURE: Final = "select min(look_again_at) from erasures"
 
 DONE = Counter("tidings_erased_total", "Redactions because of erased users, by kind", ["what"])
 log = structlog.get_logger(__name__)
@@ -262,44 +262,33 @@ update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_a
 
 
 class ErasureFollower:
-    """Polls the user service for erasures every `seconds` and applies them."""
+    """Receives erasures from the user service, and applies them.
+
+    These are two jobs, so that other erasures are received while a long history is being erased, and take
+    turns with it. Unfinished notifications are checked again after `seconds`.
+    """
 
     def __init__(self, store: HistoryErasures, users: UsersClient, *, seconds: float) -> None:
         self._store = store
         self._users = users
-        self._seconds = seconds
+        self._pause = timedelta(seconds=seconds)
+        self.received = Wakeup()
 
-    async def follow(self) -> None:
-        """Run until cancelled. If the user service or the database is down, wait for it.
-
-        While a long history is being erased, other erasures are still received and take turns with it.
-        """
-        async with asyncio.TaskGroup() as both:
-            both.create_task(self._keep(self._hear))
-            both.create_task(self._keep(self._apply))
-
-    async def _keep(self, work: Callable[[], Awaitable[None]]) -> None:
-        while True:
-            try:
-                await work()
-            except (RemoteUnavailable, RemoteProblem, Unavailable, asyncpg.PostgresError) as error:
-                log.warning("erasures_wait", error=str(error))
-            except Exception:
-                # Keep running after any error. The rest is done next time.
-                log.exception("erasing_failed")
-            await asyncio.sleep(self._seconds)
-
-    async def _hear(self) -> None:
-        while True:
-            page = await self._users.erasures(after=await self._store.heard_up_to())
-            if not page.erasures:
-                return
+    async def receive(self) -> bool:
+        """Store the next page of erasures; returns whether there were any."""
+        page = await self._users.erasures(after=await self._store.heard_up_to())
+        if page.erasures:
             await self._store.hear(page.erasures)
+            self.received.wake()
+        return bool(page.erasures)
 
-    async def _apply(self) -> None:
-        pause = timedelta(seconds=self._seconds)
-        while done := await self._store.apply_next(unsettled_after=pause):
-            DONE.labels("notifications_cancelled").inc(done.cancelled)
-            DONE.labels("notifications_redacted").inc(done.redacted)
-            if done.first:
-                log.info("history_erased", user_id=str(done.user_id))
+    async def apply(self) -> bool:
+        """Do the next step of an erasure; returns whether there was one."""
+        done = await self._store.apply_next(unsettled_after=self._pause)
+        if done is None:
+            return False
+        DONE.labels("notifications_cancelled").inc(done.cancelled)
+        DONE.labels("notifications_redacted").inc(done.redacted)
+        if done.first:
+            log.info("history_erased", user_id=str(done.user_id))
+        return True

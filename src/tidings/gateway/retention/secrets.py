@@ -23,6 +23,12 @@ KEPT: Final = timedelta(hours=24)
 """How long secrets stay after a failure, so that the notification can be replayed after an outage."""
 BATCH: Final = 500
 BATCH_SECONDS: Final = 30.0
+NEXT_SECRET: Final = f"""
+select least(
+    (select min(until) from kept_secrets),
+    (select min(secrets_until) from dead_letters where channel = any('{{{",".join(Channel)}}}'::text[]))
+)
+"""  # noqa: S608 - constants of ours
 
 _message = msgspec.json.Decoder(DeliveryMessage).decode
 

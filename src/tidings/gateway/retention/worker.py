@@ -1,9 +1,5 @@
-"""The periodic tasks of every gateway: new partitions, retention, redaction.
+"""Creates new partitions, and deletes and redacts old records."""
 
-With several gateways, each task is done by one of them. If that one is killed, another continues.
-"""
-
-import asyncio
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -18,14 +14,16 @@ from tidings.gateway.retention.partitions import Busy, Partition, PartitionStore
 from tidings.gateway.retention.redaction import RedactionStore
 from tidings.gateway.retention.store import RetentionStore
 from tidings.gateway.retention.weeks import WEEK, Week
+from tidings.gateway.settings import GatewaySettings
 from tidings.gateway.statistics.store import OutcomeStore
+from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import first_id_at, now
+from tidings.kit.jobs import Wakeup
 
 WEEKS_AHEAD: Final = 4
-AGAIN_SECONDS: Final = 600.0
 TRY_AGAIN_SECONDS: Final = 1.0
-"""Delay after an error, or if the tables were in use."""
+"""Delay if the tables were in use."""
 BATCH: Final = 500
 FILES_BATCH: Final = 20
 """A small batch, because each file can have 10 MiB."""
@@ -57,29 +55,35 @@ class RetentionTerms:
     retention: timedelta | None
     redact_after: timedelta | None
 
+    @classmethod
+    def of(cls, settings: GatewaySettings) -> "RetentionTerms":
+        return cls(
+            retention=timedelta(days=settings.retention_days) or None,
+            redact_after=timedelta(days=settings.redact_after_days) or None,
+        )
+
 
 class RetentionWorker:
-    """Applies the retention terms, once or continuously."""
+    """Applies the retention terms."""
 
-    def __init__(
-        self,
-        partitions: PartitionStore,
-        retention: RetentionStore,
-        redaction: RedactionStore,
-        outcomes: OutcomeStore,
-        terms: RetentionTerms,
-    ) -> None:
-        self._partitions = partitions
-        self._retention = retention
-        self._redaction = redaction
-        self._outcomes = outcomes
+    def __init__(self, database: Database, terms: RetentionTerms) -> None:
+        self._partitions = PartitionStore(database)
+        self._retention = RetentionStore(database)
+        self._redaction = RedactionStore(database)
+        self._outcomes = OutcomeStore(database)
         self._terms = terms
+        self.wakeup = Wakeup()
 
-    async def keep(self) -> None:
-        """Run until cancelled: immediately, and then every ten minutes."""
-        while True:
-            done = await self._kept_once()
-            await asyncio.sleep(AGAIN_SECONDS if done else TRY_AGAIN_SECONDS)
+    async def apply(self) -> None:
+        """Create partitions, and delete and redact everything that is old enough."""
+        done = await self.make_partitions()
+        if self._terms.retention is not None:
+            done &= await self._retain(now() - self._terms.retention)
+        if self._terms.redact_after is not None:
+            await self._redact(now() - self._terms.redact_after)
+        await _to_the_end(REMOVED.labels("counts"), self._outcomes.remove, now() - COUNTS_KEPT, BATCH)
+        if not done:
+            self.wakeup.wake_in(TRY_AGAIN_SECONDS)
 
     async def make_partitions(self) -> bool:
         """Create the partitions of this week and the next four; returns False if that has to wait.
@@ -104,22 +108,6 @@ class RetentionWorker:
                 advice="ids are made from the time, so compare the clocks of the machines",
             )
         return True
-
-    async def _kept_once(self) -> bool:
-        try:
-            done = await self.make_partitions()
-            if self._terms.retention is not None:
-                done &= await self._retain(now() - self._terms.retention)
-            if self._terms.redact_after is not None:
-                await self._redact(now() - self._terms.redact_after)
-            await _to_the_end(REMOVED.labels("counts"), self._outcomes.remove, now() - COUNTS_KEPT, BATCH)
-        except (Unavailable, asyncpg.PostgresError) as error:
-            log.warning("data_life_waits", error=str(error))
-            return False
-        except Exception:
-            log.exception("data_life_failed")
-            return False
-        return done
 
     async def _retain(self, oldest: datetime) -> bool:
         done = True

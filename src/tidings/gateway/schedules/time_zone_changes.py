@@ -1,22 +1,12 @@
 """Checks schedules again when their recipients move to another time zone."""
 
-import asyncio
 from collections.abc import Sequence
 from uuid import UUID
 
-import structlog
-
-from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.outbox.store import BATCH_TIMEOUT
 from tidings.kit.database import Database
-from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now, spellings_of
-
-LOOK_SECONDS = 2.0
-PAUSE_SECONDS = 10.0
-
-log = structlog.get_logger(__name__)
 
 
 class MovingStore:
@@ -51,19 +41,6 @@ class MoveFollower:
         self._users = users
 
     async def follow(self) -> None:
-        """Poll until cancelled."""
-        while True:
-            pause = PAUSE_SECONDS
-            try:
-                await self._hear()
-                pause = LOOK_SECONDS
-            except (RemoteUnavailable, RemoteProblem, Unavailable) as error:
-                log.warning("moves_wait", error=str(error))
-            except Exception:
-                log.exception("moves_failed")
-            await asyncio.sleep(pause)
-
-    async def _hear(self) -> None:
         heard = await self._store.heard_up_to()
         while (page := await self._users.moves(after=heard)).user_ids:
             heard = page.up_to

@@ -111,8 +111,6 @@ def _problem(refusal: ProblemError) -> ScheduleProblem:
 
 
 BURST = 100
-LOOK_SECONDS = 0.5
-PAUSE_SECONDS = 1.0
 LEASE = timedelta(seconds=30)
 """How long a gateway has for a schedule before another gateway takes over."""
 
@@ -131,32 +129,13 @@ class ScheduleWorker:
         self._builder = builder
         self._acceptance = acceptance
 
-    async def work(self) -> None:
-        """Process due schedules twice a second, until cancelled."""
-        while True:
-            await asyncio.sleep(LOOK_SECONDS)
-            try:
-                while await self.work_once() == BURST:
-                    pass
-            except Unavailable as error:
-                log.warning("schedules_wait", error=error.detail)
-                await asyncio.sleep(PAUSE_SECONDS)
-            except Exception:
-                # Keep running after any error. Leased schedules are due again after their lease.
-                log.exception("schedules_failed")
-                await asyncio.sleep(PAUSE_SECONDS)
-
-    async def work_once(self) -> int:
-        """Process some due schedules; returns how many.
-
-        Raises:
-            Unavailable: the database is not responding.
-        """
+    async def work(self) -> bool:
+        """Process some due schedules; returns whether there may be more."""
         leased = await self._store.lease_due(limit=BURST, lease=LEASE)
         if leased:
             steps = await asyncio.gather(*(self._step(one) for one in leased))
             await self._commit([one for one in steps if one is not None])
-        return len(leased)
+        return len(leased) == BURST
 
     async def _commit(self, steps: Sequence[ScheduleStep]) -> None:
         committed: Sequence[ScheduleStep] = ()

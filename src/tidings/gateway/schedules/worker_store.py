@@ -19,6 +19,7 @@ from tidings.kit.ids import now
 
 MOST_REFUSALS = 3
 """After so many refused occurrences in a row a schedule is paused, until its owner resumes it."""
+NEXT_SCHEDULE = "select min(due_at) from schedules"
 
 
 @dataclass(frozen=True, slots=True)

@@ -64,7 +64,7 @@ class OutcomeStore:
 
         If another gateway is doing it, this does nothing.
         """
-        taken = BATCH
+        taken = BATCH if await self._database.fetchval(_ANY_CHANGES, limit=BATCH_TIMEOUT) else 0
         while taken == BATCH:
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
                 if not await connection.fetchval(_ALONE):
@@ -101,6 +101,7 @@ where count > 0
 order by period, name
 """
 _ALONE = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.outcomes'))"
+_ANY_CHANGES = "select exists (select from outcome_changes)"
 _ADD_UP = """
 with taken as (
     delete from outcome_changes where ctid = any(array(select ctid from outcome_changes limit $1)) returning *

@@ -1,7 +1,6 @@
 """Stores status events from workers in timelines, in batches."""
 
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Sequence
 from itertools import product
 
 import msgspec
@@ -11,10 +10,9 @@ from prometheus_client import Counter, Histogram
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.decoding import decode
 from tidings.contracts.messages import StatusEvent, StatusReport
-from tidings.contracts.queues import STATUS_QUEUE
 from tidings.gateway.tracking.store import TrackingStore
 from tidings.kit.batching import Batcher
-from tidings.kit.broker.port import Acknowledge, Broker, Delay, Delivery, Reject, Settlement, consuming
+from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
 from tidings.kit.errors import Unavailable
 
 DATABASE_DOWN_SECONDS = 1.0
@@ -64,10 +62,3 @@ class Tracker:
         for event in events:
             TRACKED.labels(event.status).inc()
         return [None] * len(reports)
-
-
-@asynccontextmanager
-async def tracking(store: TrackingStore, broker: Broker, *, limit: float) -> AsyncIterator[None]:
-    """Track notifications while the block runs. `limit`: seconds that the last reports may take."""
-    async with consuming(broker, STATUS_QUEUE, Tracker(store), concurrency=CONCURRENCY, limit=limit):
-        yield

@@ -11,6 +11,7 @@ from tidings.kit.database import Database
 
 AT_ONCE = 500
 BATCH_TIMEOUT = 10.0
+NEXT_REPORT = "select now() from reports order by number limit 1"
 
 
 class ReportStore:

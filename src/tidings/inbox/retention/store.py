@@ -19,6 +19,8 @@ BATCH_TIMEOUT: Final = 30.0
 STRAGGLERS: Final = timedelta(days=7)
 """A message to an erased user may still arrive for this long."""
 LOOK_AGAIN: Final = timedelta(hours=1)
+NEXT_EXPIRY: Final = "select min(expires_at) from items where not hidden"
+NEXT_STRAGGLERS: Final = "select min(look_again_at) from erased"
 
 
 class RemovalStore:

@@ -4,8 +4,8 @@ PostgreSQL notifies every process of this service, so a gateway needs a connecti
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, AsyncIterator
-from contextlib import asynccontextmanager, suppress
+from collections.abc import AsyncGenerator
+from contextlib import suppress
 from typing import Annotated, Final
 from uuid import UUID
 
@@ -16,11 +16,9 @@ from litestar.response import Stream
 
 from tidings.contracts.inboxes import ChangedInboxes, CountedInboxes, InboxOwner, InboxOwners, InboxPage
 from tidings.inbox.items.store import ItemStore
-from tidings.inbox.people import NEWS, Person, people_in
+from tidings.inbox.people import Person, people_in
 from tidings.kit.auth import only_services, requires
-from tidings.kit.background import background
 from tidings.kit.http.routes import Routes
-from tidings.kit.listener import listen
 
 HEARTBEAT_SECONDS: Final = 5.0
 EXPORTED: Final = 50
@@ -91,14 +89,6 @@ class InboxChanges:
                 yield await feed.take()
         finally:
             self._feeds.discard(feed)
-
-
-@asynccontextmanager
-async def open_changes(url: str) -> AsyncIterator[InboxChanges]:
-    """Listen to the database at `url` while the block runs."""
-    changes = InboxChanges()
-    async with background(listen(url, NEWS, changes.hear, name="tidings-inbox-changes")):
-        yield changes
 
 
 Sandbox = Annotated[bool, QueryParameter(description="Whether it is the inbox of test keys")]

@@ -1,6 +1,5 @@
 """Reports from every process for the doctor, which can only call one process of each service over HTTP."""
 
-import asyncio
 import os
 import socket
 from collections.abc import AsyncIterator, Iterable
@@ -13,12 +12,12 @@ import structlog
 from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
-from tidings.kit.background import background
 from tidings.kit.cache import open_redis
 from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.diagnosis.findings import Finding, Severity
 from tidings.kit.ids import now
+from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis_servers import redis_reason
 from tidings.kit.report_exchange import ReportExchange
 from tidings.kit.settings import Settings
@@ -79,7 +78,8 @@ async def reporting(
         return
     async with open_redis(url) as redis:
         reporter = _Reporter(redis, service, release, settings, examination)
-        async with background(reporter.write_for_ever()):
+        job = Job("report", reporter.write, every=WRITTEN_EVERY, waits="process_not_reported")
+        async with Jobs(service, [job]).running():
             yield
         with suppress(*UNREACHABLE):
             await reporter.withdraw()
@@ -113,18 +113,17 @@ class _Reporter:
         self._report = ProcessReport(
             service=service, process=_process(), release=release, at=now(), uses=places_in(settings)
         )
+        self._failed = False
 
-    async def write_for_ever(self) -> None:
-        failed = False
-        while True:
-            try:
-                await self._write()
-                failed = False
-            except UNREACHABLE as error:
-                if not failed:
-                    log.warning("process_not_reported", error=redis_reason(error))
-                failed = True
-            await asyncio.sleep(WRITTEN_EVERY)
+    async def write(self) -> None:
+        """Publish the report. An outage of Redis is only logged when it begins."""
+        try:
+            await self._write()
+            self._failed = False
+        except UNREACHABLE as error:
+            if not self._failed:
+                log.warning("process_not_reported", error=redis_reason(error))
+            self._failed = True
 
     async def withdraw(self) -> None:
         await self._exchange.withdraw(self._report.name)

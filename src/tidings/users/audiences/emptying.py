@@ -4,10 +4,8 @@ from typing import Final
 
 import structlog
 
-from tidings.kit.background import repeat
 from tidings.kit.database import Database
 
-AGAIN_SECONDS: Final = 60.0
 BATCH: Final = 5_000
 
 # Several processes can do this at the same time, because each locks a different list.
@@ -23,17 +21,7 @@ _DONE: Final = "delete from deleted_audiences where number = $1"
 log = structlog.get_logger(__name__)
 
 
-async def empty_deleted_lists(database: Database) -> None:
-    """Delete the members of deleted lists, immediately and then every minute."""
-
-    async def empty() -> None:
-        while await _empty_some(database):
-            pass
-
-    await repeat(empty, seconds=AGAIN_SECONDS, failed="deleted_audiences_wait")
-
-
-async def _empty_some(database: Database) -> bool:
+async def empty_deleted_lists(database: Database) -> bool:
     """Delete some members; returns whether there may be more."""
     async with database.transaction() as connection:
         number = await connection.fetchval(_TAKE)

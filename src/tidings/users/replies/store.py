@@ -14,7 +14,6 @@ from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id
 
-CLEANING_SECONDS: Final = 3600.0
 CHANGES: Final = 200
 BATCH: Final = 2_000
 

@@ -180,12 +180,6 @@ class ReplayStore:
         terms = {name: job[name] for name in ("actor", "sandbox", "senders", "again", "skip_expired")}
         return Slice(job_id=job["id"], letter_ids=[row["dead_letter_id"] for row in rows], **terms)
 
-    async def seconds_until_due(self) -> float | None:
-        """Seconds until the next job is due; None if no job is running."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            seconds = await connection.fetchval(_DUE)
-        return None if seconds is None else float(seconds)
-
     async def commit(self, replay: Replay, *, actor: str) -> bool:
         """Replay a dead letter; returns False if it was edited or replayed since it was read."""
         async with self._database.transaction(limit=DATABASE_TIMEOUT) as connection:
@@ -339,9 +333,7 @@ set state = case when open.items then state else $2 end,
     due_at = clock_timestamp() + make_interval(secs => $4)
 from open where id = $1
 """
-_DUE = """
-select extract(epoch from min(due_at) - clock_timestamp()) from replay_jobs where state = 'running'
-"""
+NEXT_REPLAY = "select min(due_at) from replay_jobs where state = 'running'"
 _LOCK_JOB = "select state from replay_jobs where id = $1 for share"
 _LOCK_ITEMS = """
 select dead_letter_id from replay_items

@@ -2,18 +2,23 @@
 
 from tidings.gateway.dead_letters.replays.replayer import Replayer
 from tidings.gateway.dead_letters.replays.store import ReplayStore
-from tidings.kit.due_work import DueWork
+from tidings.kit.jobs import Wakeup
 
 
-class ReplayWorker(DueWork):
+class ReplayWorker:
     """Works on all running jobs. If it is killed, its dead letters are released when their lease expires."""
 
     def __init__(self, store: ReplayStore, replayer: Replayer) -> None:
-        super().__init__(self._replay_some, store.seconds_until_due, name="replaying")
         self._store = store
         self._replayer = replayer
+        self.wakeup = Wakeup()
 
-    async def _replay_some(self) -> bool:
+    def wake(self) -> None:
+        """Look for new work immediately."""
+        self.wakeup.wake()
+
+    async def replay_some(self) -> bool:
+        """Replay the next dead letters of a job that is due; returns whether there were any."""
         claimed = await self._store.claim()
         if claimed is not None:
             await self._replayer.replay_slice(claimed)

@@ -1,0 +1,239 @@
+"""Runs the background jobs of a service: after intervals, after wake-ups, and when their rows are due.
+
+Several processes run the same jobs. Each step locks or leases the rows that it works on, so if a process is
+killed, another one continues.
+"""
+
+import asyncio
+import math
+import random
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import KW_ONLY, dataclass, field
+from typing import TYPE_CHECKING, Final
+
+import structlog
+from prometheus_client import Counter
+
+from tidings.kit.background import background
+from tidings.kit.errors import Unavailable
+from tidings.kit.ids import now
+
+if TYPE_CHECKING:  # Services without a database do not load its driver.
+    from tidings.kit.database import Database
+
+RETRY_SECONDS: Final = 1.0
+START_GAP: Final = 0.03
+"""Seconds between the first runs of two jobs, so that they do not each open a connection."""
+SHORTEST_LOOK: Final = 0.05
+"""The least time between two looks for due jobs."""
+LOOK_LIMIT: Final = 3.0
+
+RUNS = Counter("tidings_job_runs_total", "Runs of background jobs, by outcome", ["name", "outcome"])
+
+log = structlog.get_logger(__name__)
+
+
+class Wakeup:
+    """Starts a job. A wake-up during a run causes one more run."""
+
+    def __init__(self) -> None:
+        self._woken = asyncio.Event()
+        self._timer: asyncio.TimerHandle | None = None
+        self._at = math.inf
+
+    @property
+    def is_woken(self) -> bool:
+        return self._woken.is_set()
+
+    def wake(self) -> None:
+        self._woken.set()
+
+    def wake_in(self, seconds: float) -> None:
+        """Start the job after this time at the latest."""
+        loop = asyncio.get_running_loop()
+        if (at := loop.time() + seconds) < self._at:
+            self._stop_timer()
+            self._at, self._timer = at, loop.call_at(at, self.wake)
+
+    async def wait(self) -> None:
+        await self._woken.wait()
+
+    def clear(self) -> None:
+        """Forget all wake-ups so far, because a run begins."""
+        self._woken.clear()
+        self._stop_timer()
+
+    def _stop_timer(self) -> None:
+        if self._timer is not None:
+            self._timer.cancel()
+        self._at, self._timer = math.inf, None
+
+
+@dataclass(frozen=True, slots=True)
+class Job:
+    """A step, and when it runs. If the step returns True, there may be more work, and it runs again."""
+
+    name: str
+    step: Callable[[], Awaitable[bool | None]]
+    _: KW_ONLY
+    waits: str
+    """The log event if a database, the broker or another service is down."""
+    failed: str | None = None
+    """The log event for any other error; by default, the same."""
+    outages: tuple[type[Exception], ...] = ()
+    """Further errors that are logged as `waits`."""
+    every: float | None = None
+    """Run at the start, and at most so many seconds after each run."""
+    due: str | None = None
+    """Run at the time that this query returns, if any. It runs several times a second: use an index."""
+    wakeup: Wakeup = field(default_factory=Wakeup)
+    pause: float = 0.0
+    """The least time between two runs."""
+    retry: float | None = None
+    """Seconds until the next run after an error; by default `every`, or a second."""
+    flush: Callable[[], Awaitable[object]] | None = None
+    """Stores the work that waits in memory, when the service stops."""
+    endless: bool = False
+    """The step follows a connection, and only ends if that is lost."""
+
+
+@dataclass(frozen=True, slots=True)
+class Look:
+    """Where and how often one statement asks the `due` queries of all jobs; twice as often if one is due.
+
+    It finds the work of every process, of any release, and needs no session of its own.
+    """
+
+    database: "Database"
+    seconds: float
+
+
+class Jobs:
+    """The jobs of a service. They run in loops while `running`, and whenever `run` or `drain` is called."""
+
+    def __init__(self, service: str, jobs: Sequence[Job], look: Look | None = None) -> None:
+        self._service = service
+        self._jobs = {job.name: job for job in jobs}
+        self._locks = {job.name: asyncio.Lock() for job in jobs}
+        self._timed = [job for job in jobs if job.due is not None]
+        self._look = look
+        self._look_again = Wakeup()
+        times = ", ".join(f"least(({job.due}), now() + interval '1 day')" for job in self._timed)
+        # Without parameters, PostgreSQL plans this only once for each connection.
+        self._statement = f"select clock_timestamp(), {times}"
+
+    @asynccontextmanager
+    async def running(self, *, loops: bool = True) -> AsyncIterator[None]:
+        """Run all jobs while the block runs; without `loops`, only on request. Then flush them."""
+        works = []
+        if loops:
+            works = [self._loop(job) for job in self._jobs.values()]
+            works += [self._keep_looking(self._look)] if self._look else []
+            for place, job in enumerate(job for job in self._jobs.values() if job.every is not None):
+                job.wakeup.wake_in(place * START_GAP)
+        try:
+            async with background(*works):
+                yield
+        finally:
+            for job in self._jobs.values():
+                job.wakeup.clear()
+                try:
+                    await self._flush(job)
+                except Exception as error:  # noqa: BLE001 - the other jobs are flushed anyway
+                    self._report(job, error)
+
+    async def run(self, *names: str) -> None:
+        """Run these jobs now, each until it has no more work. Their errors are raised."""
+        for name in names:
+            await self._work(self._jobs[name])
+
+    async def drain(self) -> None:
+        """Run the jobs that are due or woken until none is left, and flush. Their errors are raised.
+
+        Jobs that only have an interval need `run`.
+        """
+        idle: set[str] = set()
+        while True:
+            due, _ = await self._find_due(self._look) if self._look else ([], 0.0)
+            wanted = {job.name for job in due} - idle
+            ready = [
+                job
+                for name, job in self._jobs.items()
+                if not job.endless and (name in wanted or job.wakeup.is_woken or self._locks[name].locked())
+            ]
+            worked = [await self._work(job) for job in ready]
+            idle = set() if any(worked) else idle | {job.name for job in ready}
+            for job in self._jobs.values():
+                await self._flush(job)
+            if not ready:
+                return
+
+    async def _loop(self, job: Job) -> None:
+        done = RUNS.labels(f"{self._service}.{job.name}", "done")
+        while True:
+            await job.wakeup.wait()
+            pause = job.pause
+            try:
+                await self._work(job)
+            except Exception as error:  # noqa: BLE001 - a loop that ended might only be noticed weeks later
+                self._report(job, error)
+                pause = max(pause, job.retry or job.every or RETRY_SECONDS)
+                job.wakeup.wake()
+            else:
+                done.inc()
+                if job.every is not None:
+                    # The variation keeps jobs with the same interval apart.
+                    job.wakeup.wake_in(job.every * random.uniform(0.95, 1))  # noqa: S311 - not a secret
+            if pause:
+                await asyncio.sleep(pause)
+
+    async def _work(self, job: Job) -> bool:
+        """Run the step until it has no more work. Returns whether it ran more than once."""
+        async with self._locks[job.name]:
+            job.wakeup.clear()
+            repeated = False
+            while await job.step():
+                repeated = True
+                if job.due is not None:
+                    self._look_again.wake()  # the step may have changed the times of any job
+        return repeated
+
+    async def _flush(self, job: Job) -> None:
+        if job.flush is not None:
+            async with self._locks[job.name]:
+                await job.flush()
+
+    def _report(self, job: Job, error: Exception) -> None:
+        is_outage = isinstance(error, (Unavailable, ConnectionError, *job.outages))
+        RUNS.labels(f"{self._service}.{job.name}", "waits" if is_outage else "failed").inc()
+        if is_outage:
+            log.warning(job.waits, job=job.name, error=str(error) or repr(error))
+        else:
+            log.error(job.failed or job.waits, job=job.name, exc_info=error)
+
+    async def _keep_looking(self, look: Look) -> None:
+        while True:
+            self._look_again.clear()
+            try:
+                due, seconds = await self._find_due(look)
+            except Exception as error:  # noqa: BLE001 - as for a job
+                is_outage = isinstance(error, Unavailable)
+                report = log.warning if is_outage else log.exception
+                report("look_failed", error=str(error))
+                # Each job looks for itself, so that one locked table does not stop all of them.
+                due, seconds = self._timed, RETRY_SECONDS
+            for job in due:
+                job.wakeup.wake()
+            self._look_again.wake_in(seconds)
+            await asyncio.sleep(SHORTEST_LOOK)
+            await self._look_again.wait()
+
+    async def _find_due(self, look: Look) -> tuple[list[Job], float]:
+        """The jobs that are due, and the seconds until the next look."""
+        [(theirs, *times)] = await look.database.fetch(self._statement, limit=LOOK_LIMIT)
+        # Some steps go by our clock, and some by that of PostgreSQL. Running too early does no harm.
+        clocks = (now(), theirs)
+        due = [job for job, at in zip(self._timed, times, strict=True) if at <= max(clocks)]
+        ahead = [(at - clock).total_seconds() for at in times for clock in clocks if at > clock]
+        return due, min([look.seconds / 2 if due else look.seconds, *ahead])

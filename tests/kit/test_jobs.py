@@ -1,0 +1,116 @@
+"""Background jobs."""
+
+import asyncio
+from datetime import timedelta
+
+import pytest
+from prometheus_client import REGISTRY
+from structlog.testing import capture_logs
+
+from support.polling import eventually
+from support.servers import PATIENCE
+from tidings.kit.database import Database
+from tidings.kit.database_urls import create_pool
+from tidings.kit.errors import Unavailable
+from tidings.kit.ids import now
+from tidings.kit.jobs import Job, Jobs, Look, Wakeup
+
+NEVER = 3600
+
+
+class Step:
+    """Returns or raises its outcomes in turn, and then has no more work."""
+
+    def __init__(self, *outcomes):
+        self.outcomes = list(outcomes)
+        self.runs = 0
+
+    async def __call__(self):
+        self.runs += 1
+        outcome = self.outcomes.pop(0) if self.outcomes else None
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome
+
+
+@pytest.fixture
+async def database(postgres_admin_url):
+    """One connection, with a temporary table of times."""
+    async with create_pool(postgres_admin_url, min_size=1, max_size=1) as pool:
+        await pool.execute("create temporary table times (at timestamptz)")
+        yield Database(pool, patience=PATIENCE)
+
+
+def deleting(database, deleted):
+    """A job that moves the times that are due from the table to a list."""
+
+    async def delete():
+        deleted.extend(await database.fetch("delete from times where at <= now() returning at"))
+
+    return Job("delete", delete, due="select min(at) from times", waits="times_wait")
+
+
+async def test_job_continues_after_errors():
+    """An outage and a bug are both logged and counted, and the job continues."""
+    step = Step(None, Unavailable("PostgreSQL is down", code="database_unavailable"), KeyError("x"), None)
+    job = Job("clean", step, every=0.001, waits="cleaning_waits", failed="cleaning_failed")
+    with capture_logs() as logs:
+        async with Jobs("errors", [job]).running():
+            await eventually(lambda: not step.outcomes)
+    found = [(one["event"], one["log_level"]) for one in logs if one.get("job") == "clean"]
+    assert found == [("cleaning_waits", "warning"), ("cleaning_failed", "error")]
+    for outcome in ("waits", "failed"):
+        labels = {"name": "errors.clean", "outcome": outcome}
+        assert REGISTRY.get_sample_value("tidings_job_runs_total", labels) == 1
+
+
+async def test_wake_up_during_a_run():
+    """A job that is woken while it runs, runs once more."""
+    wakeup, runs = Wakeup(), []
+
+    async def step():
+        runs.append(None)
+        if len(runs) == 1:
+            wakeup.wake()
+        await asyncio.sleep(0)
+
+    async with Jobs("test", [Job("woken", step, wakeup=wakeup, waits="waits")]).running():
+        wakeup.wake()
+        await eventually(lambda: len(runs) == 2)
+
+
+async def test_jobs_on_request(database):
+    """Without loops, `drain` runs the jobs that are due or woken, and `run` any job. The end flushes."""
+    deleted, woken, periodic, flush = [], Step(True, True), Step(), Step()
+    listed = [
+        deleting(database, deleted),
+        Job("woken", woken, waits="waits"),
+        Job("periodic", periodic, every=0.001, flush=flush, waits="waits"),
+    ]
+    jobs = Jobs("test", listed, Look(database, NEVER))
+    async with jobs.running(loops=False):
+        await database.execute("insert into times values (now()), ('infinity')")
+        listed[1].wakeup.wake()
+        await jobs.drain()
+        assert (len(deleted), woken.runs, periodic.runs) == (1, 3, 0)
+        await jobs.run("periodic")
+        assert periodic.runs == 1
+        flush.runs = 0
+    assert flush.runs == 1
+
+
+async def test_known_time_needs_no_polling(database):
+    """A job runs at the time that its query returned, however rarely the service looks."""
+    deleted = []
+    await database.execute("insert into times values ($1)", now() + timedelta(seconds=0.2))
+    async with Jobs("test", [deleting(database, deleted)], Look(database, NEVER)).running():
+        await eventually(lambda: len(deleted) == 1)
+
+
+async def test_failing_query_stops_no_other_job(database):
+    """If the query of one job fails, the other jobs still find their work."""
+    deleted = []
+    broken = Job("broken", Step(), due="select min(at) from missing", waits="waits")
+    await database.execute("insert into times values (now())")
+    async with Jobs("test", [broken, deleting(database, deleted)], Look(database, NEVER)).running():
+        await eventually(lambda: len(deleted) == 1)
