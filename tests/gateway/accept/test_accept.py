@@ -63,13 +63,13 @@ async def test_notification_shows_state_and_timeline(gateway: httpx.AsyncClient,
 
 
 async def test_channel_queue_gets_the_whole_message(
-    open_gateway: OpenGateway, world: World, new_body: NewBody
+    gateway: httpx.AsyncClient, world: World, new_body: NewBody
 ) -> None:
     """The queue of the channel gets the request with the ids for tracing."""
     body = new_body(
         channel="push", variables={"name": "Ada", "link": "https://example.com", "more": [1, None]}
     )
-    async with open_gateway() as gateway, taking(world.broker_url, "push.queue") as taken:
+    async with taking(world.broker_url, "push.queue") as taken:
         headers = {"X-Correlation-ID": "order-7", "traceparent": TRACEPARENT}
         accepted = await gateway.post("/v1/notifications", json=body, headers=headers)
         await eventually(lambda: accepted.json()["id"] in taken.ids)

@@ -12,18 +12,14 @@ import httpx
 import msgspec
 import pytest
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import NewBody
 from gateway.http.test_refusals import assert_problem
 from gateway.queues import taking
 from support.polling import eventually
-from support.ports import free_port
-from support.serving import serving
 from support.world import World
 from tidings.client.http import RemoteProblem, ServiceHttp
 from tidings.contracts.messages import DeliveryMessage
 from tidings.email.attachments import AttachmentsClient
-from tidings.gateway.app import open_app
-from tidings.gateway.settings import GatewaySettings
 
 MIB = 1024 * 1024
 CONTENT = bytes(range(256)) * 4
@@ -63,7 +59,7 @@ async def test_email_options_in_other_spellings(gateway: httpx.AsyncClient, new_
 
 
 async def test_message_contains_email_options(
-    open_gateway: OpenGateway, world: World, new_body: NewBody
+    gateway: httpx.AsyncClient, world: World, new_body: NewBody
 ) -> None:
     """The message contains all options, with normalised addresses. It refers to files, so it stays small."""
     email = {
@@ -80,7 +76,7 @@ async def test_message_contains_email_options(
             {"filename": "terms.tar.gz", "url": "https://files.example.com/terms?v=1"},
         ],
     }
-    async with open_gateway() as gateway, taking(world.broker_url, "email.queue") as taken:
+    async with taking(world.broker_url, "email.queue") as taken:
         notification_id = await send(gateway, new_body(email=email))
         await eventually(lambda: notification_id in taken.ids)
         delivery = taken.of(notification_id)[0]
@@ -128,7 +124,7 @@ async def test_content_type_follows_from_file_name(
 
 
 async def test_email_service_fetches_attachments(
-    settings: GatewaySettings,
+    gateway_url: str,
     service_token: Callable[..., str],
     admin: asyncpg.Connection,
     gateway: httpx.AsyncClient,
@@ -139,15 +135,11 @@ async def test_email_service_fetches_attachments(
     attachment_id = await admin.fetchval(
         "select id from attachments where notification_id = $1", notification_id
     )
-    async with (
-        open_app(settings) as app,
-        serving(app, free_port()) as url,
-        aiohttp.ClientSession() as session,
-    ):
-        allowed = ServiceHttp(session, url, lambda: service_token("gateway", "attachments:read"))
+    async with aiohttp.ClientSession() as session:
+        allowed = ServiceHttp(session, gateway_url, lambda: service_token("gateway", "attachments:read"))
         client = AttachmentsClient(allowed)
         assert await client.fetch(attachment_id) == CONTENT
-        lacking = ServiceHttp(session, url, lambda: service_token("gateway", "notifications:read"))
+        lacking = ServiceHttp(session, gateway_url, lambda: service_token("gateway", "notifications:read"))
         with pytest.raises(RemoteProblem, match="missing_scope"):
             await AttachmentsClient(lacking).fetch(attachment_id)
         with pytest.raises(RemoteProblem, match="unknown_attachment"):

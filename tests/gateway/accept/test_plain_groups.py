@@ -3,34 +3,17 @@
 import asyncio
 import json
 from collections import Counter
-from collections.abc import AsyncIterator
 
 import asyncpg
 import httpx
 import msgspec
-import pytest
-from litestar import Litestar
 from structlog.testing import capture_logs
 
-from gateway.conftest import API_KEY, NewBody
+from gateway.conftest import API_KEY, NewBody, OpenGateway
 from support.polling import eventually
-from support.ports import free_port
-from support.servers import PATIENCE
-from support.serving import serving
 
 TOGETHER = 12
 STORED = "select request_id, count(*) from notifications where request_id = any($1::text[]) group by 1"
-
-
-@pytest.fixture(scope="module")
-async def gateway(shared_app: Litestar) -> AsyncIterator[httpx.AsyncClient]:
-    """A client of the shared gateway on a real port, with a connection for each concurrent request."""
-    headers = {"Authorization": f"Bearer {API_KEY}"}
-    async with (
-        serving(shared_app, free_port()) as url,
-        httpx.AsyncClient(base_url=url, headers=headers, timeout=PATIENCE) as client,
-    ):
-        yield client
 
 
 async def send_together(gateway: httpx.AsyncClient, bodies: list[dict[str, object]]) -> list[httpx.Response]:
@@ -64,6 +47,26 @@ async def test_invalid_requests_among_valid_ones(
     assert [one["request_id"] for one in accepted] == [body["request_id"] for body in valid]
     assert len({one["id"] for one in accepted}) == TOGETHER
     assert await stored(admin, valid) == {body["request_id"]: 1 for body in valid}
+
+
+async def test_waiting_requests_hold_up_no_others(open_gateway: OpenGateway, new_body: NewBody) -> None:
+    """While requests wait for the template service, those that do not need it are accepted."""
+    own_text = {"template_id": None, "variables": None, "content": {"email": {"subject": "Hi", "text": "Hi"}}}
+    hanging: list[asyncio.StreamWriter] = []
+    async with (
+        await asyncio.start_server(lambda _, writer: hanging.append(writer), "127.0.0.1", 0) as templates,
+        open_gateway(templates_url=f"http://127.0.0.1:{templates.sockets[0].getsockname()[1]}") as gateway,
+    ):
+        await gateway.post("/v1/notifications", json=new_body(**own_text))  # the user is known
+        bodies = [body for _ in range(3) for body in (new_body(), new_body(**own_text))]
+        sending = [asyncio.create_task(gateway.post("/v1/notifications", json=body)) for body in bodies]
+        await asyncio.wait(sending[1::2])
+        await eventually(lambda: bool(hanging))
+        assert not any(task.done() for task in sending[::2])
+        templates.close()
+        for writer in hanging:
+            writer.close()
+        assert {answer.status_code for answer in await asyncio.gather(*sending)} == {202}
 
 
 async def test_deeply_nested_variables(gateway: httpx.AsyncClient, new_body: NewBody) -> None:

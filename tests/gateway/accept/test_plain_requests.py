@@ -1,21 +1,17 @@
 """Plain requests, which bypass the framework, get the same responses as all others."""
 
 import asyncio
-from collections.abc import AsyncIterator
 from typing import Any
 
 import asyncpg
 import httpx
 import msgspec
 import pytest
-from litestar import Litestar
 from structlog.testing import capture_logs
 
 from gateway.conftest import API_KEY, NewBody
 from support.polling import eventually
-from support.ports import free_port
 from support.servers import PATIENCE
-from support.serving import serving
 from support.slow_sender import all_of
 from tidings.contracts.notifications import NewNotification
 from tidings.gateway.accept.fingerprints import fingerprint_of
@@ -43,18 +39,7 @@ UNUSUAL = [
 ]
 
 
-@pytest.fixture(scope="module")
-async def gateway(shared_app: Litestar) -> AsyncIterator[httpx.AsyncClient]:
-    """A client of the shared gateway on a real port: plain requests get their response on the connection."""
-    headers = {"Authorization": f"Bearer {API_KEY}"}
-    async with (
-        serving(shared_app, free_port()) as url,
-        httpx.AsyncClient(base_url=url, headers=headers, timeout=PATIENCE) as client,
-    ):
-        yield client
-
-
-def said(answer: httpx.Response) -> tuple[int, set[str], dict[str, Any]]:
+def meaning_of(answer: httpx.Response) -> tuple[int, set[str], dict[str, Any]]:
     """A response without individual values: the status, the names of its headers, and the body."""
     body = {name: value for name, value in answer.json().items() if name not in OWN}
     return answer.status_code, set(answer.headers), body
@@ -123,7 +108,7 @@ async def test_plain_request_gets_the_error_of_the_framework(
     """An invalid request gets the same error with and without the framework."""
     plain = await gateway.post("/v1/notifications", json=new_body(**changed))
     usual = await gateway.post("/v1/notifications", json=new_body(**changed), params=USUAL)
-    assert said(plain) == said(usual)
+    assert meaning_of(plain) == meaning_of(usual)
     assert plain.status_code == 422
 
 
@@ -132,7 +117,7 @@ async def test_plain_request_needs_a_credential(gateway: httpx.AsyncClient, new_
     wrong = {"Authorization": "Bearer tdg_live_wrong"}
     plain = await gateway.post("/v1/notifications", json=new_body(), headers=wrong)
     usual = await gateway.post("/v1/notifications", json=new_body(), headers=wrong, params=USUAL)
-    assert said(plain) == said(usual)
+    assert meaning_of(plain) == meaning_of(usual)
     assert plain.status_code == 401
 
 

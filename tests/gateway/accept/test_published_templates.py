@@ -1,4 +1,4 @@
-"""Notifications sent after a template was changed use the version that its author was told about."""
+"""Notifications sent after a template was changed use the version that its author saw in the response."""
 
 from collections.abc import Callable
 from typing import Any
@@ -6,7 +6,7 @@ from typing import Any
 import httpx
 import pytest
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import NewBody
 from support.world import World
 
 Change = Callable[[httpx.AsyncClient, str], Any]
@@ -27,17 +27,21 @@ async def template_id(world: World) -> str:
 
 
 async def test_template_change_applies_to_the_next_request(
-    open_gateway: OpenGateway, world: World, template_id: str, new_body: NewBody
+    gateway: httpx.AsyncClient,
+    second_gateway: httpx.AsyncClient,
+    world: World,
+    template_id: str,
+    new_body: NewBody,
 ) -> None:
     """This holds at every gateway, after publishing, rolling back, archiving and restoring."""
     templates, path = world.templates.http, f"/templates/{template_id}"
 
-    async def sent_with(gateway: httpx.AsyncClient) -> object:
+    async def sent_with(client: httpx.AsyncClient) -> object:
         """The version, or the code of the refusal."""
-        answer = await gateway.post("/v1/notifications", json=new_body(template_id=template_id))
+        answer = await client.post("/v1/notifications", json=new_body(template_id=template_id))
         if not answer.is_success:
             return answer.json()["code"]
-        return (await gateway.get(f"/v1/notifications/{answer.json()['id']}")).json()["template_version"]
+        return (await client.get(f"/v1/notifications/{answer.json()['id']}")).json()["template_version"]
 
     changes: list[tuple[Change, object]] = [
         (lambda http, path: http.put(path, json=email("v2")), 2),
@@ -46,9 +50,8 @@ async def test_template_change_applies_to_the_next_request(
         (lambda http, path: http.post(f"{path}/restore"), 3),
         (publish_draft, 4),
     ]
-    async with open_gateway() as one, open_gateway() as other:
-        assert [await sent_with(one), await sent_with(other)] == [1, 1]
-        for change, expected in changes:
-            answer = await change(templates, path)
-            assert answer.is_success, answer.text
-            assert [await sent_with(one), await sent_with(other)] == [expected, expected]
+    assert [await sent_with(gateway), await sent_with(second_gateway)] == [1, 1]
+    for change, expected in changes:
+        answer = await change(templates, path)
+        assert answer.is_success, answer.text
+        assert [await sent_with(gateway), await sent_with(second_gateway)] == [expected, expected]

@@ -142,17 +142,16 @@ async def test_other_recipient_under_used_key_is_refused(
 
 async def test_concurrent_requests_to_a_new_address_store_one_user(
     gateway: httpx.AsyncClient,
-    open_gateway: OpenGateway,
+    second_gateway: httpx.AsyncClient,
     world: World,
     to_body: NewBody,
     admin: asyncpg.Connection,
 ) -> None:
     """A hundred concurrent requests at two gateways create a hundred notifications to one user."""
     email = fresh_address()
-    async with open_gateway() as second:
-        answers = await asyncio.gather(
-            *(one.post(PATH, json=to_body(to=email)) for _ in range(50) for one in (gateway, second))
-        )
+    answers = await asyncio.gather(
+        *(one.post(PATH, json=to_body(to=email)) for _ in range(50) for one in (gateway, second_gateway))
+    )
     ids = [UUID(answer.json()["id"]) for answer in answers]
     rows = await admin.fetch("select distinct user_id from notifications where id = any($1)", ids)
     assert len(set(ids)) == 100

@@ -15,7 +15,8 @@ from hypothesis import given
 from hypothesis import settings as at_most
 from hypothesis import strategies as st
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import NewBody
+from gateway.keys import add_key
 from support.polling import eventually
 from support.servers import PATIENCE, open_schema
 from support.world import World
@@ -107,14 +108,20 @@ async def test_idempotency_key_without_request_id(gateway: httpx.AsyncClient, ne
 
 
 async def test_concurrent_requests_with_one_key(
-    gateway: httpx.AsyncClient, open_gateway: OpenGateway, new_body: NewBody, admin: asyncpg.Connection
+    gateway: httpx.AsyncClient,
+    second_gateway: httpx.AsyncClient,
+    new_body: NewBody,
+    admin: asyncpg.Connection,
 ) -> None:
     """200 concurrent requests at two gateways create one notification. All but one are marked as replayed."""
     body = new_body()
-    async with open_gateway() as second:
-        answers = await asyncio.gather(
-            *(which.post("/v1/notifications", json=body) for _ in range(100) for which in (gateway, second))
+    answers = await asyncio.gather(
+        *(
+            which.post("/v1/notifications", json=body)
+            for _ in range(100)
+            for which in (gateway, second_gateway)
         )
+    )
     assert {answer.status_code for answer in answers} == {202}
     assert len({answer.json()["id"] for answer in answers}) == 1
     assert sum("Idempotent-Replayed" not in answer.headers for answer in answers) == 1
@@ -122,19 +129,18 @@ async def test_concurrent_requests_with_one_key(
 
 
 async def test_concurrent_requests_with_common_keys_do_not_deadlock(
-    gateway: httpx.AsyncClient, open_gateway: OpenGateway, new_body: NewBody
+    gateway: httpx.AsyncClient, second_gateway: httpx.AsyncClient, new_body: NewBody
 ) -> None:
     """Transactions with common keys, in any order, do not block one another."""
     bodies = [new_body() for _ in range(40)]
     requests = [body for body in bodies for _ in range(6)]
     random.Random(7).shuffle(requests)  # noqa: S311 - an order, no secret
-    async with open_gateway() as second:
-        answers = await asyncio.gather(
-            *(
-                (gateway, second)[number % 2].post("/v1/notifications", json=body)
-                for number, body in enumerate(requests)
-            )
+    answers = await asyncio.gather(
+        *(
+            (gateway, second_gateway)[number % 2].post("/v1/notifications", json=body)
+            for number, body in enumerate(requests)
         )
+    )
     assert {answer.status_code for answer in answers} == {202}
     assert len({answer.json()["id"] for answer in answers}) == 40
     assert sum("Idempotent-Replayed" not in answer.headers for answer in answers) == 40
@@ -204,14 +210,15 @@ async def test_deletion_of_expired_keys_skips_locked_ones(
 
 
 async def test_idempotency_keys_belong_to_their_caller(
-    gateway: httpx.AsyncClient, open_gateway: OpenGateway, new_body: NewBody
+    gateway: httpx.AsyncClient, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
     """Another API key can use the same idempotency key for another request."""
     body = new_body()
     mine = await gateway.post("/v1/notifications", json=body)
-    async with open_gateway(bootstrap_api_key="tdg_live_" + "o" * 32) as other:
-        other.headers["Authorization"] = "Bearer tdg_live_" + "o" * 32
-        theirs = await other.post("/v1/notifications", json={**body, "variables": {"name": "Grace"}})
+    other = {"Authorization": f"Bearer {await add_key(admin, 'notifications:write')}"}
+    theirs = await gateway.post(
+        "/v1/notifications", json={**body, "variables": {"name": "Grace"}}, headers=other
+    )
     assert (mine.status_code, theirs.status_code) == (202, 202)
     assert mine.json()["id"] != theirs.json()["id"]
 

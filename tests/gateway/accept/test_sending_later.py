@@ -57,11 +57,12 @@ async def test_scheduled_notification_waits(gateway: httpx.AsyncClient, new_body
     assert page["notifications"][0]["send_at"] == found["send_at"]
 
 
+@pytest.mark.usefixtures("second_gateway")
 async def test_scheduled_notification_is_queued_when_due(
-    open_gateway: OpenGateway, world: World, new_body: NewBody, admin: asyncpg.Connection
+    gateway: httpx.AsyncClient, world: World, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
     """It is queued once, with the template version of its acceptance."""
-    async with open_gateway() as gateway, open_gateway(), taking(world.broker_url, "email.queue") as taken:
+    async with taking(world.broker_url, "email.queue") as taken:
         answer = await accepted(gateway, new_body(send_at=in_a_while(hours=1)))
         assert answer["status"] == "scheduled"
         send_at = await bring_forward(admin, answer["id"])
@@ -174,9 +175,8 @@ async def test_scheduled_batch(gateway: httpx.AsyncClient, new_body: NewBody) ->
     ]
 
 
+@pytest.mark.usefixtures("second_gateway")
 async def test_many_notifications_due_at_one_time(
-    *,
-    open_gateway: OpenGateway,
     world: World,
     gateway: httpx.AsyncClient,
     new_body: NewBody,
@@ -193,7 +193,6 @@ async def test_many_notifications_due_at_one_time(
     ids = {item["id"] for answer in answers for item in answer.json()["items"]}
     assert len(ids) == 1_200
     async with (
-        open_gateway(),
         taking(world.broker_url, queues[0]) as critical,
         taking(world.broker_url, queues[1]) as normal,
         taking(world.broker_url, queues[2]) as bulk,

@@ -3,13 +3,15 @@
 import asyncio
 import itertools
 from typing import Any
+from uuid import uuid4
 
 import asyncpg
 import httpx
 import msgspec
 import pytest
+from litestar import Litestar
 
-from gateway.conftest import API_KEY, NewBody, OpenGateway
+from gateway.conftest import API_KEY, NewBody
 from gateway.http.test_refusals import assert_problem
 from gateway.queues import taking
 from support.polling import eventually
@@ -19,9 +21,7 @@ from support.world import World
 from tidings.client import Tidings
 from tidings.contracts.batches import BatchDefaults, NewBatch
 from tidings.contracts.notifications import NewNotification
-from tidings.gateway.app import open_app
 from tidings.gateway.outbox.store import DISPATCH_GRACE
-from tidings.gateway.settings import GatewaySettings
 from tidings.kit.ids import now
 
 BATCH = "/v1/notifications/batch"
@@ -142,6 +142,16 @@ async def test_notification_of_batch_gets_the_error_of_a_single_request(
     assert item["problem"] == {name: alone[name] for name in ("status", "code", "detail", "errors")}
 
 
+async def test_notification_of_batch_is_read_like_a_single_request(
+    gateway: httpx.AsyncClient, new_body: NewBody
+) -> None:
+    """Other spellings, such as a number in quotes, mean the same in a batch and alone."""
+    body = new_body(locale="pt_BR", dedupe_key=str(uuid4()), dedupe_seconds="60")
+    [item] = (await send(gateway, [body]))["items"]
+    again = await gateway.post("/v1/notifications", json=body)
+    assert (again.json()["id"], again.headers["Idempotent-Replayed"]) == (item["id"], "true")
+
+
 async def test_batch_defaults(gateway: httpx.AsyncClient, world: World, new_body: NewBody) -> None:
     """The fields of a notification replace the defaults; variables and metadata are merged by name."""
     body = new_body(metadata={"campaign": "launch", "part": "a"}, locale="en")
@@ -250,18 +260,20 @@ async def test_one_key_twice_in_a_batch(gateway: httpx.AsyncClient, new_body: Ne
 
 
 async def test_concurrent_copies_of_a_batch(
-    gateway: httpx.AsyncClient, open_gateway: OpenGateway, new_body: NewBody, admin: asyncpg.Connection
+    gateway: httpx.AsyncClient,
+    second_gateway: httpx.AsyncClient,
+    new_body: NewBody,
+    admin: asyncpg.Connection,
 ) -> None:
     """Four copies at two gateways, in different orders, create each notification once."""
     bodies = [new_body() for _ in range(150)]
-    async with open_gateway() as second:
-        batches = await asyncio.gather(
-            *(
-                send(which, order)
-                for _ in range(2)
-                for which, order in ((gateway, bodies), (second, bodies[::-1]))
-            )
+    batches = await asyncio.gather(
+        *(
+            send(which, order)
+            for _ in range(2)
+            for which, order in ((gateway, bodies), (second_gateway, bodies[::-1]))
         )
+    )
     assert len({one for batch in batches for one in ids_of(batch)}) == 150
     fresh = [item for batch in batches for item in batch["items"] if not item.get("replayed")]
     assert len(fresh) == 150
@@ -301,7 +313,7 @@ async def test_attachments_in_a_batch(
     assert [names[one] for one in ids_of(batch)] == ["own.txt"] + ["shared.txt"] * 9
 
 
-async def test_batch_from_python(settings: GatewaySettings, new_body: NewBody) -> None:
+async def test_batch_from_python(shared_app: Litestar, new_body: NewBody) -> None:
     """The client sends notifications and defaults, and returns the outcome of each notification."""
     shared = new_body(request_id=None)
     user_id = shared.pop("user_id")
@@ -310,11 +322,7 @@ async def test_batch_from_python(settings: GatewaySettings, new_body: NewBody) -
         defaults=msgspec.convert(shared, BatchDefaults),
         notifications=[{"user_id": user_id}, whole, {"user_id": "nobody"}],
     )
-    async with (
-        open_app(settings) as app,
-        serving(app, free_port()) as url,
-        Tidings(url, API_KEY) as tidings,
-    ):
+    async with serving(shared_app, free_port()) as url, Tidings(url, API_KEY) as tidings:
         answer = await tidings.notifications.send_batch(batch)
         assert (answer.accepted, answer.refused) == (2, 1)
         first, second, third = answer.items
