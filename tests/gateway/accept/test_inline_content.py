@@ -21,8 +21,8 @@ def new_inline(new_body: NewBody) -> NewBody:
     """Makes valid requests with content instead of a template, changed as named."""
 
     def make(**changed: object) -> dict[str, Any]:
-        said = {"template_id": None, "variables": None, "content": {"email": EMAIL}}
-        return new_body(**said | changed)
+        own_text = {"template_id": None, "variables": None, "content": {"email": EMAIL}}
+        return new_body(**own_text | changed)
 
     return make
 
@@ -113,11 +113,11 @@ async def test_each_channel_gets_its_part_of_the_content(
     rows = await admin.fetch(
         "select channel, message from notifications where group_id = $1", answer.json()["id"]
     )
-    said = {row["channel"]: msgspec.json.decode(row["message"])["content"] for row in rows}
-    assert said["email"] == {"category": "orders", "email": EMAIL | {"html": None}}
-    assert said["push"]["category"] == "orders"
-    assert "email" not in said["push"]
-    assert {name: said["push"]["push"][name] for name in ("title", "badge", "data")} == {
+    contents = {row["channel"]: msgspec.json.decode(row["message"])["content"] for row in rows}
+    assert contents["email"] == {"category": "orders", "email": EMAIL | {"html": None}}
+    assert contents["push"]["category"] == "orders"
+    assert "email" not in contents["push"]
+    assert {name: contents["push"]["push"][name] for name in ("title", "badge", "data")} == {
         name: PUSH[name] for name in ("title", "badge", "data")
     }
 

@@ -34,10 +34,10 @@ async def test_lowest_index_gets_the_dedupe_key(
         for prefix, fields in (("z", slow), ("a", {}))
         for to in addresses
     ]
-    told = await batch_of(gateway, items, all_or_nothing=together)
-    assert [item.get("deduplicated", False) for item in told] == [False] * people + [True] * people
+    results = await batch_of(gateway, items, all_or_nothing=together)
+    assert [item.get("deduplicated", False) for item in results] == [False] * people + [True] * people
     other = await gateway.post("/v1/notifications", json=new_body(dedupe_key=key))
-    assert other.json()["id"] == told[0]["id"]
+    assert other.json()["id"] == results[0]["id"]
 
 
 async def test_lowest_index_gets_the_request_id(
@@ -45,8 +45,8 @@ async def test_lowest_index_gets_the_request_id(
 ) -> None:
     """The later notification with the same `request_id` is the one that is rejected."""
     first = new_body(email=FILE, **await uncached_template(world))
-    told = await batch_of(gateway, [first, new_body(request_id=first["request_id"])])
-    assert [item.get("problem", {}).get("code") for item in told] == [None, "idempotency_key_reused"]
+    results = await batch_of(gateway, [first, new_body(request_id=first["request_id"])])
+    assert [item.get("problem", {}).get("code") for item in results] == [None, "idempotency_key_reused"]
 
 
 @pytest.mark.parametrize("together", [False, True])
@@ -56,6 +56,6 @@ async def test_user_keeps_the_last_address_of_a_batch(
     """A warning to the old address that comes first does not replace the new address."""
     old, new = ({"external_id": name, "email": fresh_address()} for name in [str(new_id())] * 2)
     items = [new_body(user_id=None, to=old, **await uncached_template(world)), new_body(user_id=None, to=new)]
-    told = await batch_of(gateway, items, all_or_nothing=together)
-    user_id = (await gateway.get(f"/v1/notifications/{told[0]['id']}")).json()["user_id"]
+    results = await batch_of(gateway, items, all_or_nothing=together)
+    user_id = (await gateway.get(f"/v1/notifications/{results[0]['id']}")).json()["user_id"]
     assert (await gateway.get(f"/v1/users/{user_id}")).json()["email"] == new["email"]

@@ -30,7 +30,7 @@ async def sent(caller: httpx.AsyncClient, explained: Followed, body: dict[str, A
     """The result of `explain` for a finished notification."""
     answer = await caller.post("/v1/notifications", json=body)
     assert answer.status_code == 202, answer.text
-    return await explained(caller, answer.json()["id"], lambda said: said["settled"])
+    return await explained(caller, answer.json()["id"], lambda found: found["settled"])
 
 
 async def arrived(simulator: Simulator, address: str) -> list[dict[str, Any]]:
@@ -53,11 +53,11 @@ async def test_inline_email_is_sent_unchanged(
 ) -> None:
     """Nothing is filled in or changed, and the email has the usual link to unsubscribe."""
     html = "<p>It arrives on <b>{{ day }}</b>, {% if late %}late{% endif %} &amp; warm.</p>"
-    told = await sent(
+    result = await sent(
         caller, explained, plain | {"content": {"email": plain["content"]["email"] | {"html": html}}}
     )
     [email] = await arrived(email_service.simulator, address)
-    assert told["status"] == "sent"
+    assert result["status"] == "sent"
     assert (email["subject"], email["text"], email["html"].strip()) == (SUBJECT, TEXT, html)
     assert email["headers"]["list-unsubscribe-post"] == "List-Unsubscribe=One-Click"
 
@@ -105,16 +105,16 @@ async def test_inline_email_is_explained_repeated_and_redacted(
     address: str,
 ) -> None:
     """All of this works without a template. Redacting it deletes the content."""
-    told = await sent(caller, explained, plain)
-    steps = {(step["step"], step["verdict"]) for step in told["steps"]}
+    result = await sent(caller, explained, plain)
+    steps = {(step["step"], step["verdict"]) for step in result["steps"]}
     assert ("template", "skipped") in steps
-    one = told["id"]
+    one = result["id"]
     found = (await caller.get(f"/v1/notifications/{one}")).json()
     assert (found["template_id"], found["template_version"]) == ("inline-content", 0)
     content = (await caller.get(f"/v1/notifications/{one}/content")).json()
     assert content["email"] == {"subject": SUBJECT, "text": TEXT, "html": None}
     again = (await caller.post(f"/v1/notifications/{one}/repeat")).json()["id"]
-    await explained(caller, again, lambda said: said["settled"])
+    await explained(caller, again, lambda found: found["settled"])
     assert [email["text"] for email in await arrived(email_service.simulator, address)] == [TEXT, TEXT]
 
     async with admin.transaction():
@@ -139,6 +139,6 @@ async def test_category_of_inline_email_can_be_turned_off(
 async def test_dry_run_of_inline_email(caller: httpx.AsyncClient, plain: dict[str, Any]) -> None:
     """The result has each decision, and no template is looked up."""
     answer = await caller.post("/v1/notifications", params={"dry_run": "true"}, json=plain)
-    told = answer.json()
-    assert told["would"] == "send", told
-    assert [step["verdict"] for step in told["steps"] if step["step"] == "template"] == ["skipped"]
+    result = answer.json()
+    assert result["would"] == "send", result
+    assert [step["verdict"] for step in result["steps"] if step["step"] == "template"] == ["skipped"]

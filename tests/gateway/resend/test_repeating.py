@@ -22,7 +22,7 @@ async def sent(caller: httpx.AsyncClient, explained: Followed, body: dict[str, A
     """The id of a finished notification."""
     answer = await caller.post("/v1/notifications", json=body)
     assert answer.status_code == 202, answer.text
-    await explained(caller, answer.json()["id"], lambda said: said["settled"])
+    await explained(caller, answer.json()["id"], lambda found: found["settled"])
     return str(answer.json()["id"])
 
 
@@ -65,7 +65,7 @@ async def test_notification_is_sent_again_once(
     ]
     assert [answer.status_code for answer in answers] == [202, 202]
     made = {answer.json()["id"] for answer in answers}
-    again = await explained(caller, made.pop(), lambda said: said["settled"])
+    again = await explained(caller, made.pop(), lambda found: found["settled"])
     assert (made, again["status"], again["replay_of"]) == (set(), "sent", one)
     assert len(await emails_to(email_service.simulator, address)) == 2
     found = (await caller.get(f"/v1/notifications/{again['id']}")).json()

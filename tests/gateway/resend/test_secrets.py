@@ -43,7 +43,7 @@ async def test_secrets_are_sent_and_not_shown(
 ) -> None:
     """The email contains the code. Its content shows dots instead, also for the address."""
     one = (await caller.post("/v1/notifications", json=coded)).json()["id"]
-    await explained(caller, one, lambda said: said["settled"])
+    await explained(caller, one, lambda found: found["settled"])
     [email] = await emails_to(email_service.simulator, address)
     assert email["subject"] == f"{CODE} is your code"
     answer = await caller.get(f"/v1/notifications/{one}/content")
@@ -73,7 +73,7 @@ async def test_secrets_are_deleted_after_sending(
 ) -> None:
     """The names of variables stay. Sending again asks for the code, and a repeated request is recognised."""
     one = (await caller.post("/v1/notifications", json=coded)).json()["id"]
-    await explained(caller, one, lambda said: said["settled"])
+    await explained(caller, one, lambda found: found["settled"])
     assert (await stored(admin, one))["variables"] == {"name": "Ada", "user": {"code": None}}
     found = (await caller.get(f"/v1/notifications/{one}")).json()
     assert found["deleted_secrets"] == ["$.variables.user.code"]
@@ -87,7 +87,7 @@ async def test_secrets_are_deleted_after_sending(
     assert other.json()["errors"][0]["field"] == "$.variables.name"
     again = await caller.post(f"/v1/notifications/{one}/repeat", json={"variables": {"user": {"code": "7"}}})
     assert again.status_code == 202, again.text
-    await explained(caller, again.json()["id"], lambda said: said["settled"])
+    await explained(caller, again.json()["id"], lambda found: found["settled"])
     subjects = [email["subject"] for email in await emails_to(email_service.simulator, address)]
     assert subjects == ["7 is your code", f"{CODE} is your code"]
 
@@ -114,10 +114,10 @@ async def test_confidential_content(
 ) -> None:
     """Only the recipient can read it. It is deleted after sending, and needed again to send it again."""
     content = {"email": {"subject": "New password", "text": f"https://example.com/reset/{CODE}"}}
-    said = {name: value for name, value in body.items() if name not in {"template_id", "variables"}}
-    said |= {"content": content, "confidential": True, "category": "security"}
-    one = (await caller.post("/v1/notifications", json=said)).json()["id"]
-    await explained(caller, one, lambda said: said["settled"])
+    inline = {name: value for name, value in body.items() if name not in {"template_id", "variables"}}
+    inline |= {"content": content, "confidential": True, "category": "security"}
+    one = (await caller.post("/v1/notifications", json=inline)).json()["id"]
+    await explained(caller, one, lambda found: found["settled"])
     [email] = await emails_to(email_service.simulator, address)
     assert CODE in email["text"]
     shown = (await caller.get(f"/v1/notifications/{one}/content")).json()["email"]

@@ -1,4 +1,4 @@
-"""`POST /v1/notifications`: the way into the system."""
+"""`POST /v1/notifications`: sending one notification."""
 
 from dataclasses import dataclass
 from typing import Annotated, Any

@@ -18,10 +18,10 @@ class ChannelServices:
     def __init__(self, services: Mapping[str, ServiceHttp]) -> None:
         self._services = services
 
-    async def rehearse(
+    async def dry_run(
         self, message: DeliveryMessage, at: datetime, contact: Contact | None = None
     ) -> ChannelDryRun:
-        """Run a message dry on its channel, as if it arrived `at` that time.
+        """A dry run of a message on its channel, as if it arrived `at` that time.
 
         The outcome is unknown if the service is not responding. `contact` replaces the stored contact.
         """
@@ -32,9 +32,9 @@ class ChannelServices:
                 f"The gateway does not know the address of the {message.channel} service. Set {name}"
             )
         try:
-            asked = NewChannelDryRun(message=message, at=at, contact=contact)
-            answer = await service.call("POST", "/rehearsals", body=asked)
-            return answer.read(ChannelDryRun)
+            request = NewChannelDryRun(message=message, at=at, contact=contact)
+            response = await service.call("POST", "/rehearsals", body=request)
+            return response.read(ChannelDryRun)
         except (RemoteUnavailable, RemoteProblem):
             return _unknown(f"The {message.channel} service is not responding")
 
@@ -64,10 +64,10 @@ class ChannelServices:
             raise Conflict(refused.problem.detail, code="content_lost") from refused
 
 
-def _unknown(message: str) -> ChannelDryRun:
+def _unknown(detail: str) -> ChannelDryRun:
     return ChannelDryRun(
         would=Would.UNKNOWN,
         reason=Reason.SERVICE_UNAVAILABLE,
-        detail=message,
-        decisions=[Decision(Step.CHANNEL_SERVICE, Verdict.UNKNOWN, message)],
+        detail=detail,
+        decisions=[Decision(Step.CHANNEL_SERVICE, Verdict.UNKNOWN, detail)],
     )

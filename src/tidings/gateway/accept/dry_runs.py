@@ -85,7 +85,6 @@ class DryRuns:
 
         Raises:
             TooManyRequests: the caller sends too many requests.
-            Unavailable: the database is not responding.
         """
         steps: list[ExplainedStep] = []
         try:
@@ -158,7 +157,7 @@ class DryRuns:
 
     async def _outlook(self, row: NewRow, due: datetime | None, contact: Contact | None) -> ChannelOutlook:
         message, steps = _without_files(row.message)
-        found = await self._services.rehearse(message, due or now(), contact)
+        found = await self._services.dry_run(message, due or now(), contact)
         would, until = found.would, found.until
         if due is not None and would is Would.SEND:
             would, until = Would.WAIT, due

@@ -1,7 +1,6 @@
 """Fingerprints of requests, which tell whether two requests with one key are the same.
 
-A request is encoded for that, so this is also where requests are refused that PostgreSQL or the broker could
-not store.
+This encodes a request, so requests that PostgreSQL or the broker could not store are also rejected here.
 """
 
 import re
@@ -19,7 +18,7 @@ from tidings.kit.http.service import MAX_BODY_BYTES
 MAX_ZEROS = 64 * 1024
 """PostgreSQL writes 1e300 with 300 zeros, and a message goes to the broker as PostgreSQL writes it."""
 _SHORT = MAX_ZEROS // 64
-"""So few bytes, with a number in every five of them, cannot have as many."""
+"""A request of this size cannot exceed `MAX_ZEROS`, because each number needs at least five bytes."""
 _TEXT = re.compile(rb'"[^"\\]*+(?:\\.[^"\\]*+)*+(?:"|\Z)')
 _EXPONENT = re.compile(rb"\de[+-]?(\d{1,3})")
 _NUL = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")

@@ -1,4 +1,4 @@
-"""Content that a request brings itself, instead of a template: checked, and as the workers get it."""
+"""Checks the content of requests without a template, and converts it for the workers."""
 
 from collections.abc import Iterator, Mapping
 

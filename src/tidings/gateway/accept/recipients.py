@@ -71,7 +71,7 @@ class RecipientFinder:
         return await self._look_up(wanted, caller, dry_run=dry_run)
 
     async def check(self, user_id: str) -> None:
-        """See that a user exists. If the user service is not responding, the worker checks it.
+        """Check that a user exists. If the user service is not responding, the worker checks it.
 
         Raises:
             Unprocessable: `unknown_user`.
@@ -130,7 +130,7 @@ class RecipientFinder:
 
 
 class UserTurns:
-    """Turns for concurrent requests with different details of one user, so that the last details stay."""
+    """Orders concurrent requests with different details of one user, so that the last details stay."""
 
     def __init__(self, requests: Iterable[NewNotification]) -> None:
         first: dict[str, Recipient] = {}

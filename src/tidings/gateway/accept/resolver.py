@@ -35,7 +35,7 @@ from tidings.rendering.secrets import all_paths
 DEDUPE_SECONDS = 3_600
 """How long a business key applies, unless the request says otherwise."""
 MOST_OTHERS = 0xF
-"""How many notifications an id leaves room for, as the bits that number them."""
+"""The bits of an id that number the further notifications of its request."""
 
 
 class _CheckedContent(NamedTuple):
@@ -216,11 +216,7 @@ def _refuse_absent(channels: Mapping[Channel, str], absent: Container[Channel]) 
 
 
 def _check_fields(request: NewNotification, channels: dict[Channel, str]) -> None:
-    """See that the fields of a request fit together: it has a template, or content that can be sent.
-
-    Raises:
-        Unprocessable: they do not.
-    """
+    """Check that the fields of a request fit together: it has a template, or content that can be sent."""
     if request.dedupe_seconds is not None and request.dedupe_key is None:
         message = (
             "`dedupe_seconds` only works with a `dedupe_key`. Add a `dedupe_key`, or remove `dedupe_seconds`"
@@ -331,11 +327,11 @@ def _new_ids(count: int) -> list[UUID]:
 
 
 def sibling_id(first: UUID, number: int) -> UUID:
-    """The id of the notification number 1, 2, … beside the first of a request.
+    """The id of the notification on the further channel `number` of a request, counted from 1.
 
-    It follows from the first id, so that a repeated request is answered from its key alone. It is greater, so
-    that whoever locks rows in the order of ids locks a first notification before its fallback. These bits are
-    random; the counter above them, and the other random bits, tell ids apart.
+    It follows from the first id, so the response to a repeated request needs only the stored key. It is
+    greater, so locking rows in the order of their ids locks a first notification before its fallback. It only
+    differs in bits that are random in other ids.
     """
     return UUID(int=first.int | number)
 

@@ -63,7 +63,7 @@ class SenderChecks:
         return msgspec.structs.replace(message, email=limited)
 
     async def lacks_category(self, category_id: str, *, cached: bool) -> bool:
-        """Whether a category surely does not exist. With `cached`, one that was seen last time exists."""
+        """Whether a category is known not to exist. With `cached`, cached categories are not checked."""
         if cached and category_id in self._users.categories:
             return False
         try:

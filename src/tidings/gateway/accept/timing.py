@@ -12,7 +12,7 @@ from tidings.kit.wall_clock import coming_moment_of
 
 LONGEST_AHEAD = timedelta(days=366)
 ANY_ZONE = timedelta(days=2)
-"""More than clocks on the wall differ from UTC, on either side."""
+"""More than the UTC offset of any time zone."""
 
 FindZone = Callable[[], Awaitable[tzinfo]]
 
@@ -44,7 +44,7 @@ async def timing_of(request: NewNotification, find_zone: FindZone) -> Timing:
 def check_expiry(
     expires_at: datetime | None, *, send_at: datetime | None = None, fallback_at: datetime | None = None
 ) -> None:
-    """See that an expiry leaves time for everything that it ends.
+    """Check that a notification expires after it and its fallback are sent.
 
     Raises:
         Unprocessable: it has no offset, has passed, or comes before the sending or the fallback.

@@ -32,12 +32,11 @@ class DryBatches:
         Raises:
             Unprocessable: the batch as a whole is not valid.
             TooManyRequests: the caller sends too many requests.
-            Unavailable: the database is not responding.
         """
         shared, keys = shared_members(batch), keys_of(batch, idempotency_key)
         await usage.count_request()
 
-        async def look(item: object, index: int) -> DryRun:
+        async def run_item(item: object, index: int) -> DryRun:
             try:
                 request = read_item(item, shared)
             except Unprocessable as error:
@@ -51,8 +50,8 @@ class DryBatches:
         async def work() -> None:
             for index, item in waiting:
                 async with self._turns:
-                    said = await look(item, index)
-                items[index] = DryBatchItem(index=index, **msgspec.structs.asdict(said))
+                    dry_run = await run_item(item, index)
+                items[index] = DryBatchItem(index=index, **msgspec.structs.asdict(dry_run))
 
         try:
             async with asyncio.TaskGroup() as group:
@@ -61,10 +60,10 @@ class DryBatches:
         except ExceptionGroup as errors:
             # The first error has cancelled the other dry runs.
             raise errors.exceptions[0] from errors
-        return _answer([items[index] for index in range(len(items))])
+        return _response([items[index] for index in range(len(items))])
 
 
-def _answer(items: list[DryBatchItem]) -> DryBatch:
+def _response(items: list[DryBatchItem]) -> DryBatch:
     counts = Counter(item.would for item in items)
     return DryBatch(
         send=counts[Would.SEND],

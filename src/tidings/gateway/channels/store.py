@@ -84,14 +84,14 @@ update notifications set send_at = $4, dispatch_at = $4, updated_at = $4
 where id = any($1::uuid[]) and id between $2 and $3 and send_at > $4
 """
 _CANCEL = """
-with told as (
-    select * from unnest($1::uuid[], $4::text[], $5::text[]) as told (id, reason, detail)
+with cancels as (
+    select * from unnest($1::uuid[], $4::text[], $5::text[]) as cancels (id, reason, detail)
 ), moved as (
     update notifications n
-    set status = 'cancelled', reason = told.reason, dispatch_at = null, updated_at = $6
-    from told where n.id = told.id and n.id between $2 and $3
+    set status = 'cancelled', reason = cancels.reason, dispatch_at = null, updated_at = $6
+    from cancels where n.id = cancels.id and n.id between $2 and $3
 )
 insert into events (notification_id, attempt, status, at, reason, detail)
-select id, 0, 'cancelled', $6, reason, detail from told
+select id, 0, 'cancelled', $6, reason, detail from cancels
 on conflict do nothing
 """

@@ -28,7 +28,7 @@ from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.store import NewRow
 from tidings.gateway.resend.addresses import readdressed
-from tidings.gateway.resend.store import KeptNotification, RepeatStore
+from tidings.gateway.resend.store import RepeatStore, StoredNotification
 from tidings.gateway.search.store import NOTIFICATION
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Gone, invalid_field
@@ -59,15 +59,15 @@ class Repeater:
             Conflict: its template or user no longer exists.
             Unavailable: the database or the channel's service is not responding.
         """
-        kept = await self._kept(notification_id, caller)
-        message = msgspec.structs.replace(hidden(kept.message, deleted=HIDDEN), address=kept.address)
+        stored = await self._read(notification_id, caller)
+        message = msgspec.structs.replace(hidden(stored.message, deleted=HIDDEN), address=stored.address)
         content = await self._channels.content(message)
-        if kept.address is None:  # The user's address of today may not be the one that was used.
+        if stored.address is None:  # The user's address of today may not be the one that was used.
             content = msgspec.structs.replace(content, headers=[h for h in content.headers if h.name != "To"])
-        return _without_address(content) if kept.message.secrets else content
+        return _without_address(content) if stored.message.secrets else content
 
     async def repeat(
-        self, notification_id: str, wanted: NewRepeat, caller: Principal, usage: RateLimitUsage
+        self, notification_id: str, options: NewRepeat, caller: Principal, usage: RateLimitUsage
     ) -> UUID:
         """Send a notification again; returns the id of the new one.
 
@@ -78,32 +78,31 @@ class Repeater:
             Forbidden: the caller cannot use the sender.
             Unprocessable: it has expired, could not be delivered, or secret values were deleted.
             TooManyRequests: one of the caller's limits is used up.
-            Unavailable: the database is not responding.
         """
-        kept = await self._kept(notification_id, caller)
-        message, copies = with_own_files(_with_secrets(kept.message, wanted.variables, wanted.content))
-        if wanted.ignore_expiry:
+        stored = await self._read(notification_id, caller)
+        message, copies = with_own_files(_with_secrets(stored.message, options.variables, options.content))
+        if options.ignore_expiry:
             message = msgspec.structs.replace(message, expires_at=None)
         counted = await usage.count_notifications(message.user_id, [message.channel])
         done = False
         try:
             # A notification that has arrived is sent unchanged. One that failed may need the fixed template.
-            version = None if kept.status in FAILED else message.template_version
+            version = None if stored.status in FAILED else message.template_version
             message = await self._resolver.resolve_again(message, version=version, key_senders=caller.senders)
             fresh = msgspec.structs.replace(
-                readdressed(message, kept.address, to_current_address=wanted.to_current_address),
+                readdressed(message, stored.address, to_current_address=options.to_current_address),
                 notification_id=new_id(),
                 accepted_at=now(),
                 due_at=None,
                 sandbox=message.sandbox or caller.sandbox,
-                note=wanted.reason,
+                note=options.reason,
             )
             row = NewRow(
                 message=fresh,
                 body=msgspec.json.encode(fresh),
-                owner=kept.owner,
+                owner=stored.owner,
                 headers=trace_headers(),
-                replay_of=kept.message.notification_id,
+                replay_of=stored.message.notification_id,
             )
             done = await self._store.repeat(row, copies, actor=caller.owner)
         finally:
@@ -115,9 +114,9 @@ class Repeater:
         self._dispatcher.hand_over(Dispatch.of(row))
         return fresh.notification_id
 
-    async def _kept(self, notification_id: str, caller: Principal) -> KeptNotification:
-        kept = await self._store.kept(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)
-        found = NOTIFICATION.found(kept, notification_id)
+    async def _read(self, notification_id: str, caller: Principal) -> StoredNotification:
+        stored = await self._store.read(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)
+        found = NOTIFICATION.found(stored, notification_id)
         if found.redacted_at is not None:
             raise Gone(
                 f"The content of the notification {notification_id} was deleted on "

@@ -18,10 +18,10 @@ from tidings.kit.database import Database
 
 
 @dataclass(frozen=True, slots=True)
-class KeptNotification:
+class StoredNotification:
     """A stored notification with its variables. `owner` is the API key that has sent it.
 
-    `address` is its address of record.
+    `address` is the one that its last attempt used, or that its request named.
     """
 
     message: DeliveryMessage
@@ -37,14 +37,14 @@ class RepeatStore:
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def kept(self, notification_id: UUID, *, only_tests: bool) -> KeptNotification | None:
+    async def read(self, notification_id: UUID, *, only_tests: bool) -> StoredNotification | None:
         """A whole notification; None if it does not exist, or if `only_tests` excludes it."""
         async with self._database.connection() as connection:
             row = await connection.fetchrow(_READ, notification_id, only_tests)
         if row is None:
             return None
         message = msgspec.convert(row["message"], DeliveryMessage)
-        return KeptNotification(
+        return StoredNotification(
             message, row["owner"], Status(row["status"]), row["redacted_at"], row["address"]
         )
 

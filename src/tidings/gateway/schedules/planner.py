@@ -66,17 +66,17 @@ class Planner:
         ]
         return new, zone, _first(Recurrence(rule, new.start_at_local), zone), warnings
 
-    async def next_of(self, kept: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
+    async def next_of(self, stored: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
         """The time zone of a stored schedule, and its next occurrence.
 
         Raises:
             Unprocessable: the schedule has no more occurrences, or its recipient does not exist any more.
             Unavailable: the user service has to be asked for the time zone, and is not responding.
         """
-        zone = await self._zone(kept.schedule.time_zone, kept.user_id)
-        return zone, _first(kept.recurrence, zone)
+        zone = await self._zone(stored.schedule.time_zone, stored.user_id)
+        return zone, _first(stored.recurrence, zone)
 
-    async def check_sender(self, kept: StoredSchedule, caller: Principal) -> None:
+    async def check_sender(self, stored: StoredSchedule, caller: Principal) -> None:
         """Check that a caller who resumes a schedule could send its notifications.
 
         Raises:
@@ -84,13 +84,13 @@ class Planner:
             Unprocessable: the caller is limited to senders, and the notification could not be delivered.
         """
         if caller.senders:
-            owner = msgspec.structs.replace(caller, senders=tuple(kept.senders))
-            resolved = await self._resolver.resolve(as_request(kept.schedule.notification), "", b"", owner)
+            owner = msgspec.structs.replace(caller, senders=tuple(stored.senders))
+            resolved = await self._resolver.resolve(as_request(stored.schedule.notification), "", b"", owner)
             await self._resolver.resolve_again(resolved.first, version=None, key_senders=caller.senders)
 
-    async def shown(self, kept: StoredSchedule) -> Schedule:
+    async def shown(self, stored: StoredSchedule) -> Schedule:
         """The schedule with its next five times, and dots for its secrets."""
-        return await self.without_secrets(_with_moments(kept))
+        return await self.without_secrets(_with_next_times(stored))
 
     async def without_secrets(self, schedule: Schedule) -> Schedule:
         """The schedule with dots for the values that the newest version of its template marks as secret."""
@@ -114,16 +114,16 @@ class Planner:
             raise invalid_field("$.time_zone", str(error)) from error
 
 
-def _with_moments(kept: StoredSchedule) -> Schedule:
-    if kept.planned is None:
-        return kept.schedule
-    found = kept.recurrence.occurrences(ZoneInfo(kept.zone), since=kept.planned)
-    return msgspec.structs.replace(kept.schedule, next_at=[one.at for one in islice(found, SHOWN_MOMENTS)])
+def _with_next_times(stored: StoredSchedule) -> Schedule:
+    if stored.planned is None:
+        return stored.schedule
+    found = stored.recurrence.occurrences(ZoneInfo(stored.zone), since=stored.planned)
+    return msgspec.structs.replace(stored.schedule, next_at=[one.at for one in islice(found, SHOWN_MOMENTS)])
 
 
 def _hidden(content: InlineContent) -> InlineContent:
-    said = {channel: kind.saying(HIDDEN) for channel, kind in INLINE.items() if content.on(channel)}
-    return msgspec.structs.replace(content, **said)
+    dots = {channel: kind.saying(HIDDEN) for channel, kind in INLINE.items() if content.on(channel)}
+    return msgspec.structs.replace(content, **dots)
 
 
 def _first(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:

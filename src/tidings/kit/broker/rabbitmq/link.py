@@ -22,7 +22,7 @@ from tidings.kit.broker.rabbitmq.trouble import trouble_as_unavailable
 
 log = structlog.get_logger(__name__)
 
-Answer = Basic.Ack | Basic.Reject
+Acknowledgement = Basic.Ack | Basic.Reject
 AT_ONCE = 1000
 RESPONSE_TIMEOUT = 10.0
 
@@ -44,23 +44,23 @@ class _SettledTags:
         self._all_until = 0
         self._later: set[int] = set()
 
-    def shortened(self, answers: Sequence[Answer]) -> list[Answer]:
+    def shortened(self, settled: Sequence[Acknowledgement]) -> list[Acknowledgement]:
         """The same settlements in fewer frames."""
-        self._later.update(answer.delivery_tag or 0 for answer in answers)
+        self._later.update(one.delivery_tag or 0 for one in settled)
         while self._all_until + 1 in self._later:
             self._all_until += 1
             self._later.remove(self._all_until)
         covered, frames = 0, []
-        for answer in answers:
-            if isinstance(answer, Basic.Ack) and answer.delivery_tag <= self._all_until:
-                covered = max(covered, answer.delivery_tag)
+        for one in settled:
+            if isinstance(one, Basic.Ack) and one.delivery_tag <= self._all_until:
+                covered = max(covered, one.delivery_tag)
             else:
-                frames.append(answer)
+                frames.append(one)
         # Last, because it would also acknowledge the messages that this batch rejects.
         return [*frames, Basic.Ack(covered, multiple=True)] if covered else frames
 
 
-class Answers:
+class Acknowledgements:
     """Settles the messages of one channel. Simultaneous settlements share a write.
 
     aio-pika makes a write for each. This uses the queue of frames in aiormq, as `bursts` does.
@@ -68,28 +68,28 @@ class Answers:
 
     def __init__(self, channel: Channel) -> None:
         self._channel = channel
-        self._settled = _SettledTags()
-        self._batches: Batcher[Answer, None] = Batcher(self._write, max_size=AT_ONCE)
+        self._tags = _SettledTags()
+        self._batches: Batcher[Acknowledgement, None] = Batcher(self._write, max_size=AT_ONCE)
 
-    async def give(self, answer: Answer) -> None:
+    async def send(self, acknowledgement: Acknowledgement) -> None:
         """Return once the settlement is written.
 
         Raises:
             BrokerUnavailable: the channel is lost.
         """
-        await self._batches.submit(answer)
+        await self._batches.submit(acknowledgement)
 
-    async def _write(self, answers: list[Answer]) -> Sequence[None]:
+    async def _write(self, settled: list[Acknowledgement]) -> Sequence[None]:
         channel = self._channel
         async with trouble_as_unavailable("settling", RESPONSE_TIMEOUT):
             if channel.is_closed:
                 raise ChannelInvalidStateError(f"{channel!r} closed")
-            frames = self._settled.shortened(answers)
-            payload = b"".join([frame.marshal(answer, channel.number) for answer in frames])
+            frames = self._tags.shortened(settled)
+            payload = b"".join([frame.marshal(one, channel.number) for one in frames])
             written = channel.create_future()
             await channel.write_queue.put(ChannelFrame(payload, should_close=False, drain_future=written))
             await written
-        return [None] * len(answers)
+        return [None] * len(settled)
 
 
 @dataclass(slots=True)
@@ -98,7 +98,7 @@ class Link:
 
     connection: AbstractConnection
     channel: AbstractChannel
-    answers: Answers
+    acknowledgements: Acknowledgements
     lost: asyncio.Event = field(default_factory=asyncio.Event)
 
     def lose(self, *_: object) -> None:
@@ -117,10 +117,10 @@ class Link:
             raise BrokerUnavailable(f"asking for {queue}: the connection to RabbitMQ was lost")
         channel = await transport.connection.channel(publisher_confirms=False)
         try:
-            answer = await channel.queue_declare(queue, passive=True)
+            declared = await channel.queue_declare(queue, passive=True)
         finally:
             await channel.close()
-        return QueueCounts(answer.message_count or 0, answer.consumer_count or 0)
+        return QueueCounts(declared.message_count or 0, declared.consumer_count or 0)
 
     async def close(self) -> None:
         """Close the connection. Unsettled messages return to their queue."""
@@ -160,7 +160,7 @@ async def open_link(url: str, layout: Layout, *, purpose: str) -> Link:
         async with trouble_as_unavailable(f"declaring queues to {purpose}", DECLARE_SECONDS):
             channel = await connection.channel(publisher_confirms=True, on_return_raises=True)
             underlay = await _underlay(channel)
-            link = Link(connection, channel, Answers(underlay))
+            link = Link(connection, channel, Acknowledgements(underlay))
             channel.close_callbacks.add(link.lose)
             connection.close_callbacks.add(link.lose)
             await declare(underlay, layout, layout.routes.keys() - layout.optional.keys())

@@ -67,7 +67,7 @@ class MessageSettler:
         """
         try:
             if any(isinstance(one.settlement, Requeue) for one in settled):
-                return await _answer(original, requeue=True)
+                return await _acknowledge(original, requeue=True)
             return await self._replace(original, filter(None, map(self._copy, settled)))
         except Exception:  # noqa: BLE001 - whatever it is, the message has to be settled
             # On an open link, the broker would reserve the message for us until this process restarts.
@@ -122,7 +122,7 @@ class MessageSettler:
             published = await asyncio.gather(*publishing)
         else:  # this needs no task
             published = [await one for one in publishing]
-        return all(published) and await _answer(original)
+        return all(published) and await _acknowledge(original)
 
     async def _publish(self, original: Original, route: Destination, copy: WireMessage) -> bool:
         # As long as the original is ours, no other consumer can do this. When the link is lost, it is no
@@ -140,7 +140,7 @@ class MessageSettler:
         return False
 
 
-async def _answer(original: Original, *, requeue: bool = False) -> bool:
+async def _acknowledge(original: Original, *, requeue: bool = False) -> bool:
     """Acknowledge the original, or return it to the queue."""
     link, incoming = original.link, original.incoming
     if link.lost.is_set():
@@ -149,7 +149,7 @@ async def _answer(original: Original, *, requeue: bool = False) -> bool:
     try:
         # From RabbitMQ 4.3 on, a nack does not count towards the delivery limit. That limit has to stop
         # messages that no consumer can finish (https://www.rabbitmq.com/docs/4.3/nack).
-        await link.answers.give(Basic.Reject(tag, requeue=True) if requeue else Basic.Ack(tag))
+        await link.acknowledgements.send(Basic.Reject(tag, requeue=True) if requeue else Basic.Ack(tag))
     except BrokerUnavailable as error:
         _log.info("settlement_dropped", message_id=incoming.header.properties.message_id, error=str(error))
         return False
