@@ -32,7 +32,7 @@ from tidings.contracts.push import RenderedAction, RenderedPush
 from tidings.contracts.users import Contact, Preferences, PushToken
 from tidings.delivery.channel import OutboundMessage
 from tidings.delivery.outcome import ProviderAccepted
-from tidings.delivery.providers_file import ProviderConfig, in_order
+from tidings.delivery.providers_file import ProviderConfig
 from tidings.kit.ids import new_id, now
 from tidings.kit.outbound import open_outbound
 from tidings.push.outbound_message import OutboundPush, PushProvider
@@ -40,7 +40,7 @@ from tidings.push.providers.apns.provider import ApnsConfig
 from tidings.push.providers.expo.provider import ExpoConfig
 from tidings.push.providers.fcm.provider import FcmConfig
 from tidings.push.providers.onesignal import OneSignalConfig
-from tidings.push.providers.registry import make_providers
+from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.resources import PushResources
 from tidings.push.providers.webpush.keys import base64url, make_vapid_keys, public_point
 from tidings.push.providers.webpush.provider import WebPushConfig
@@ -102,8 +102,9 @@ async def _measure(sink: PushSink, folder: Path) -> dict[str, Rate]:
 async def _providers(sink: PushSink, folder: Path) -> AsyncIterator[list[PushProvider]]:
     hosts = frozenset({sink.url.removeprefix("http://")})
     async with open_session(connections=AT_ONCE) as session, open_outbound(allow=hosts) as outbound:
-        file = in_order(_configs(sink, folder))
-        providers = list(make_providers(file, PushResources(session, outbound, _report_url)))
+        providers = PUSH_KINDS.providers(
+            _configs(sink, folder), PushResources(session, outbound, _report_url)
+        )
         try:
             yield providers
         finally:

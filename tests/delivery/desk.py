@@ -8,11 +8,10 @@ import msgspec
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.messages import DeliveryMessage
 from tidings.delivery.outcome import Refused
-from tidings.delivery.worker import ChannelRuntime, open_runtime
-from tidings.email.app import channel_maker, open_files
+from tidings.delivery.worker import ChannelRuntime
+from tidings.email.app import open_email
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Delivery, Message, Settlement
-from tidings.rendering.bounded import open_renderer
 
 
 class Desk:
@@ -51,12 +50,5 @@ def resting(desk: Desk, provider: str, *, seconds: float = 60.0) -> Iterator[Non
 @asynccontextmanager
 async def open_desk(settings: EmailSettings) -> AsyncIterator[Desk]:
     """Open everything in the email service with these settings, except for its consumers."""
-    providers = settings.providers()
-    async with (
-        open_files(settings, providers) as outbound,
-        open_renderer() as renderer,
-        open_runtime(
-            "email", settings, providers, channel_maker(settings, providers, outbound, renderer)
-        ) as runtime,
-    ):
+    async with open_email(settings) as (runtime, _):
         yield Desk(runtime)

@@ -67,7 +67,7 @@ async def test_dry_run_predicts_delivery(
     if situation.arrange is not None:
         await situation.arrange(world, message.user_id)
     before = await kept_by_workers(redis)
-    rehearsed = await desk.runtime.dry_runs.rehearse(message, now())
+    prediction = await desk.runtime.dry_runs.predict(message, now())
     assert await kept_by_workers(redis) == before
     assert await emails_to(simulator, address) == []
 
@@ -75,13 +75,13 @@ async def test_dry_run_predicts_delivery(
     event = await reports.next_of(message.notification_id)
 
     assert (event.status, event.reason) == situation.ends
-    assert situation.decides in [(one.step, one.verdict) for one in rehearsed.decisions]
-    assert before_the_door(event.trace) == rehearsed.decisions[: len(before_the_door(event.trace))]
-    assert (rehearsed.would, rehearsed.reason) == (FOUND.get(event.status, Would.NOT_SEND), event.reason)
-    assert rehearsed.detail == (None if event.status is Status.SENT else event.detail)
-    if rehearsed.until is not None:
+    assert situation.decides in [(one.step, one.verdict) for one in prediction.decisions]
+    assert before_the_door(event.trace) == prediction.decisions[: len(before_the_door(event.trace))]
+    assert (prediction.would, prediction.reason) == (FOUND.get(event.status, Would.NOT_SEND), event.reason)
+    assert prediction.detail == (None if event.status is Status.SENT else event.detail)
+    if prediction.until is not None:
         assert event.next_attempt_at is not None
-        assert rehearsed.until <= event.next_attempt_at
+        assert prediction.until <= event.next_attempt_at
 
 
 async def test_dry_run_names_selected_and_skipped_providers(
@@ -99,12 +99,12 @@ async def test_dry_run_names_selected_and_skipped_providers(
         with resting(desk, "one"):
             for _ in range(FAILURES):
                 await desk.deliver(new_message())
-        rehearsed = await desk.runtime.dry_runs.rehearse(message, now())
+        prediction = await desk.runtime.dry_runs.predict(message, now())
         await desk.deliver(message)
     event = await reports.settled(message.notification_id)
-    *_, skipped, tried = rehearsed.decisions
+    *_, skipped, tried = prediction.decisions
     *_, skipped_too, claimed, took = event.trace
-    assert rehearsed.would is Would.SEND
+    assert prediction.would is Would.SEND
     assert tried == Decision(Step.PROVIDER, Verdict.PASSED, "two: it would be tried first")
     assert (claimed, took) == (
         Decision(Step.CLAIM, Verdict.PASSED, "two"),
@@ -126,10 +126,10 @@ async def test_dry_run_waits_for_paused_provider(
             for _ in range(FAILURES):
                 await desk.deliver(new_message())
         at = now()
-        rehearsed = await desk.runtime.dry_runs.rehearse(new_message(), at)
-    assert (rehearsed.would, rehearsed.reason) == (Would.WAIT, Reason.PROVIDER_UNAVAILABLE)
-    assert rehearsed.until is not None
-    assert rehearsed.until > at
+        prediction = await desk.runtime.dry_runs.predict(new_message(), at)
+    assert (prediction.would, prediction.reason) == (Would.WAIT, Reason.PROVIDER_UNAVAILABLE)
+    assert prediction.until is not None
+    assert prediction.until > at
 
 
 async def test_dry_run_uses_up_no_budget(
@@ -139,25 +139,25 @@ async def test_dry_run_uses_up_no_budget(
     settings = ways(smtp("scarce", simulator, per_day=1))
     async with open_desk(settings) as desk, open_desk(settings) as other:
         for _ in range(3):
-            assert (await desk.runtime.dry_runs.rehearse(new_message(), now())).would is Would.SEND
+            assert (await desk.runtime.dry_runs.predict(new_message(), now())).would is Would.SEND
         assert await redis.keys("budget:email:scarce") == []
         await other.deliver(new_message())
-        rehearsed = await desk.runtime.dry_runs.rehearse(new_message(), now())
+        prediction = await desk.runtime.dry_runs.predict(new_message(), now())
     await redis.delete("budget:email:scarce")
-    assert (rehearsed.would, rehearsed.reason) == (Would.WAIT, Reason.BUDGET_SPENT)
-    assert (rehearsed.decisions[-1].detail or "").startswith("scarce: budget_spent until ")
+    assert (prediction.would, prediction.reason) == (Would.WAIT, Reason.BUDGET_SPENT)
+    assert (prediction.decisions[-1].detail or "").startswith("scarce: budget_spent until ")
 
 
 async def test_dry_run_at_later_time(desk: Desk, new_message: NewMessage) -> None:
     """For a later time, the dry run uses that time, so the message expires before it."""
     message = new_message(expires_at=now() + timedelta(hours=1))
-    rehearsed = await desk.runtime.dry_runs.rehearse(message, now() + timedelta(hours=2))
-    assert (rehearsed.would, rehearsed.reason) == (Would.NOT_SEND, Reason.EXPIRED)
+    prediction = await desk.runtime.dry_runs.predict(message, now() + timedelta(hours=2))
+    assert (prediction.would, prediction.reason) == (Would.NOT_SEND, Reason.EXPIRED)
 
 
 async def test_dry_run_without_user_service(settings: EmailSettings, new_message: NewMessage) -> None:
     """If the user service is down, the message would wait for it, as in a delivery."""
     async with open_desk(replace(settings, users_url=f"http://127.0.0.1:{free_port()}")) as cut_off:
-        rehearsed = await cut_off.runtime.dry_runs.rehearse(new_message(), now())
-    assert (rehearsed.would, rehearsed.reason) == (Would.WAIT, Reason.SERVICE_UNAVAILABLE)
-    assert rehearsed.decisions[-1] == Decision(Step.CONTACT, Verdict.WAITS, Reason.SERVICE_UNAVAILABLE)
+        prediction = await cut_off.runtime.dry_runs.predict(new_message(), now())
+    assert (prediction.would, prediction.reason) == (Would.WAIT, Reason.SERVICE_UNAVAILABLE)
+    assert prediction.decisions[-1] == Decision(Step.CONTACT, Verdict.WAITS, Reason.SERVICE_UNAVAILABLE)

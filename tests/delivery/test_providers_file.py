@@ -4,7 +4,7 @@ import pytest
 
 from tidings.contracts.codes import Priority
 from tidings.delivery.providers_file import Providers, read_providers
-from tidings.email.providers.registry import EmailProviderConfig
+from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.resend.provider import ResendConfig
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.senders.domains import EmailDomainConfig
@@ -26,7 +26,7 @@ def read(folder: Path, text: str, **environ: str) -> Providers:
     """The providers in a file with this text."""
     file = folder / "providers.toml"
     file.write_text(text, encoding="utf-8")
-    return read_providers(file, EmailProviderConfig, environ)
+    return read_providers(file, EMAIL_KINDS.config_type, environ)
 
 
 def test_lanes_default_to_file_order(tmp_path: Path) -> None:
@@ -72,7 +72,7 @@ def test_file_formats_of_editors(tmp_path: Path, content: bytes) -> None:
     environ = {"RESEND_KEY": "secret", "resend_key": "secret", "RATE": "20"}
     file = tmp_path / "providers.toml"
     file.write_bytes(content)
-    saved = read_providers(file, EmailProviderConfig, environ)
+    saved = read_providers(file, EMAIL_KINDS.config_type, environ)
     assert saved == read(tmp_path, TWO, **environ)
 
 
@@ -96,7 +96,7 @@ def test_unknown_encoding_is_rejected(tmp_path: Path) -> None:
     file = tmp_path / "providers.toml"
     file.write_bytes("# Zoë\n".encode("cp1252"))
     with pytest.raises(SettingsError, match="save it as UTF-8"):
-        read_providers(file, EmailProviderConfig)
+        read_providers(file, EMAIL_KINDS.config_type)
 
 
 @pytest.mark.parametrize(
@@ -145,7 +145,7 @@ def read_domains(folder: Path, text: str, **only: SmtpConfig) -> Providers:
     file = folder / "providers.toml"
     file.write_text(text, encoding="utf-8")
     return read_providers(
-        file, EmailProviderConfig, {"RESEND_KEY": "k"}, domains=EmailDomainConfig, only=only
+        file, EMAIL_KINDS.config_type, {"RESEND_KEY": "k"}, domains=EmailDomainConfig, only=only
     )
 
 
@@ -193,4 +193,4 @@ def test_malformed_domain_is_rejected(tmp_path: Path, text: str, words: str) -> 
 def test_missing_providers_file_is_named(tmp_path: Path) -> None:
     """The error names the missing file."""
     with pytest.raises(SettingsError, match=r"nowhere\.toml cannot be read"):
-        read_providers(tmp_path / "nowhere.toml", EmailProviderConfig)
+        read_providers(tmp_path / "nowhere.toml", EMAIL_KINDS.config_type)

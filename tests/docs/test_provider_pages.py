@@ -9,18 +9,18 @@ import pytest
 from docs.markdown import ROOT, blocks
 from tidings.contracts.codes import Channel, Priority
 from tidings.delivery.providers_file import ProviderConfig, read_providers
-from tidings.email.providers import registry as email
+from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.senders.domains import EmailDomainConfig
-from tidings.push.providers import registry as push
-from tidings.sms.providers import registry as sms
+from tidings.push.providers.registry import PUSH_KINDS
 from tidings.sms.providers.config import SmsProviderFields
 from tidings.sms.providers.gateway.config import GatewayConfig
+from tidings.sms.providers.registry import SMS_KINDS
 
 CONFIGS = {
-    "email": (email.EmailProviderConfig, list(email.KINDS)),
-    "push": (push.PushProviderConfig, list(push.KINDS)),
+    "email": (EMAIL_KINDS.config_type, list(EMAIL_KINDS.by_config)),
+    "push": (PUSH_KINDS.config_type, list(PUSH_KINDS.by_config)),
     # Gateways have a page of their own, which the tests of the provider read.
-    "sms": (sms.SmsProviderConfig, [kind for kind in sms.KINDS if kind is not GatewayConfig]),
+    "sms": (SMS_KINDS.config_type, [kind for kind in SMS_KINDS.by_config if kind is not GatewayConfig]),
 }
 COMMON = {"email": ProviderConfig, "push": ProviderConfig, "sms": SmsProviderFields}
 """The class with the fields that all kinds of a channel have."""

@@ -17,11 +17,9 @@ from support.ports import free_port
 from support.servers import ASKED_AGAIN, PATIENCE, SERVICE_SECRET, ValkeyNode, provision
 from support.serving import serving
 from support.world import World, fresh_address
-from tidings.delivery.worker import channel_api, channel_app, consuming, open_runtime
-from tidings.email.app import channel_maker, open_files
-from tidings.email.sending_domains import sending_domains_route
+from tidings.delivery.worker import channel_app, consuming
+from tidings.email.app import API, open_email
 from tidings.email.settings import EmailSettings
-from tidings.rendering.bounded import open_renderer
 
 ON_THE_WAY = {"accepted", "queued"}
 
@@ -90,15 +88,9 @@ async def email_service(
             smtp_port=simulator.smtp_port,
             smtp_tls="none",
         )
-        providers = settings.providers()
-        outbound = await stack.enter_async_context(open_files(settings, providers))
-        renderer = await stack.enter_async_context(open_renderer())
-        make = channel_maker(settings, providers, outbound, renderer)
-        runtime = await stack.enter_async_context(open_runtime("email", settings, providers, make))
-        await stack.enter_async_context(consuming(runtime, settings))
-        app = channel_app(
-            runtime, settings, channel_api("email", [sending_domains_route(["mail.example.com"])])
-        )
+        runtime, _ = await stack.enter_async_context(open_email(settings))
+        await stack.enter_async_context(consuming(runtime))
+        app = channel_app(runtime, API, provides=[settings.senders()])
         url = await stack.enter_async_context(serving(app, settings.port))
         yield EmailService(url, simulator)
 

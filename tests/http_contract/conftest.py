@@ -11,12 +11,13 @@ from http_contract.asking import EVERYTHING, Api
 from http_contract.stocking import TIMES, VARIABLES, Stock
 from support.polling import eventually
 from support.ports import free_port
+from support.senders import email_senders
 from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.serving import serving
 from support.world import open_world
 from tidings.contracts.codes import Reason
 from tidings.contracts.scopes import RECIPIENT_SCOPE
-from tidings.email.sending_domains import sending_domains_route
+from tidings.email.api import list_sending_domains
 from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.inbox.app import open_inbox
@@ -68,12 +69,11 @@ async def world(postgres_admin_url, service_token):
 async def email_url():
     """The part of the email service that lists its domains."""
     tokens = ServiceTokens("email", SERVICE_SECRET)
-    routes = [sending_domains_route(["shop.example"])]
     app = build_app(
-        HttpApi(name="email", version="1", routes=routes),
+        HttpApi(name="email", version="1", routes=[list_sending_domains]),
         authenticator=Authenticator(tokens),
         checks={},
-        provides=[],
+        provides=[email_senders("hello@shop.example")],
     )
     async with serving(app, free_port()) as url:
         yield url

@@ -6,9 +6,9 @@ import pytest
 
 from support.servers import SERVICE_SECRET
 from tidings.contracts.codes import Priority
+from tidings.delivery.providers.console import ConsoleConfig
 from tidings.kit.settings import SettingsError
 from tidings.push.providers.apns.provider import ApnsConfig
-from tidings.push.providers.console import PushConsoleConfig
 from tidings.push.providers.expo.provider import ExpoConfig
 from tidings.push.providers.fcm.provider import FcmConfig
 from tidings.push.providers.onesignal import OneSignalConfig
@@ -81,7 +81,7 @@ def test_push_settings_with_providers_file(tmp_path: Path) -> None:
         ApnsConfig,
         OneSignalConfig,
         ExpoConfig,
-        PushConsoleConfig,
+        ConsoleConfig,
     ]
     assert providers.configs["firebase"].per_second == 500
     assert "dry" not in {name for step in providers.lanes[Priority.NORMAL] for name, _ in step}

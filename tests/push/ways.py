@@ -27,7 +27,7 @@ from tidings.push.providers.apns.provider import ApnsConfig
 from tidings.push.providers.expo.provider import ExpoConfig
 from tidings.push.providers.fcm.provider import FcmConfig
 from tidings.push.providers.onesignal import OneSignalConfig
-from tidings.push.providers.registry import KINDS
+from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.resources import PushResources
 from tidings.push.providers.webpush.keys import make_vapid_keys
 from tidings.push.providers.webpush.provider import WebPushConfig
@@ -101,7 +101,7 @@ async def open_way(
     config = msgspec.structs.replace(_config(kind, outside), **changes)
     allowed = frozenset({outside.url.removeprefix("http://"), reaching})
     async with open_session() as session, open_outbound(allow=allowed) as outbound:
-        provider = KINDS[type(config)](kind, config, PushResources(session, outbound))
+        [provider] = PUSH_KINDS.providers({kind: config}, PushResources(session, outbound))
         devices = _devices(kind, outside)
         try:
             yield Way(kind, provider, *devices)

@@ -12,11 +12,11 @@ from support.senders import composed
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.outcome import Answer, Refused
-from tidings.delivery.providers_file import ProviderConfig, in_order
+from tidings.delivery.providers_file import ProviderConfig
 from tidings.email.composed_email import AttachedFile, EmailProvider, OutboundEmail
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.postmark.provider import PostmarkConfig
-from tidings.email.providers.registry import make_providers
+from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.resend.provider import ResendConfig
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sendgrid.provider import SendGridConfig
@@ -101,6 +101,6 @@ async def sending(config: ProviderConfig) -> AsyncIterator[Sending]:
     """A provider with this config and its own session."""
     async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as session:
         resources = EmailResources(PATHS, session)
-        [provider] = make_providers(in_order({"main": config}), resources)
+        [provider] = EMAIL_KINDS.providers({"main": config}, resources)
         yield Sending(provider)
         await provider.close()

@@ -11,11 +11,16 @@ from tidings.email.senders.sender import EmailSender, EmailSenders
 SENDER = "Tidings <hello@mail.example.com>"
 
 
-def email_sender(sender: str = SENDER, **domain: Any) -> EmailSender:
-    """The only sender of an installation. `domain` are fields of its `SendingDomain`."""
+def email_senders(sender: str = SENDER, **domain: Any) -> EmailSenders:
+    """An installation with one sender. `domain` are fields of its `SendingDomain`."""
     shown = sender_address(sender)
     name = shown.address.rpartition("@")[2]
-    return EmailSenders(shown, {name: SendingDomain(name, **domain)}).default
+    return EmailSenders(shown, {name: SendingDomain(name, **domain)})
+
+
+def email_sender(sender: str = SENDER, **domain: Any) -> EmailSender:
+    """The only sender of such an installation."""
+    return email_senders(sender, **domain).default
 
 
 def composed(

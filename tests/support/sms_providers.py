@@ -15,11 +15,11 @@ from support.outbound_messages import new_message, parcel_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.sms import InlineSms
 from tidings.delivery.outcome import Answer, Refused
-from tidings.delivery.providers_file import ProviderConfig, in_order, read_providers
+from tidings.delivery.providers_file import ProviderConfig, read_providers
 from tidings.kit.outbound import Outbound
 from tidings.sms.composed_sms import ComposedSms, OutboundSms, SmsProvider
 from tidings.sms.providers.aws.provider import AwsSmsConfig
-from tidings.sms.providers.registry import SmsProviderConfig, make_providers
+from tidings.sms.providers.registry import SMS_KINDS
 from tidings.sms.providers.resources import SmsResources
 from tidings.sms.providers.twilio.provider import TwilioConfig
 
@@ -35,7 +35,7 @@ def documented_gateways() -> dict[str, ProviderConfig]:
     with TemporaryDirectory() as folder:
         file = Path(folder, "sms-providers.toml")
         file.write_text(written, encoding="utf-8")
-        return dict(read_providers(file, SmsProviderConfig, variables).configs)
+        return dict(read_providers(file, SMS_KINDS.config_type, variables).configs)
 
 
 GATEWAYS = documented_gateways()
@@ -96,6 +96,6 @@ class SmsSending:
 async def sending(config: ProviderConfig, public_url: str = PUBLIC_URL) -> AsyncIterator[SmsSending]:
     """A provider with this config and its own session. Its reports go to `public_url`."""
     async with aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as session:
-        [provider] = make_providers(in_order({"main": config}), resources(session, public_url=public_url))
+        [provider] = SMS_KINDS.providers({"main": config}, resources(session, public_url=public_url))
         yield SmsSending(provider)
         await provider.close()

@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from datetime import UTC
 from math import ceil
-from typing import Any, Protocol, runtime_checkable
+from typing import Any
 
 from litestar import post
 from litestar.di import NamedDependency
@@ -20,14 +20,6 @@ from tidings.kit.ids import now
 AUDIENCE = "$.audience"
 
 
-@runtime_checkable
-class LimitedChannel(Protocol):
-    """A channel with allowances of its own, besides the budgets of its providers."""
-
-    async def forecast(self, wanted: NewForecast) -> Sequence[RequestWarning]:
-        """A warning for each of them that is too small."""
-
-
 class Forecasts:
     """Compares a number of recipients with the rest of each allowance. Nothing is reserved."""
 
@@ -37,7 +29,7 @@ class Forecasts:
         self._file = file
 
     async def of(self, wanted: NewForecast) -> Forecast:
-        own = await self._channel.forecast(wanted) if isinstance(self._channel, LimitedChannel) else ()
+        own = await self._channel.forecast(wanted)
         return Forecast(warnings=[*own, *await self._of_budgets(wanted)])
 
     async def _of_budgets(self, wanted: NewForecast) -> Sequence[RequestWarning]:

@@ -1,17 +1,20 @@
 """The parts of the pipeline that each channel provides: recipients, messages and providers."""
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Final, Generic, Protocol, TypeVar
+from typing import ClassVar, Final, Generic, Protocol, TypeVar
 
+from tidings.contracts.allowances import NewForecast
 from tidings.contracts.codes import Channel as ChannelName
-from tidings.contracts.codes import Priority, Reason
+from tidings.contracts.codes import Priority, Reason, WhenAmbiguous
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
+from tidings.contracts.warnings import RequestWarning
 from tidings.delivery.outcome import Answer, Failed, Outcome, Refused, Retry, Suppressed
 
 SANDBOX: Final = "sandbox"
@@ -53,31 +56,31 @@ BeforeBody = Callable[[], Awaitable[None]]
 """Awaited by a provider just before the first byte that could be delivered leaves the process."""
 
 
-class Provider(Protocol[Content, Target]):
+class Provider(ABC, Generic[Content, Target]):
     """A provider. Each has its own file, and a line in the channel's registry."""
 
-    @property
-    def name(self) -> str:
-        """The provider's name in the providers file, which timelines and metrics show."""
+    name: str
+    """The provider's name in the providers file, which timelines and metrics show."""
+    idempotent: ClassVar[bool] = False
+    """Whether the provider itself ignores a second send with the same notification id."""
 
-    @property
-    def idempotent(self) -> bool:
-        """Whether the provider itself ignores a second send with the same notification id."""
+    def takes(self, _target: Target, /) -> bool:
+        """Whether the provider can send to this address or device. By default, it can send to all."""
+        return True
 
-    def takes(self, target: Target) -> bool:
-        """Whether the provider can send to this address or device."""
-
+    @abstractmethod
     async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
         """Make one attempt. Every failure is returned as `Refused`; only bugs raise."""
 
     async def ping(self) -> None:
-        """Raise unless the provider can be reached."""
+        """Raise unless the provider can be reached. By default, there is no server to reach."""
 
+    @abstractmethod
     async def prove(self) -> Proven | Refused:
         """Test our credentials with a call that sends nothing, over a new login if there are logins."""
 
     async def close(self) -> None:
-        """Close connections."""
+        """Close the provider's own connections, if it has any."""
 
 
 class SendsInRounds(Protocol):
@@ -100,12 +103,14 @@ class SendsInRounds(Protocol):
         """Leave a message to be sent alone. The provider has certainly not accepted it."""
 
 
-class GroupProvider(Provider[Content, Target], Protocol[Content, Target]):
+class BundleProvider(Provider[Content, Target]):
     """A provider that can send messages together."""
 
-    def takes_groups(self, lane: Priority) -> bool:
+    @abstractmethod
+    def takes_bundles(self, lane: Priority) -> bool:
         """Whether messages of this priority can be sent together now."""
 
+    @abstractmethod
     async def send_together(
         self, outbounds: Sequence[OutboundMessage[Content, Target]], sends: SendsInRounds
     ) -> None:
@@ -130,31 +135,27 @@ class MessageSender(Protocol):
         """Whether the settings allow this provider to send for the sender."""
 
 
-class DeliveryChannel(Protocol[Content, Target]):
-    """A channel, as the pipeline uses it."""
+class DeliveryChannel(ABC, Generic[Content, Target]):
+    """A channel, as the pipeline uses it. A new one only needs the abstract methods.
 
-    @property
-    def name(self) -> ChannelName:
-        """The channel's name."""
+    `providers` are in the order of the providers file. `sandbox` is for test keys and magic recipients.
+    """
 
-    @property
-    def no_target(self) -> Reason:
-        """The reason for a failure if the user has no address or device."""
+    name: ClassVar[ChannelName]
+    no_target: ClassVar[Reason]
+    """The reason for a failure if the user has no address or device."""
 
-    @property
-    def providers(self) -> Sequence[Provider[Content, Target]]:
-        """The providers, in the order of the providers file."""
+    def __init__(
+        self, providers: Sequence[Provider[Content, Target]], sandbox: Provider[Content, Target]
+    ) -> None:
+        self.providers = providers
+        self.sandbox = sandbox
 
-    @property
-    def sandbox(self) -> Provider[Content, Target]:
-        """The provider for test keys and magic recipients, which sends nothing."""
-
+    @abstractmethod
     def targets(self, contact: Contact) -> Sequence[tuple[str, Target]]:
         """The user's addresses or devices, each with a key that stays the same over retries."""
 
-    def is_magic(self, target: Target) -> bool:
-        """Whether this address or device belongs to the sandbox."""
-
+    @abstractmethod
     async def compose(
         self,
         template: CompiledTemplate,
@@ -170,25 +171,57 @@ class DeliveryChannel(Protocol[Content, Target]):
             RenderError: the variables do not fit the template.
         """
 
+    @abstractmethod
+    def subject(self, content: Content) -> str:
+        """The subject, title or text that lists of notifications show."""
+
+    @abstractmethod
     def shown(
-        self, template: CompiledTemplate, content: Content, outbound: OutboundMessage[Content, Target] | None
+        self,
+        template: CompiledTemplate,
+        content: Content,
+        outbound: OutboundMessage[Content, Target] | None,
+        /,
     ) -> NotificationContent:
         """The composed message for people to read. `outbound` is None if there is no address or device."""
 
-    def sender(self, content: Content) -> MessageSender | None:
-        """The sender of a composed message; None if the channel has no senders."""
+    def is_magic(self, _target: Target, /) -> bool:
+        """Whether this address or device belongs to the sandbox."""
+        return False
 
-    def left_out(self, contact: Contact) -> Mapping[str, Failed]:
+    def render_detail(self, _content: Content, /) -> str | None:
+        """The detail of the step `render` in the decisions about a notification."""
+        return None
+
+    def when_ambiguous(self, template: CompiledTemplate, _content: Content, /) -> WhenAmbiguous:
+        """The policy for a send that a provider may have accepted."""
+        return template.when_ambiguous
+
+    def sender(self, _content: Content, /) -> MessageSender | None:
+        """The sender of a composed message, if providers can reject one sender and accept others."""
+        return None
+
+    def left_out(self, _contact: Contact, /) -> Mapping[str, Failed]:
         """The addresses or devices that none of the providers can reach, by key, each with the reason."""
+        return {}
 
     async def refusal(
-        self, outbound_messages: Mapping[str, OutboundMessage[Content, Target]], at: datetime, *, counts: bool
+        self,
+        _outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
+        _at: datetime,
+        /,
+        *,
+        counts: bool,
     ) -> Suppressed | Retry | None:
-        """The limit of this channel that a notification exceeds `at` that time; None if it may be sent.
+        """The limit of this channel that a notification exceeds at that time; None if it may be sent.
 
         This is the last decision before the providers. A permitted notification is counted once, unless
         `counts` is false.
         """
+
+    async def forecast(self, _wanted: NewForecast, /) -> Sequence[RequestWarning]:
+        """A warning for each limit of this channel that is too small for a broadcast."""
+        return ()
 
     async def taken(
         self,

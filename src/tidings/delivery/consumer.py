@@ -14,10 +14,10 @@ from tidings.contracts.codes import Priority, Reason, Status, Step, Verdict
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient, StatusEvent
 from tidings.contracts.secrets import without_secrets
 from tidings.contracts.tracing import Trace
+from tidings.delivery.concurrency import ConcurrencyLimit
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Attempt, Expired, Outcome, Retry, Sent
 from tidings.delivery.pipeline import Pipeline
-from tidings.delivery.places import Places
 from tidings.delivery.reporter import Reporter
 from tidings.delivery.routing.backpressure import Backpressure, Entry
 from tidings.delivery.routing.routes import Routes
@@ -31,7 +31,7 @@ UNREPORTED = Delay(BROKER_DOWN_SECONDS, counted=False, redelivered=True)
 """The settlement of a message whose events could not be reported."""
 BACKPRESSURE_TIMEOUT = 300.0
 """How long a message waits for a provider in its worker, before it waits in the broker."""
-GROUP_SECONDS = 0.01
+GATHER_SECONDS = 0.01
 """How long free places wait for each other, so that the look-ups of several messages share calls."""
 _UNTROUBLED = frozenset({Status.SENT, Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED})
 _AGES = (0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 300, 1800, 7200, 86400)
@@ -78,7 +78,7 @@ class DeliveryConsumer:
         self._backpressure = backpressure
         self._reporter = reporter
         self._schedule = schedule
-        self._places = {lane: Places(most, pause=GROUP_SECONDS) for lane, most in places.items()}
+        self._places = {lane: ConcurrencyLimit(most, pause=GATHER_SECONDS) for lane, most in places.items()}
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Deliver one broker message."""

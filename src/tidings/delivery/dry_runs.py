@@ -29,7 +29,7 @@ class ChannelDryRuns(Generic[Content, Target]):
         self._preparation = preparation
         self._router = router
 
-    async def rehearse(
+    async def predict(
         self, message: DeliveryMessage, at: datetime, contact: Contact | None = None
     ) -> ChannelDryRun:
         """Predict the message's first attempt `at` that time.
@@ -39,12 +39,12 @@ class ChannelDryRuns(Generic[Content, Target]):
         trace = Trace()
         prepared = await self._preparation.prepare(message, trace, at=at, counts=False, contact=contact)
         if isinstance(prepared, Prepared):
-            ending = await self._to_the_door(prepared, trace)
+            ending = await self._before_providers(prepared, trace)
         else:
             ending = prepared
-        return _told(ending, trace, at)
+        return _prediction(ending, trace, at)
 
-    async def _to_the_door(self, prepared: Prepared[Content, Target], trace: Trace) -> Outcome | None:
+    async def _before_providers(self, prepared: Prepared[Content, Target], trace: Trace) -> Outcome | None:
         """The outcome before any provider is called; None if one would be called for at least one device."""
         endings: list[Outcome] = []
         admitted = False
@@ -57,21 +57,21 @@ class ChannelDryRuns(Generic[Content, Target]):
         return None if admitted else combine(endings)
 
     async def _of_one(self, outbound: OutboundMessage[Content, Target], trace: Trace) -> Outcome | None:
-        answer = await self._router.rehearse(outbound, trace)
+        answer = await self._router.dry_run(outbound, trace)
         if isinstance(answer, Held):
             return parked(answer)
         return outcome_of(answer, WhenAmbiguous.RETRY) if answer else None
 
 
 @post("/rehearsals", guards=[requires("deliveries:rehearse")], status_code=200, include_in_schema=False)
-async def rehearse(
+async def dry_run(
     data: JSONBody[NewChannelDryRun], dry_runs: NamedDependency[ChannelDryRuns[object, object]]
 ) -> ChannelDryRun:
     """For the gateway's dry runs."""
-    return await dry_runs.rehearse(data.message, data.at, data.contact)
+    return await dry_runs.predict(data.message, data.at, data.contact)
 
 
-def _told(ending: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:
+def _prediction(ending: Outcome | None, trace: Trace, at: datetime) -> ChannelDryRun:
     reason, detail = getattr(ending, "reason", None), getattr(ending, "detail", None)
     if isinstance(ending, Expired):
         reason = Reason.EXPIRED

@@ -11,6 +11,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
 from tidings.delivery.claims import NO_ANSWER, SendClaim, wait_for_ledger
+from tidings.delivery.concurrency import ConcurrencyLimit
 from tidings.delivery.deferred import copies_to_send, newly_deferred, stopped_after
 from tidings.delivery.directory import service_down
 from tidings.delivery.ledger import Ledger, LedgerUnavailable
@@ -30,7 +31,6 @@ from tidings.delivery.outcome import (
     Suppressed,
     is_unsent,
 )
-from tidings.delivery.places import Places
 from tidings.delivery.preparation import Preparation, Prepared
 from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.routing.failover import FailoverRouter
@@ -74,7 +74,7 @@ class Pipeline(Generic[Content, Target]):
         self._quotes = quotes
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
-        self._sending = {lane: Places(most) for lane, most in at_once.items()}
+        self._sending = {lane: ConcurrencyLimit(most) for lane, most in at_once.items()}
 
     async def deliver(self, message: DeliveryMessage, trace: Trace, *, attempt: int, first: bool) -> Attempt:
         """Make one attempt.

@@ -1,4 +1,4 @@
-"""Claims and records the messages of a group, while their provider sends them in rounds."""
+"""Claims and records the messages of a bundle, while their provider sends them in rounds."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -25,14 +25,14 @@ from tidings.kit.broker.port import Delivery
 from tidings.kit.ids import now
 
 FIRST: Final = 1
-"""Groups only contain first attempts."""
+"""Bundles only contain first attempts."""
 
 log = structlog.get_logger(__name__)
 
 
 @dataclass(slots=True, eq=False)
-class GroupMember:
-    """A message of a group. `context` contains the ids for its log lines."""
+class BundleMember:
+    """A message of a bundle. `context` contains the ids for its log lines."""
 
     delivery: Delivery
     message: DeliveryMessage
@@ -42,10 +42,10 @@ class GroupMember:
 
 
 @dataclass(slots=True, eq=False)
-class GroupSend(Generic[Content, Target]):
-    """A prepared message. `key` is that of its address, and `late` an answer that its group did not await."""
+class BundleSend(Generic[Content, Target]):
+    """A prepared message. `key` is that of its address, and `late` an answer that was not awaited."""
 
-    member: GroupMember
+    member: BundleMember
     prepared: Prepared[Content, Target]
     key: str
     outbound: OutboundMessage[Content, Target]
@@ -62,11 +62,11 @@ class GroupSend(Generic[Content, Target]):
 
 
 class Rounds(Generic[Content, Target]):
-    """Claims and records the messages of a group while their provider sends them."""
+    """Claims and records the messages of a bundle while their provider sends them."""
 
     def __init__(
         self,
-        sends: Sequence[GroupSend[Content, Target]],
+        sends: Sequence[BundleSend[Content, Target]],
         provider: str,
         *,
         permit: CallPermit,
@@ -107,7 +107,7 @@ class Rounds(Generic[Content, Target]):
             self._note_answer(send, taken[send.place], seconds)
         for send in sends:
             send.is_claimed = send.place in granted
-            granted.discard(send.place)  # if the group contains the notification twice, one is handled alone
+            granted.discard(send.place)  # if the bundle contains the notification twice, one is handled alone
         self._since = monotonic()
         return [self._sends[index].is_claimed for index in following]
 
@@ -121,7 +121,7 @@ class Rounds(Generic[Content, Target]):
         self._sends[index].is_left_out = True
 
     async def _record_late(
-        self, send: GroupSend[Content, Target], late: asyncio.Task[Answer], *, since: float
+        self, send: BundleSend[Content, Target], late: asyncio.Task[Answer], *, since: float
     ) -> Answer:
         answer = with_hidden_secrets(await late, send.outbound)
         if isinstance(answer, ProviderAccepted):
@@ -130,7 +130,7 @@ class Rounds(Generic[Content, Target]):
         self._note_answer(send, answer, monotonic() - since)
         return answer
 
-    def _note_answer(self, send: GroupSend[Content, Target], answer: Answer, seconds: float) -> None:
+    def _note_answer(self, send: BundleSend[Content, Target], answer: Answer, seconds: float) -> None:
         send.member.context.run(self._router.note_answer, send.route, send.outbound, answer, seconds)
         send.member.context.run(self._permit.end, answer)
 
@@ -146,6 +146,6 @@ class Rounds(Generic[Content, Target]):
             return set()
 
 
-def _is_valid(send: GroupSend[Any, Any]) -> bool:
+def _is_valid(send: BundleSend[Any, Any]) -> bool:
     expires_at = send.outbound.message.expires_at
     return expires_at is None or expires_at > now()

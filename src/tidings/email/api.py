@@ -1,6 +1,6 @@
-"""Sends the test email of a template: one rendered email to one address, immediately."""
+"""Routes for other services: the test email of a template, and the domains that emails can come from."""
 
-from litestar import post
+from litestar import get, post
 from litestar.di import NamedDependency
 from litestar.params import FromQuery, JSONBody
 
@@ -9,6 +9,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.email import EmailParts, TestEmail
 from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.senders import SendingDomains
 from tidings.contracts.templates import DEFAULT_CATEGORY, TestResult
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact, Preferences
@@ -19,9 +20,15 @@ from tidings.delivery.worker import ChannelRuntime
 from tidings.email.composed_email import ComposedEmail
 from tidings.email.senders.choice import SenderLookup
 from tidings.email.senders.sender import EmailSender, EmailSenders
-from tidings.kit.auth import requires
+from tidings.kit.auth import only_services, requires
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
+
+
+@get("/sending-domains", guards=[requires("emails:domains"), only_services], include_in_schema=False)
+async def list_sending_domains(own_senders: NamedDependency[EmailSenders]) -> SendingDomains:
+    """For the gateway, which checks new senders: the domains, in lower case and in ASCII."""
+    return SendingDomains(domains=sorted(own_senders.domains))
 
 
 @post("/test-emails", guards=[requires("emails:test")], status_code=200, include_in_schema=False)

@@ -2,7 +2,6 @@
 
 import gc
 from collections.abc import Mapping, Sequence
-from datetime import datetime
 
 import msgspec
 
@@ -14,8 +13,9 @@ from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason
+from tidings.delivery.channel import DeliveryChannel
 from tidings.delivery.directory import service_down
-from tidings.delivery.outcome import Failed, Outcome, Refused, Retry
+from tidings.delivery.outcome import Failed, Refused, Retry
 from tidings.email.attachments import Attachments
 from tidings.email.composed_email import ComposedEmail, EmailProvider, OutboundEmail
 from tidings.email.mime import as_read, headers_of
@@ -27,7 +27,7 @@ from tidings.rendering.bounded import BoundedRenderer
 LARGE_BYTES = 1024 * 1024
 
 
-class EmailChannel:
+class EmailChannel(DeliveryChannel[ComposedEmail, str]):
     """Sends to one address per user."""
 
     name = Channel.EMAIL
@@ -43,12 +43,11 @@ class EmailChannel:
         *,
         senders: EmailSenders,
     ) -> None:
+        super().__init__(providers, sandbox)
         self._renderer = renderer
         self._senders = SenderLookup(senders, users)
         self._attachments = attachments
         self._users = users
-        self.providers = providers
-        self.sandbox = sandbox
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, str]]:
         """The user's address. Its ledger key is constant, so a corrected address is still the same send."""
@@ -64,26 +63,15 @@ class EmailChannel:
             headers=[] if outbound is None else as_read(headers_of(outbound)),
         )
 
+    def subject(self, content: ComposedEmail) -> str:
+        return content.email.subject
+
+    def render_detail(self, content: ComposedEmail) -> str | None:
+        sender = content.sender
+        return f"from {sender.id}, {sender.address}" if sender.id else None
+
     def sender(self, content: ComposedEmail) -> EmailSender:
         return content.sender
-
-    def left_out(self, _contact: Contact) -> Mapping[str, Failed]:
-        """Always empty: every provider can send to every address."""
-        return {}
-
-    async def refusal(
-        self,
-        _outbound_messages: Mapping[str, OutboundEmail],
-        _at: datetime,
-        *,
-        counts: bool,
-    ) -> None:
-        """Always None: there are no limits besides those of the user."""
-
-    async def taken(
-        self, _outbound_messages: Mapping[str, OutboundEmail], _outcomes: Mapping[str, Outcome]
-    ) -> None:
-        """Does nothing: providers report the outcome of an email themselves."""
 
     def is_magic(self, target: str) -> bool:
         return is_magic(target)

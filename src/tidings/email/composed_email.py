@@ -46,11 +46,6 @@ class ComposedEmail:
     category: str | None = None
     left_out: frozenset[str] = frozenset()
 
-    @property
-    def subject(self) -> str:
-        """The subject, for the report to the gateway."""
-        return self.email.subject
-
 
 OutboundEmail = OutboundMessage[ComposedEmail, str]
 EmailProvider = Provider[ComposedEmail, str]

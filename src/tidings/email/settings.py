@@ -9,7 +9,7 @@ from msgspec.structs import force_setattr, replace
 
 from tidings.delivery.providers_file import ProviderConfig, Providers, in_order, read_providers, stand_ins
 from tidings.delivery.settings import ChannelSettings
-from tidings.email.providers.registry import EmailProviderConfig
+from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.senders.addresses import sender_address
 from tidings.email.senders.domains import EmailDomainConfig, open_domain
@@ -176,7 +176,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
         one_server = self._one_server()
         if self.providers_file is not None:
             file = Path(self.providers_file)
-            return read_providers(file, EmailProviderConfig, domains=EmailDomainConfig, only=one_server)
+            return read_providers(file, EMAIL_KINDS.config_type, domains=EmailDomainConfig, only=one_server)
         if not one_server:
             raise SettingsError(
                 "The email service cannot start.\n  TIDINGS_EMAIL_SMTP_HOST is not set: the SMTP server, "

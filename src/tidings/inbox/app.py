@@ -8,9 +8,10 @@ from litestar import Litestar
 
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
+from tidings.contracts.codes import Channel
 from tidings.delivery.providers_file import in_order
 from tidings.delivery.reporter import Reporter
-from tidings.delivery.worker import channel_app, consuming, open_runtime
+from tidings.delivery.worker import open_channel_app, open_collaborators, open_runtime
 from tidings.inbox.arrivals.channel import InboxChannel
 from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
 from tidings.inbox.arrivals.store import ArrivalStore
@@ -30,7 +31,6 @@ from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.http.process import Service, run_process, serving
 from tidings.kit.jobs import Job, Jobs, Look
 from tidings.kit.listener import listening
-from tidings.rendering.bounded import open_renderer
 
 
 @asynccontextmanager
@@ -45,35 +45,20 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
             patience=settings.database_seconds,
             migrating=settings.migrate,
         ) as database,
-        open_renderer() as renderer,
+        open_collaborators(Channel.INBOX, settings) as given,
     ):
         trimmer = Trimmer(RemovalStore(database), most=settings.max_messages)
         changes, due = InboxChanges(), ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
+        providers = in_order({provider.name: InboxConfig()})
+        jobs = _jobs(
+            settings, database, given.users, given.reporter, trimmer=trimmer, changes=changes, due=due
+        )
         async with (
-            open_runtime(
-                "inbox",
-                settings,
-                in_order({provider.name: InboxConfig()}),
-                lambda _: InboxChannel(renderer, provider),
-            ) as runtime,
-            (
-                jobs := _jobs(
-                    settings,
-                    database,
-                    runtime.collaborators.users,
-                    runtime.collaborators.reporter,
-                    trimmer=trimmer,
-                    changes=changes,
-                    due=due,
-                )
-            ).running(),
-            runtime.providers.telling(),
-            consuming(runtime, settings),
-        ):
-            app = channel_app(
+            open_runtime(InboxChannel(given.renderer, provider), providers, given) as runtime,
+            jobs.running(),
+            open_channel_app(
                 runtime,
-                settings,
                 API,
                 look_at_database(
                     database,
@@ -84,7 +69,8 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
                 provides=[ItemStore(database), changes, due, AuditLog(database)],
                 checks={"postgresql": database.ping},
                 on_stop=[changes.end_streams],
-            )
+            ) as app,
+        ):
             app.state.jobs = jobs
             yield app
 

@@ -1,54 +1,55 @@
 """Puts the push service together."""
 
-from contextlib import AbstractAsyncContextManager
-from functools import partial
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from functools import cache
 from uuid import UUID
 
+from litestar import Litestar
+
 from tidings.client.internal.links import engagement_path
+from tidings.contracts.codes import Channel
 from tidings.delivery.providers_file import Providers
-from tidings.delivery.worker import ChannelRuntime, Collaborators, run_channel
-from tidings.kit.broker.port import Broker
-from tidings.kit.http.process import Service, run_process
+from tidings.delivery.worker import channel_api, open_channel_app, open_collaborators, open_runtime
+from tidings.kit.http.process import Service, run_process, serving
+from tidings.kit.http.service import HttpApi
 from tidings.kit.ids import now
 from tidings.kit.outbound import open_outbound
 from tidings.push.browser.api import routes
 from tidings.push.channel import PushChannel
 from tidings.push.providers.fcm.provider import FcmProvider
-from tidings.push.providers.registry import make_providers, make_receipts, receipt_givers
+from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.resources import PushResources, ReportUrl
 from tidings.push.providers.webpush.keys import base64url, public_point
 from tidings.push.providers.webpush.provider import WebPushConfig, private_key
+from tidings.push.receipts.client import GivesReceipts
 from tidings.push.receipts.tickets import Tickets
 from tidings.push.receipts.worker import consuming_tickets
 from tidings.push.settings import PushSettings
-from tidings.rendering.bounded import open_renderer
 
 
-async def run(settings: PushSettings) -> None:
+@asynccontextmanager
+async def open_app(settings: PushSettings) -> AsyncIterator[Litestar]:
+    """The application, which sends pushes and requests their receipts for as long as the block runs."""
     providers = settings.providers()
-    hosts, connections = frozenset(settings.webpush_hosts), settings.all_places
     async with (
-        open_outbound(allow=hosts, connections=connections) as outbound,
-        open_renderer() as renderer,
+        open_outbound(allow=frozenset(settings.webpush_hosts), connections=settings.all_places) as outbound,
+        open_collaborators(Channel.PUSH, settings) as given,
     ):
-
-        def make_channel(collaborators: Collaborators) -> PushChannel:
-            resources = PushResources(collaborators.session, outbound, _report_url(settings))
-            made = make_providers(providers, resources)
-            for provider in made:
-                if isinstance(provider, FcmProvider):
-                    provider.look_for_key()
-            tickets = _tickets(settings, providers, collaborators.broker)
-            return PushChannel(renderer, made, collaborators.users, tickets, settings.remedy)
-
-        await run_channel(
-            "push",
-            settings,
-            providers,
-            make_channel,
-            routes=routes(public_key(providers)),
-            beside=[partial(_asking_for_receipts, settings, providers)],
-        )
+        resources = PushResources(given.session, outbound, _report_url(settings))
+        made = PUSH_KINDS.providers(providers.configs, resources)
+        for provider in made:
+            if isinstance(provider, FcmProvider):
+                provider.look_for_key()
+        with_receipts = [provider for provider in made if isinstance(provider, GivesReceipts)]
+        tickets = Tickets(given.broker, {one.name for one in with_receipts}, settings.receipt_seconds)
+        channel = PushChannel(given.renderer, made, given.users, tickets, settings.remedy)
+        async with (
+            open_runtime(channel, providers, given) as runtime,
+            consuming_tickets(with_receipts, tickets, runtime),
+            open_channel_app(runtime, _api(public_key(providers))) as app,
+        ):
+            yield app
 
 
 def public_key(providers: Providers) -> str | None:
@@ -59,24 +60,9 @@ def public_key(providers: Providers) -> str | None:
     return None
 
 
-def _tickets(settings: PushSettings, providers: Providers, broker: Broker) -> Tickets:
-    return Tickets(broker, receipt_givers(providers), settings.receipt_seconds)
-
-
-def _asking_for_receipts(
-    settings: PushSettings, providers: Providers, runtime: ChannelRuntime
-) -> AbstractAsyncContextManager[None]:
-    given = runtime.collaborators
-    return consuming_tickets(
-        given.broker,
-        make_receipts(providers, given.session),
-        tickets=_tickets(settings, providers, given.broker),
-        pipeline=runtime.pipeline,
-        users=given.users,
-        reporter=given.reporter,
-        quotes=given.quotes,
-        limit=settings.shutdown_seconds,
-    )
+@cache
+def _api(key: str | None) -> HttpApi:
+    return channel_api("push", routes(key))
 
 
 def _report_url(settings: PushSettings) -> ReportUrl:
@@ -88,7 +74,7 @@ def _report_url(settings: PushSettings) -> ReportUrl:
     return url
 
 
-SERVICE = Service("push", PushSettings, run)
+SERVICE = Service("push", PushSettings, serving(open_app))
 
 
 def main() -> None:

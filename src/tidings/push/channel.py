@@ -1,7 +1,6 @@
 """The push channel, as the pipeline uses it."""
 
 from collections.abc import Callable, Mapping, Sequence
-from datetime import datetime
 
 import msgspec
 import structlog
@@ -13,6 +12,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.push import PushTicket, RenderedPush, TakenPush
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, PushToken
+from tidings.delivery.channel import DeliveryChannel
 from tidings.delivery.outcome import Ambiguous, Failed, Outcome, Refused, Retry, Sent
 from tidings.kit.broker.port import BrokerUnavailable
 from tidings.push.outbound_message import OutboundPush, PushProvider, app_data
@@ -23,7 +23,7 @@ from tidings.rendering.bounded import BoundedRenderer
 log = structlog.get_logger(__name__)
 
 
-class PushChannel:
+class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
     """Sends to all devices of a user, and removes those that no longer work.
 
     `remedy` returns the settings that an operator needs for a kind of provider.
@@ -40,12 +40,11 @@ class PushChannel:
         tickets: Tickets,
         remedy: Callable[[str], str],
     ) -> None:
+        super().__init__(providers, PushSandboxProvider())
         self._renderer = renderer
         self._users = users
         self._tickets = tickets
         self._remedy = remedy
-        self.providers = providers
-        self.sandbox: PushProvider = PushSandboxProvider()
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, PushToken]]:
         """The devices that a provider can reach, by the id of their registration."""
@@ -62,8 +61,8 @@ class PushChannel:
             push=msgspec.structs.replace(content, data=data),
         )
 
-    def sender(self, _content: RenderedPush) -> None:
-        """Always None: a push notification comes from the app."""
+    def subject(self, content: RenderedPush) -> str:
+        return content.title
 
     def left_out(self, contact: Contact) -> Mapping[str, Failed]:
         """The devices that no provider can reach, because there is none of their kind."""
@@ -85,15 +84,6 @@ class PushChannel:
             return message.content.push
         locales = (message.locale, contact.locale)
         return await self._renderer.render(RenderedPush, template, message.variables, locales, provided)
-
-    async def refusal(
-        self,
-        _outbound_messages: Mapping[str, OutboundPush],
-        _at: datetime,
-        *,
-        counts: bool,
-    ) -> None:
-        """Always None: there are no limits besides those of the user."""
 
     async def taken(
         self, outbound_messages: Mapping[str, OutboundPush], outcomes: Mapping[str, Outcome]

@@ -11,7 +11,7 @@ from tidings.delivery.settings import ChannelSettings
 from tidings.kit.production import is_reserved
 from tidings.kit.settings import Port, SettingsError
 from tidings.push.providers.fcm.provider import FcmConfig
-from tidings.push.providers.registry import PushProviderConfig
+from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.webpush.provider import WebPushConfig
 
 
@@ -120,7 +120,7 @@ class PushSettings(ChannelSettings, frozen=True, kw_only=True):
             SettingsError: there is no provider, or the file is malformed.
         """
         if self.providers_file is not None:
-            return read_providers(Path(self.providers_file), PushProviderConfig)
+            return read_providers(Path(self.providers_file), PUSH_KINDS.config_type)
         configs: dict[str, ProviderConfig] = {}
         if self.fcm_credentials_file is not None:
             configs["fcm"] = FcmConfig(

@@ -1,104 +1,76 @@
 """Puts the SMS service together."""
 
-from collections.abc import Sequence
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from functools import partial
+from typing import Final
 
-from litestar import Router
-from litestar.di import NamedDependency, Provide
+from litestar import Litestar
 
 from tidings.client.http import ServiceHttp
 from tidings.contracts.codes import Channel
-from tidings.delivery.providers_file import Providers
-from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
+from tidings.contracts.users import SuppressionReason
+from tidings.delivery.receipts.api import take_webhook
 from tidings.delivery.receipts.publisher import receipts_publisher
-from tidings.delivery.receipts.rejections import RejectedWebhooks
 from tidings.delivery.receipts.sns import simulated_hosts
-from tidings.delivery.receipts.worker import consuming_receipts
-from tidings.delivery.worker import ChannelRuntime, Collaborators, run_channel
+from tidings.delivery.receipts.suppressions import SuppressionRules
+from tidings.delivery.receipts.worker import ReceiptRules
+from tidings.delivery.worker import channel_api, open_channel_app, open_collaborators, open_runtime
 from tidings.kit.auth import ServiceTokens
-from tidings.kit.diagnosis.examination import DiagnosticCheck
-from tidings.kit.http.process import Service, run_process
-from tidings.kit.outbound import Outbound, open_outbound
-from tidings.rendering.bounded import open_renderer
+from tidings.kit.http.process import Service, run_process, serving
+from tidings.kit.outbound import open_outbound
 from tidings.sms.channel import SmsChannel
 from tidings.sms.diagnosis import UnlistedCountries, look_at_origins, look_at_senders
 from tidings.sms.limits import SmsGuard
-from tidings.sms.providers.registry import make_providers, open_webhooks
+from tidings.sms.providers.registry import SMS_KINDS
 from tidings.sms.providers.resources import SmsResources
 from tidings.sms.providers.sandbox import SmsSandboxProvider
-from tidings.sms.receipts import SMS_RECEIPTS
 from tidings.sms.settings import SmsSettings
 
-
-async def run(settings: SmsSettings) -> None:
-    providers = settings.providers()
-    countries, rejected = UnlistedCountries(), RejectedWebhooks()
-    certificates = open_outbound(allow=simulated_hosts(providers.configs.values()))
-    async with certificates as outbound, open_renderer() as renderer:
-
-        def make_channel(given: Collaborators) -> SmsChannel:
-            return SmsChannel(
-                renderer,
-                make_providers(providers, _resources(settings, given, outbound)),
-                SmsSandboxProvider(receipts_publisher(given.broker, Channel.SMS)),
-                given.users,
-                SmsGuard(given.redis, settings.limits, countries.turned_away),
-            )
-
-        await run_channel(
-            "sms",
-            settings,
-            providers,
-            make_channel,
-            routes=[_webhooks(settings, providers, outbound, rejected)],
-            beside=[partial(_applying_receipts, settings)],
-            looks=lambda runtime: [*_looks(settings, providers, runtime), countries.check, rejected.check],
-        )
+API = channel_api("sms", [take_webhook])
+SMS_RECEIPTS: Final = ReceiptRules(
+    channel=Channel.SMS,
+    # Soft bounces do not count: a phone that was switched off for a week still needs one-time passwords.
+    suppressions=SuppressionRules(
+        "phone", opt_out=SuppressionReason.STOPPED, has_subscriptions=False, soft_bounces_count=False
+    ),
+)
 
 
-def _resources(settings: SmsSettings, given: Collaborators, outbound: Outbound) -> SmsResources:
-    return SmsResources(given.session, settings.public_url, outbound, settings.countries, given.redis)
-
-
-def _looks(settings: SmsSettings, providers: Providers, runtime: ChannelRuntime) -> Sequence[DiagnosticCheck]:
+@asynccontextmanager
+async def open_app(settings: SmsSettings) -> AsyncIterator[Litestar]:
+    """The application, which sends text messages and accepts their receipts for as long as the block runs."""
+    providers, countries = settings.providers(), UnlistedCountries()
     tokens = ServiceTokens("sms", *settings.service_secrets)
-    users = ServiceHttp(runtime.collaborators.session, settings.users_url, partial(tokens.sign, "users"))
-    return [
-        *look_at_origins(providers, settings.countries),
-        *look_at_senders(users, settings.countries),
-    ]
+    async with (
+        open_outbound(allow=simulated_hosts(providers.configs.values())) as outbound,
+        open_collaborators(Channel.SMS, settings) as given,
+    ):
+        resources = SmsResources(
+            given.session, settings.public_url, outbound, settings.countries, given.redis
+        )
+        channel = SmsChannel(
+            given.renderer,
+            SMS_KINDS.providers(providers.configs, resources),
+            SmsSandboxProvider(receipts_publisher(given.broker, Channel.SMS)),
+            given.users,
+            SmsGuard(given.redis, settings.limits, countries.turned_away),
+        )
+        users = ServiceHttp(given.session, settings.users_url, partial(tokens.sign, "users"))
+        looks = [
+            *look_at_origins(providers, settings.countries),
+            *look_at_senders(users, settings.countries),
+            countries.check,
+        ]
+        webhooks = SMS_KINDS.webhooks(providers.configs, resources)
+        async with (
+            open_runtime(channel, providers, given) as runtime,
+            open_channel_app(runtime, API, looks, receipts=SMS_RECEIPTS, webhooks=webhooks) as app,
+        ):
+            yield app
 
 
-def _applying_receipts(settings: SmsSettings, runtime: ChannelRuntime) -> AbstractAsyncContextManager[None]:
-    given = runtime.collaborators
-    return consuming_receipts(
-        SMS_RECEIPTS,
-        given.broker,
-        providers=runtime.routes.by_name,
-        redis=given.redis,
-        users=given.users,
-        ledger=given.ledger,
-        reporter=given.reporter,
-        quotes=given.quotes,
-        limit=settings.shutdown_seconds,
-    )
-
-
-def _webhooks(
-    settings: SmsSettings, providers: Providers, outbound: Outbound, rejected: RejectedWebhooks
-) -> Router:
-    def webhooks(runtime: NamedDependency[ChannelRuntime]) -> ProviderWebhooks:
-        given = runtime.collaborators
-        resources = _resources(settings, given, outbound)
-        by_name = open_webhooks(providers.configs, resources)
-        return ProviderWebhooks(by_name, receipts_publisher(given.broker, Channel.SMS), rejected)
-
-    provide = Provide(webhooks, sync_to_thread=False, use_cache=True)
-    return Router(path="/", route_handlers=webhook_routes(), dependencies={"webhooks": provide})
-
-
-SERVICE = Service("sms", SmsSettings, run)
+SERVICE = Service("sms", SmsSettings, serving(open_app))
 
 
 def main() -> None:

@@ -8,7 +8,7 @@ from msgspec import structs
 from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.allowances import NewForecast
-from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.codes import Channel, Reason, WhenAmbiguous
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import HIDDEN, secret_texts, without_secret_characters
@@ -17,9 +17,10 @@ from tidings.contracts.sms import RenderedSms
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason
 from tidings.contracts.warnings import RequestWarning
+from tidings.delivery.channel import DeliveryChannel
 from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
-from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Suppressed, is_unsent
+from tidings.delivery.outcome import Outcome, Refused, Retry, Suppressed, is_unsent
 from tidings.kit.gsm import without_typography
 from tidings.rendering.bounded import BoundedRenderer
 from tidings.sms.composed_sms import ComposedSms, OutboundSms, SmsProvider
@@ -27,7 +28,7 @@ from tidings.sms.limits import SmsGuard
 from tidings.sms.providers.sandbox import is_magic
 
 
-class SmsChannel:
+class SmsChannel(DeliveryChannel[ComposedSms, str]):
     """Sends text messages to the phone numbers of users."""
 
     name = Channel.SMS
@@ -41,11 +42,10 @@ class SmsChannel:
         users: UsersClient,
         guard: SmsGuard,
     ) -> None:
+        super().__init__(providers, sandbox)
         self._renderer = renderer
         self._users = users
         self._guard = guard
-        self.providers = providers
-        self.sandbox = sandbox
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, str]]:
         """The user's number. Its ledger key is constant, so a corrected number is still the same send."""
@@ -91,12 +91,16 @@ class SmsChannel:
             template_id=template.id, template_version=template.version, sms=content.sms
         )
 
-    def sender(self, _content: ComposedSms) -> None:
-        """Always None: no provider rejects a message only because of its sender's name."""
+    def subject(self, content: ComposedSms) -> str:
+        return content.text
 
-    def left_out(self, _contact: Contact) -> Mapping[str, Failed]:
-        """Always empty: every provider can send to every number."""
-        return {}
+    def render_detail(self, content: ComposedSms) -> str:
+        """The number of parts."""
+        return str(content.sms.length)
+
+    def when_ambiguous(self, _template: CompiledTemplate, content: ComposedSms) -> WhenAmbiguous:
+        """Text messages have a policy of their own."""
+        return content.sms.when_ambiguous
 
     async def refusal(
         self, outbound_messages: Mapping[str, OutboundSms], at: datetime, *, counts: bool

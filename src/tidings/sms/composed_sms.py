@@ -3,10 +3,8 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from tidings.contracts.codes import WhenAmbiguous
 from tidings.contracts.sms import RenderedSms
 from tidings.delivery.channel import OutboundMessage, Provider
-from tidings.kit.gsm import Length
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,18 +21,7 @@ class ComposedSms:
 
     @property
     def text(self) -> str:
-        """The text, which lists show as the subject."""
         return self.sms.text
-
-    @property
-    def length(self) -> Length:
-        """The number of its parts, which decisions show."""
-        return self.sms.length
-
-    @property
-    def when_ambiguous(self) -> WhenAmbiguous:
-        """What to do if the provider may have accepted the message."""
-        return self.sms.when_ambiguous
 
 
 OutboundSms = OutboundMessage[ComposedSms, str]

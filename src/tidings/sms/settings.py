@@ -11,7 +11,7 @@ from tidings.kit.phone_numbers import unknown_country
 from tidings.kit.settings import Port, SettingsError
 from tidings.sms.limits import SmsLimits
 from tidings.sms.providers.config import DEFAULT, SmsProviderFields
-from tidings.sms.providers.registry import SmsProviderConfig
+from tidings.sms.providers.registry import SMS_KINDS
 
 Country = Annotated[str, Meta(pattern=r"^[A-Z]{2}(?!\n)$")]
 
@@ -77,7 +77,7 @@ class SmsSettings(ChannelSettings, frozen=True, kw_only=True):
         Raises:
             SettingsError: the file cannot be read, or is malformed.
         """
-        providers = read_providers(Path(self.providers_file), SmsProviderConfig)
+        providers = read_providers(Path(self.providers_file), SMS_KINDS.config_type)
         for name, config in providers.configs.items():
             origins = config.origins if isinstance(config, SmsProviderFields) else {}
             if unknown := unknown_country(country for country in origins if country != DEFAULT):

@@ -9,8 +9,8 @@ from support.email_providers import outbound, sending
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.email import EmailParts
 from tidings.delivery.outcome import ProviderAccepted
+from tidings.delivery.providers.console import ConsoleConfig
 from tidings.email.composed_email import AttachedFile
-from tidings.email.providers.console import EmailConsoleConfig
 
 
 async def test_console_prints_readable_email(capsys: pytest.CaptureFixture[str]) -> None:
@@ -18,7 +18,7 @@ async def test_console_prints_readable_email(capsys: pytest.CaptureFixture[str])
     given = outbound(
         parts=EmailParts(cc=["bob@example.com"]), files=(AttachedFile("a.pdf", "application/pdf", b"123"),)
     )
-    async with sending(EmailConsoleConfig()) as desk:
+    async with sending(ConsoleConfig()) as desk:
         assert isinstance(await desk.send(given), ProviderAccepted)
         await desk.provider.ping()
     lines = capsys.readouterr().out.splitlines()
@@ -32,7 +32,7 @@ async def test_console_prints_readable_email(capsys: pytest.CaptureFixture[str])
 
 async def test_console_rejects_invalid_email(capsys: pytest.CaptureFixture[str]) -> None:
     """Invalid addresses and forbidden headers are rejected, as by a real provider."""
-    async with sending(EmailConsoleConfig()) as desk:
+    async with sending(ConsoleConfig()) as desk:
         assert (await desk.refused(outbound("ada"))).owner is ErrorOwner.RECIPIENT
         forged = outbound(parts=EmailParts(headers={"Bcc": "eve@example.com"}))
         assert (await desk.refused(forged)).owner is ErrorOwner.CONTENT
@@ -42,7 +42,7 @@ async def test_console_rejects_invalid_email(capsys: pytest.CaptureFixture[str])
 async def test_console_on_full_disk_is_an_outage() -> None:
     """An email that cannot be printed is retried later."""
     full = Path("/dev/full").open("w")  # noqa: ASYNC230, SIM115 - closing it raises too
-    async with sending(EmailConsoleConfig()) as desk:
+    async with sending(ConsoleConfig()) as desk:
         with redirect_stdout(full):
             assert (await desk.refused(outbound())).owner is ErrorOwner.OUTAGE
     with suppress(OSError):

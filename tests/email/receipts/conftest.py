@@ -32,19 +32,20 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.messages import Receipt
 from tidings.contracts.queues import topology
 from tidings.delivery.ledger import Ledger, open_ledger
+from tidings.delivery.providers.console import ConsoleConfig
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.delivery.quoted_secrets import QuotedSecrets
-from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
+from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import PublishReceipts, receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
 from tidings.delivery.receipts.worker import consuming_receipts
 from tidings.delivery.reporter import Reporter
-from tidings.email.providers.console import EmailConsoleConfig
 from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.postmark.provider import PostmarkConfig
-from tidings.email.providers.registry import open_webhooks
+from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.resend.provider import ResendConfig
+from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sendgrid.provider import SendGridConfig
 from tidings.email.providers.ses.provider import SesConfig
 from tidings.email.receipts.rules import EMAIL_RECEIPTS
@@ -154,12 +155,18 @@ def paths() -> ReturnPath:
 
 
 @pytest.fixture(scope="session")
+async def resources(paths: ReturnPath, outbound: Outbound) -> AsyncIterator[EmailResources]:
+    """The resources of providers and webhooks."""
+    async with open_session() as session:
+        yield EmailResources(paths, session, outbound=outbound)
+
+
+@pytest.fixture(scope="session")
 def webhooks(
     sendgrid: SendGridSender,
     resend: ResendSender,
     certificate_host: CertificateHost,
-    outbound: Outbound,
-    paths: ReturnPath,
+    resources: EmailResources,
 ) -> Mapping[str, Webhook]:
     """The webhooks for a providers file with the keys of these senders."""
     providers: dict[str, ProviderConfig] = {
@@ -177,9 +184,9 @@ def webhooks(
         "mailgun": MailgunConfig(domain="mail.example.com", api_key="key", webhook_signing_key=MAILGUN_KEY),
         "resend": ResendConfig(api_key="key", webhook_secret=resend.secret),
         "unsigned": MailgunConfig(domain="mail.example.com", api_key="key"),
-        "console": EmailConsoleConfig(),
+        "console": ConsoleConfig(),
     }
-    return open_webhooks(providers, outbound, paths)
+    return EMAIL_KINDS.webhooks(providers, resources)
 
 
 @pytest.fixture(scope="session")
@@ -235,7 +242,7 @@ def publish(broker: Broker) -> PublishReceipts:
 async def http(webhooks: Mapping[str, Webhook], publish: PublishReceipts) -> AsyncIterator[httpx.AsyncClient]:
     """The email service, as the Internet can reach it without a credential."""
     app = build_app(
-        HttpApi(name="email", version="1", routes=webhook_routes()),
+        HttpApi(name="email", version="1", routes=[take_webhook]),
         authenticator=Authenticator(ServiceTokens("email", SERVICE_SECRET)),
         checks={},
         provides=[ProviderWebhooks(webhooks, publish)],

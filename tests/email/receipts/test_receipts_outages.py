@@ -25,7 +25,7 @@ from tidings.contracts.messages import Receipt, ReceiptKind, ReceiptReport
 from tidings.contracts.queues import RECEIPTS_QUEUES, topology
 from tidings.delivery.ledger import Ledger
 from tidings.delivery.quoted_secrets import QuotedSecrets
-from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
+from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.publisher import receipts_publisher
 from tidings.delivery.receipts.webhook import Webhook
@@ -136,7 +136,7 @@ async def test_webhook_is_rejected_while_broker_is_down(
     posted = sendgrid.sign([{**event, "notification_id": str(uuid4())}], now())
     async with open_broker(nowhere, topology(), publish_limit=0.2) as lost:
         app = build_app(
-            HttpApi(name="email", version="1", routes=webhook_routes()),
+            HttpApi(name="email", version="1", routes=[take_webhook]),
             authenticator=Authenticator(ServiceTokens("email", SERVICE_SECRET)),
             checks={},
             provides=[ProviderWebhooks(webhooks, receipts_publisher(lost, Channel.EMAIL))],

@@ -14,12 +14,11 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.delivery.receipts.webhook import Webhook, WebhookRequest
-from tidings.email.providers.registry import open_webhooks
+from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.resend.provider import ResendConfig
+from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sendgrid.provider import SendGridConfig
-from tidings.email.return_path import ReturnPath
 from tidings.kit.ids import now
-from tidings.kit.outbound import Outbound
 from tidings.kit.settings import SettingsError
 
 Remembered = Callable[[Sequence[Receipt | None]], Awaitable[None]]
@@ -175,12 +174,10 @@ async def test_provider_without_secret_has_no_webhook(name: str, http: httpx.Asy
         ResendConfig(api_key="key", webhook_secret="whsec_no base64!"),
     ],
 )
-def test_invalid_webhook_secret_stops_start(
-    config: ProviderConfig, outbound: Outbound, paths: ReturnPath
-) -> None:
+def test_invalid_webhook_secret_stops_start(config: ProviderConfig, resources: EmailResources) -> None:
     """The service does not start with an invalid key, and names the provider."""
     with pytest.raises(SettingsError, match="`mine`"):
-        open_webhooks({"mine": config}, outbound, paths)
+        EMAIL_KINDS.webhooks({"mine": config}, resources)
 
 
 async def test_too_large_webhook_is_rejected(http: httpx.AsyncClient) -> None:

@@ -22,11 +22,13 @@ from tidings.contracts.codes import Channel, ErrorOwner
 from tidings.contracts.push import RenderedPush, StoredManner
 from tidings.contracts.users import PushToken
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.providers.http import (
+    ApiReply,
+)
 from tidings.kit.ids import now
 from tidings.push.providers.apns.errors import MANY
 from tidings.push.providers.apns.provider_token import ProviderTokens, date_at
 from tidings.push.providers.apns.transport import Transport
-from tidings.push.providers.http import HttpReply
 from tidings.simulator.providers.apns.key import KEY_ID, TEAM_ID
 
 
@@ -256,7 +258,7 @@ async def test_idle_apns_connection_is_tested(outside: Outside) -> None:
 
         async def post() -> None:
             reply = await transport.post("/3/device/none", body=b"{}", headers={})
-            assert isinstance(reply, HttpReply), reply
+            assert isinstance(reply, ApiReply), reply
 
         await post()
         await post()

@@ -37,7 +37,7 @@ def fcm(code: int, status: str, error: str, message: str = "") -> web.Response:
     return google(code, status, message, {"@type": FCM_ERROR, "errorCode": error})
 
 
-def told(answer: Answer) -> tuple[ErrorOwner, bool, bool]:
+def meaning(answer: Answer) -> tuple[ErrorOwner, bool, bool]:
     """The owner of the error, whether it affects the whole provider, and whether the device is dead."""
     assert isinstance(answer, Refused), answer
     return answer.owner, answer.provider_wide, answer.dead
@@ -104,7 +104,28 @@ async def test_documented_fcm_errors(
     """An error of one device does not affect others: without Apple's key, Android still works."""
     async with answering(reply) as url, open_way("fcm", outside, url=url) as way:
         answer = await way.send()
-    assert told(answer) == (owner, wide, owner is RECIPIENT)
+    assert meaning(answer) == (owner, wide, owner is RECIPIENT)
+
+
+@pytest.mark.parametrize(
+    ("status", "owner"), [(504, ErrorOwner.AMBIGUOUS), (407, CREDENTIAL), (425, OUTAGE), (502, OUTAGE)]
+)
+@pytest.mark.parametrize("kind", ["fcm", "webpush", "apns", "onesignal", "expo"])
+async def test_status_means_the_same_as_on_other_channels(
+    outside: Outside, kind: str, status: int, owner: ErrorOwner
+) -> None:
+    """After a 504, the server behind the gateway may have accepted the push, so the outcome is unknown."""
+    async with answering(web.Response(status=status)) as url:
+        # Apple only speaks HTTP/2, and a browser's subscription names its own push service.
+        changes = {"apns": {}, "webpush": {"reaching": url[7:]}}.get(kind, {"url": url})
+        async with open_way(kind, outside, **changes) as way:
+            device = await way.device()
+            if kind == "apns":
+                await misbehave_as(outside.simulator, kind, status=status)
+            elif kind == "webpush":
+                device = msgspec.structs.replace(device, token=f"{url}/x")
+            answer = await way.send(to=device)
+    assert meaning(answer) == (owner, kind != "webpush", False)
 
 
 def expo(error: str) -> web.Response:
@@ -142,7 +163,7 @@ async def test_documented_expo_errors(
     """Credentials belong to one platform: Apple's devices work without a key for Google's."""
     async with answering(reply) as url, open_way("expo", outside, url=url) as way:
         answer = await way.send()
-    assert told(answer) == (owner, wide, owner is RECIPIENT)
+    assert meaning(answer) == (owner, wide, owner is RECIPIENT)
 
 
 @pytest.mark.parametrize(
@@ -193,7 +214,7 @@ async def test_documented_apns_errors(
         )  # Apple knows our devices, so the token of another one may be dead
         await misbehave_as(outside.simulator, "apns", status=status, reason=reason)
         answer = await way.send()
-    assert told(answer) == (owner, wide, owner is RECIPIENT)
+    assert meaning(answer) == (owner, wide, owner is RECIPIENT)
 
 
 def apple(status: int, reason: str) -> web.Response:
@@ -243,7 +264,7 @@ async def test_documented_webpush_errors(
     async with answering(reply) as url, open_way("webpush", outside, reaching=url[7:]) as way:
         browser = msgspec.structs.replace(await way.device(), token=f"{url}/x")
         answer = await way.send(to=browser)
-    assert told(answer) == (owner, ONE, owner is RECIPIENT)
+    assert meaning(answer) == (owner, ONE, owner is RECIPIENT)
     assert isinstance(answer, Refused)
     assert answer.retry_after == wait
 
@@ -266,7 +287,7 @@ async def test_push_to_firefox_on_android_is_shortened(outside: Outside, *, shor
         assert isinstance(answer, ProviderAccepted)
         assert BRIDGED_BYTES - 2 <= sizes[1] <= BRIDGED_BYTES < sizes[0]
     else:
-        assert told(answer) == (CONTENT, ONE, False)
+        assert meaning(answer) == (CONTENT, ONE, False)
         assert len(sizes) == 1
 
 
@@ -296,8 +317,8 @@ async def test_documented_onesignal_errors(
     """Without an id, there is no success. Only a subscription in the error is dead."""
     async with open_way("onesignal", outside) as way:
         target = await way.device()
-    said = msgspec.json.encode(body).replace(b"{id}", target.token.encode())
-    reply = web.Response(status=status, body=said, content_type="application/json")
+    encoded = msgspec.json.encode(body).replace(b"{id}", target.token.encode())
+    reply = web.Response(status=status, body=encoded, content_type="application/json")
     async with answering(reply) as url, open_way("onesignal", outside, url=url) as way:
         answer = await way.send(to=target)
-    assert told(answer) == (owner, ALL, dead)
+    assert meaning(answer) == (owner, ALL, dead)

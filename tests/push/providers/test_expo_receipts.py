@@ -13,15 +13,18 @@ from support.ports import free_port
 from tidings.client.http import open_session
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted, Refused
-from tidings.push.providers.expo.provider import ExpoConfig
-from tidings.push.providers.expo.receipts import ExpoReceipts
+from tidings.kit.outbound import open_outbound
+from tidings.push.providers.expo.provider import ExpoConfig, ExpoProvider
+from tidings.push.providers.resources import PushResources
 from tidings.push.receipts.client import NoReceipts, ReceiptsClient
 
 
 @asynccontextmanager
-async def expo_at(url: str, access_token: str | None = None) -> AsyncIterator[ExpoReceipts]:
-    async with open_session() as session:
-        yield ExpoReceipts("expo", ExpoConfig(url=url, access_token=access_token), session)
+async def expo_at(url: str, access_token: str | None = None) -> AsyncIterator[ExpoProvider]:
+    async with open_session() as session, open_outbound() as outbound:
+        yield ExpoProvider(
+            "expo", ExpoConfig(url=url, access_token=access_token), PushResources(session, outbound)
+        )
 
 
 async def test_receipt_of_accepted_push(outside: Outside) -> None:
@@ -99,18 +102,18 @@ async def test_tickets_share_receipt_requests() -> None:
         asked.append(len(ids))
         return web.json_response({"data": {one: {"status": "ok"} for one in ids}})
 
-    tickets = [str(number) for number in range(2 * ExpoReceipts.most + 1)]
+    tickets = [str(number) for number in range(2 * ExpoProvider.most + 1)]
     async with serving(expo) as url, expo_at(url) as provider:
         receipts = await ReceiptsClient(provider).receipts(tickets)
     assert list(receipts) == tickets
     assert [
         receipt.provider_ref for receipt in receipts.values() if isinstance(receipt, ProviderAccepted)
     ] == tickets
-    assert asked == [ExpoReceipts.most, ExpoReceipts.most, 1]
+    assert asked == [ExpoProvider.most, ExpoProvider.most, 1]
 
 
 async def test_receipts_without_response() -> None:
     """Without a response, no receipt is known."""
     async with expo_at(f"http://127.0.0.1:{free_port()}") as expo:
-        with pytest.raises(NoReceipts, match="cannot be reached"):
+        with pytest.raises(NoReceipts, match="No connection"):
             await ReceiptsClient(expo).receipts(["1", "2"])

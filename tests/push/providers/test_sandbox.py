@@ -1,6 +1,5 @@
 """The sandbox and the console provider, which send nothing."""
 
-import io
 from uuid import uuid4
 
 import msgspec
@@ -12,8 +11,9 @@ from tidings.client.http import open_session
 from tidings.contracts.codes import Channel, ErrorOwner
 from tidings.contracts.users import PushToken
 from tidings.delivery.outcome import ProviderAccepted, Refused
+from tidings.delivery.providers.console import ConsoleConfig
 from tidings.kit.outbound import open_outbound
-from tidings.push.providers.console import PushConsoleConfig, PushConsoleProvider
+from tidings.push.providers.console import PushConsoleProvider
 from tidings.push.providers.resources import PushResources
 from tidings.push.providers.sandbox import PushSandboxProvider, is_magic
 
@@ -62,15 +62,15 @@ async def test_sandbox_accepts_other_devices(target: PushToken, *, expected: boo
     assert is_magic(target) == expected
 
 
-async def test_console_prints_push() -> None:
+async def test_console_prints_push(capsys: pytest.CaptureFixture[str]) -> None:
     """Each push is one line of JSON, with all texts, and only the start of the token."""
-    out, message = io.StringIO(), new_message(Channel.PUSH)
+    message = new_message(Channel.PUSH)
     target = device("fcm", f"secretly-{uuid4()}")
     async with open_session() as session, open_outbound() as outbound:
-        provider = PushConsoleProvider("dry", PushConsoleConfig(), PushResources(session, outbound), out)
+        provider = PushConsoleProvider("dry", ConsoleConfig(), PushResources(session, outbound))
         assert provider.takes(target)
         assert isinstance(await provider.send(parcel_of(message, CONTENT, target), ready), ProviderAccepted)
-    (line,) = out.getvalue().splitlines()
+    (line,) = capsys.readouterr().out.splitlines()
     printed = msgspec.json.decode(line)
     assert printed["notification_id"] == str(message.notification_id)
     assert printed["push"]["title"] == CONTENT.title

@@ -18,7 +18,7 @@ from tidings.delivery.channel import Proven
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest
 from tidings.kit.ids import now
 from tidings.kit.outbound import open_outbound
-from tidings.sms.providers.registry import open_webhooks
+from tidings.sms.providers.registry import SMS_KINDS
 
 
 async def sent(one=None, **changed):
@@ -84,7 +84,7 @@ async def topic():
         host.answer = http(200, sns.certificate.decode())
         async with open_outbound(allow=frozenset({host.url.removeprefix("http://")})) as client:
             config = config_of("aws", topic_arn=TOPIC, certificate_url_prefix=host.url)
-            [webhook] = open_webhooks({"aws": config}, resources(outbound=client)).values()
+            [webhook] = SMS_KINDS.webhooks({"aws": config}, resources(outbound=client)).values()
             yield webhook, lambda event: sns.sign(event, now())
 
 
@@ -177,4 +177,4 @@ async def test_forged_event_is_rejected():
 
 def test_webhook_needs_a_topic():
     """Without a topic, there is no webhook."""
-    assert open_webhooks({"aws": AWS}, resources()) == {}
+    assert SMS_KINDS.webhooks({"aws": AWS}, resources()) == {}

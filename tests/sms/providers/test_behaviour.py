@@ -53,6 +53,13 @@ async def test_throttle_returns_requested_delay(kind):
     assert (refused.owner, refused.retry_after) == (ErrorOwner.THROTTLE, 7)
 
 
+@pytest.mark.parametrize("kind", KINDS)
+async def test_gateway_timeout_is_ambiguous(kind):
+    """After a 504, the server behind the gateway may have accepted the text message."""
+    async with answering(http(504)) as server, sending(config_of(kind, url=server.url)) as desk:
+        assert (await desk.refused()).owner is ErrorOwner.AMBIGUOUS
+
+
 async def test_phone_numbers_in_errors_are_masked():
     """Logs mask the number in a gateway's error, even if the gateway leaves out its plus sign."""
     digits = PHONE.removeprefix("+")

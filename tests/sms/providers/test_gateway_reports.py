@@ -15,7 +15,7 @@ from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest
 from tidings.kit.errors import Malformed
 from tidings.sms.providers.gateway.reports import report_url
-from tidings.sms.providers.registry import open_webhooks
+from tidings.sms.providers.registry import SMS_KINDS
 
 # https://developer.vonage.com/messaging/sms/guides/delivery-receipts
 VONAGE = {
@@ -34,7 +34,7 @@ def webhook_of(kind, **changed):
     """The webhook of a documented gateway, perhaps with other settings for its reports."""
     config = GATEWAYS[kind]
     reports = msgspec.structs.replace(config.reports, **changed)
-    return open_webhooks({kind: msgspec.structs.replace(config, reports=reports)}, resources())[kind]
+    return SMS_KINDS.webhooks({kind: msgspec.structs.replace(config, reports=reports)}, resources())[kind]
 
 
 async def read(webhook, query="", body=b"", **headers):
@@ -199,7 +199,7 @@ async def test_smpp_receipt_loses_its_quote():
 async def test_reply_to_a_sender_of_advertising(ours, scope):
     """A reply to a number in `advertising_from` is only about that number, also without the plus sign."""
     config = msgspec.structs.replace(GATEWAYS["vonage"], advertising_from=["+447700900100"])
-    [webhook] = open_webhooks({"vonage": config}, resources()).values()
+    [webhook] = SMS_KINDS.webhooks({"vonage": config}, resources()).values()
     body = urlencode({"msisdn": VONAGE["msisdn"], "to": ours, "text": "STOP"}).encode()
     [change] = await read(webhook, urlencode({"token": config.reports.secret}), body)
     assert (change.address, change.scope) == (PHONE, scope)

@@ -13,18 +13,17 @@ from support.answering import answering, http
 from support.sms_providers import GATEWAYS, PHONE, SECRET, SmsSending, config_of, outbound, resources, sending
 from tidings.contracts.messages import ReceiptKind
 from tidings.contracts.replies import NewReply
-from tidings.delivery.providers_file import in_order
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest
 from tidings.kit.cache import open_redis
 from tidings.sms.providers.gateway.reports import report_url
-from tidings.sms.providers.registry import make_providers, open_webhooks
+from tidings.sms.providers.registry import SMS_KINDS
 
 OTHER = "+447400123456"
 
 
 async def read(kind, body, query=f"token={SECRET}", **headers):
     body = body if isinstance(body, bytes) else json.dumps(body).encode()
-    return await open_webhooks(GATEWAYS, resources())[kind].read(WebhookRequest(headers, body, query))
+    return await SMS_KINDS.webhooks(GATEWAYS, resources())[kind].read(WebhookRequest(headers, body, query))
 
 
 async def from_android(event, **payload):
@@ -88,10 +87,10 @@ async def test_report_with_only_the_gateways_id(valkey_url):
     ):
         configs = {"main": config_of("africastalking", url=server.url)}
         given = replace(resources(session), redis=redis)
-        [provider] = make_providers(in_order(configs), given)
+        [provider] = SMS_KINDS.providers(configs, given)
         await SmsSending(provider).send(one)
         body = urlencode({"id": reference, "status": "Failed", "failureReason": "DeliveryFailure"}).encode()
-        [receipt] = await open_webhooks(configs, given)["main"].read(
+        [receipt] = await SMS_KINDS.webhooks(configs, given)["main"].read(
             WebhookRequest({}, body, f"token={SECRET}")
         )
     assert (receipt.notification_id, receipt.kind) == (one.message.notification_id, ReceiptKind.SOFT_BOUNCE)

@@ -21,7 +21,7 @@ from tidings.delivery.providers_file import ProviderConfig, read_providers
 from tidings.delivery.receipts.webhook import Webhook, WebhookRequest
 from tidings.kit.outbound import open_outbound
 from tidings.simulator.providers.twilio.messages import ACCOUNT_SID
-from tidings.sms.providers.registry import SmsProviderConfig, open_webhooks
+from tidings.sms.providers.registry import SMS_KINDS
 
 KEY = "simulator-key"
 NAMES = {"gateway": "sms-gateway", "twilio": "twilio", "aws": "aws-sms"}
@@ -53,7 +53,7 @@ def config(simulator: Simulator, kind: str, **changed: object) -> ProviderConfig
     url = str(simulator.http.base_url).rstrip("/")
     if kind == "gateway":
         file = Path(ROOT, "src/tidings/cli/up/sms-providers.toml")
-        [found] = read_providers(file, SmsProviderConfig, {"SIMULATOR_URL": url}).configs.values()
+        [found] = read_providers(file, SMS_KINDS.config_type, {"SIMULATOR_URL": url}).configs.values()
         return msgspec.structs.replace(found, **changed)
     own = {
         "twilio": {
@@ -137,7 +137,7 @@ async def public_address(simulator: Simulator, kind: str) -> AsyncIterator[Webho
     found.url = "http://{}:{}".format(*runner.addresses[0][:2])
     async with open_outbound(allow=frozenset({host})) as client:
         given = resources(outbound=client, public_url=found.url)
-        [found.webhook] = open_webhooks({"main": config(simulator, kind)}, given).values()
+        [found.webhook] = SMS_KINDS.webhooks({"main": config(simulator, kind)}, given).values()
         if kind == "aws":
             target = {"provider": NAMES[kind], "url": f"{found.url}/webhooks/sms/main"}
             (await simulator.http.put("/api/webhooks", json=[target])).raise_for_status()

@@ -13,7 +13,7 @@ from support.sms_providers import PHONE, PUBLIC_URL, SECRET, TWILIO, config_of, 
 from tidings.contracts.messages import Receipt, ReceiptKind, SubscriptionChange
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest
 from tidings.kit.ids import now
-from tidings.sms.providers.registry import open_webhooks
+from tidings.sms.providers.registry import SMS_KINDS
 from tidings.sms.providers.twilio.provider import TwilioConfig
 from tidings.sms.providers.twilio.webhook import signature
 
@@ -82,7 +82,7 @@ def test_mistakes_in_settings(fields, message):
 
 async def read(fields, query="", *, url=URL, token=SECRET, config=TWILIO):
     """The events in a request that Twilio has signed for this address."""
-    [webhook] = open_webhooks({"twilio": config}, resources()).values()
+    [webhook] = SMS_KINDS.webhooks({"twilio": config}, resources()).values()
     body = urlencode(fields)
     called = f"{url}?{query}" if query else url
     shown = signature(token.encode(), called, parse_qsl(body, keep_blank_values=True)).decode()
@@ -180,7 +180,7 @@ async def test_reply_with_get():
     """If Twilio calls with GET, the reply is in the signed query."""
     query = urlencode({"MessageSid": "SM2", "From": PHONE, "To": "+15005550006", "Body": "STOP please"})
     headers = {"x-twilio-signature": signature(SECRET.encode(), f"{URL}?{query}", []).decode()}
-    webhook = open_webhooks({"twilio": TWILIO}, resources())["twilio"]
+    webhook = SMS_KINDS.webhooks({"twilio": TWILIO}, resources())["twilio"]
     [change] = await webhook.read(WebhookRequest(headers, b"", query))
     assert (change.address, change.wanted) == (PHONE, False)
 
@@ -227,7 +227,7 @@ async def test_territories_get_the_sender_of_their_mainland(phone, sender):
 )
 def test_opt_out_that_twilio_does_not_know_is_confirmed(fields, confirmed):
     """In the listed countries, the recipient learns in their language that START undoes it."""
-    [webhook] = open_webhooks({"twilio": TWILIO}, replace(resources(), countries=["GB"])).values()
+    [webhook] = SMS_KINDS.webhooks({"twilio": TWILIO}, replace(resources(), countries=["GB"])).values()
     body = webhook.response_to(WebhookRequest({}, urlencode({"From": PHONE, **fields}).encode(), "")).body
     assert ("Responde START" in body) if confirmed else body == "<Response></Response>"
 

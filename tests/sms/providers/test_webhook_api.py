@@ -9,12 +9,11 @@ from litestar import Litestar
 from support.sms_providers import GATEWAYS, SECRET, resources
 from support.world import SERVICE_SECRET
 from tidings.contracts.messages import Receipt
-from tidings.delivery.receipts.api import ProviderWebhooks, webhook_routes
-from tidings.delivery.receipts.rejections import RejectedWebhooks
+from tidings.delivery.receipts.api import ProviderWebhooks, take_webhook
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.diagnosis.incidents import MANY
 from tidings.kit.http.service import HttpApi, build_app
-from tidings.sms.providers.registry import open_webhooks
+from tidings.sms.providers.registry import SMS_KINDS
 
 
 @pytest.fixture
@@ -24,23 +23,23 @@ def published() -> list[Receipt]:
 
 
 @pytest.fixture
-def rejected() -> RejectedWebhooks:
-    """The webhooks that were rejected."""
-    return RejectedWebhooks()
-
-
-@pytest.fixture
-def app(published: list[Receipt], rejected: RejectedWebhooks) -> Litestar:
+def webhooks(published: list[Receipt]) -> ProviderWebhooks:
     """The webhooks of the documented gateways."""
 
     async def publish(events):
         published.extend(events)
 
+    return ProviderWebhooks(SMS_KINDS.webhooks(GATEWAYS, resources()), publish)
+
+
+@pytest.fixture
+def app(webhooks: ProviderWebhooks) -> Litestar:
+    """An application that accepts them."""
     return build_app(
-        HttpApi(name="sms", version="1", routes=webhook_routes()),
+        HttpApi(name="sms", version="1", routes=[take_webhook]),
         authenticator=Authenticator(ServiceTokens("sms", SERVICE_SECRET)),
         checks={},
-        provides=[ProviderWebhooks(open_webhooks(GATEWAYS, resources()), publish, rejected)],
+        provides=[webhooks],
     )
 
 
@@ -65,11 +64,11 @@ async def test_gateway_gets_its_response(app, published, method, name, response)
     assert [event.notification_id for event in published] == [notification_id] * (name == "vonage")
 
 
-async def test_rejected_webhooks_are_findings(app, rejected):
+async def test_rejected_webhooks_are_findings(app, webhooks):
     """A wrong token is a warning, then an error. An unknown name is only reported if it is repeated."""
 
     async def findings():
-        return {one.subject: one for one in await rejected.check.examine()}
+        return {one.subject: one for one in await webhooks.rejected.check.examine()}
 
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://sms") as http:
         for severity in [*["warning"] * (MANY - 1), "error"]:
@@ -93,10 +92,10 @@ async def test_rejected_webhooks_are_findings(app, rejected):
         ({"status": "delivered"}, False),
     ],
 )
-async def test_unrecognised_webhooks_are_findings(app, rejected, fields, is_named):
+async def test_unrecognised_webhooks_are_findings(app, webhooks, fields, is_named):
     """A wrong field name is a finding. An empty reply and a report about another system's text are not."""
     async with httpx.AsyncClient(transport=httpx.ASGITransport(app), base_url="http://sms") as http:
         assert (await http.get("/webhooks/vonage", params={"token": SECRET, **fields})).is_success
-    assert ["`msisdn` and `text`" in one.detail for one in await rejected.check.examine()] == [
+    assert ["`msisdn` and `text`" in one.detail for one in await webhooks.rejected.check.examine()] == [
         True
     ] * is_named

@@ -7,7 +7,6 @@ import structlog
 from litestar import HttpMethod, Request, Response, route
 from litestar.di import NamedDependency
 from litestar.params import FromPath
-from litestar.types import ControllerRouterHandler
 from prometheus_client import Counter
 
 from tidings.contracts.messages import SubscriptionChange
@@ -37,12 +36,10 @@ log = structlog.get_logger(__name__)
 class ProviderWebhooks:
     """The webhooks of all providers that have one. `publish` stores receipts durably."""
 
-    def __init__(
-        self, by_name: Mapping[str, Webhook], publish: PublishEvents, rejected: RejectedWebhooks | None = None
-    ) -> None:
+    def __init__(self, by_name: Mapping[str, Webhook], publish: PublishEvents) -> None:
         self._by_name = by_name
         self._publish = publish
-        self._rejected = rejected or RejectedWebhooks()
+        self.rejected = RejectedWebhooks()
 
     async def take(self, name: str, request: WebhookRequest) -> WebhookResponse:
         """Verify a request and publish all its events together. The provider gets the returned response.
@@ -53,7 +50,7 @@ class ProviderWebhooks:
         """
         webhook = self._by_name.get(name)
         if webhook is None:
-            self._rejected.unknown(name)
+            self.rejected.unknown(name)
             raise NotFound(
                 "No provider with this name has a webhook. Add its webhook secret to the providers file",
                 code="unknown_webhook",
@@ -64,14 +61,14 @@ class ProviderWebhooks:
             WEBHOOKS.labels(name, refusal.code).inc()
             log.warning("webhook_refused", provider=name, code=refusal.code, detail=refusal.detail)
             if not isinstance(refusal, Unavailable):  # the provider sends those again
-                self._rejected.invalid(name, refusal.detail)
+                self.rejected.invalid(name, refusal.detail)
             raise
         WEBHOOKS.labels(name, "taken").inc()
         for event in events:
             EVENTS.labels(name, _kind(event)).inc()
         if unrecognised := next((one for one in events if isinstance(one, Unrecognised)), None):
             log.warning("webhook_unrecognised", provider=name, detail=unrecognised.expected)
-            self._rejected.unrecognised(name, unrecognised.expected)
+            self.rejected.unrecognised(name, unrecognised.expected)
         return webhook.response_to(request) if isinstance(webhook, RespondingWebhook) else WebhookResponse()
 
     async def _events(
@@ -118,8 +115,3 @@ async def take_webhook(
     query = request.scope["query_string"].decode("latin-1")
     response = await webhooks.take(name, WebhookRequest(request.headers, await request.body(), query))
     return Response(response.body.encode(), media_type=response.media_type)
-
-
-def webhook_routes() -> list[ControllerRouterHandler]:
-    """The routes. They need the collaborator `webhooks`."""
-    return [take_webhook]

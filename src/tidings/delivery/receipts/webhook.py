@@ -42,7 +42,7 @@ class Unrecognised:
 
 
 class Webhook(Protocol):
-    """The webhook of one provider. Each has its own file, and a case in `registry.py`."""
+    """The webhook of one provider. Each has its own file, and is named in the channel's registry."""
 
     async def read(self, request: WebhookRequest) -> Sequence[WebhookEvent | Unrecognised | None]:
         """The events in the request; None for each one that is irrelevant, or not about one of our messages.

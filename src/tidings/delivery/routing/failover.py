@@ -14,7 +14,14 @@ from prometheus_client import Counter, Histogram
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.secrets import without_secrets
 from tidings.contracts.tracing import Trace
-from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
+from tidings.delivery.channel import (
+    BundleProvider,
+    Content,
+    DeliveryChannel,
+    OutboundMessage,
+    Provider,
+    Target,
+)
 from tidings.delivery.outcome import Answer, Held, ProviderAccepted, Refused
 from tidings.delivery.providers_file import Lane, Providers
 from tidings.delivery.routing.breaker import CallPermit
@@ -118,7 +125,7 @@ class FailoverRouter(Generic[Content, Target]):
             tried = [one for one in trace.decisions[before:] if one.verdict == Verdict.TRIED]
             trace.decisions[before:] = tried
 
-    async def rehearse(
+    async def dry_run(
         self, outbound: OutboundMessage[Content, Target], trace: Trace
     ) -> Held | Refused | None:
         """The reason why `send` would call no provider now; None if it would.
@@ -138,7 +145,7 @@ class FailoverRouter(Generic[Content, Target]):
             trace.note(Step.PROVIDER, Verdict.SKIPPED, route.skipped())
         return self._routes.held(order) if order else _nobody_reaches(outbound)
 
-    def group_route(self, lane: Priority) -> Route[Content, Target] | None:
+    def bundle_route(self, lane: Priority) -> Route[Content, Target] | None:
         """The provider for messages that are sent together; None if each message needs its own decision.
 
         That is if a lane has several providers, or if its provider is paused, limited or slow.
@@ -149,10 +156,10 @@ class FailoverRouter(Generic[Content, Target]):
         route = self._routes.by_name[names.pop()]
         is_free = route.places() == inf and not route.budget.is_limited
         is_silent = self._shares[lane][route.provider.name].is_silent
-        takes_groups = getattr(route.provider, "takes_groups", None)
-        return route if is_free and not is_silent and takes_groups and takes_groups(lane) else None
+        takes_bundles = isinstance(route.provider, BundleProvider) and route.provider.takes_bundles(lane)
+        return route if is_free and not is_silent and takes_bundles else None
 
-    def route_in_group(
+    def route_in_bundle(
         self, route: Route[Content, Target], outbound: OutboundMessage[Content, Target]
     ) -> Route[Content, Target] | None:
         """The route for a message that can be sent together with others over `route`."""

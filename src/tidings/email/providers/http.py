@@ -5,8 +5,8 @@ from dataclasses import replace
 from typing import ClassVar
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.http_provider import ApiRequest, HttpProvider
 from tidings.delivery.outcome import Refused
+from tidings.delivery.providers.http import ApiRequest, HttpProvider
 from tidings.email.composed_email import ComposedEmail, OutboundEmail, built, parts_of
 from tidings.email.providers.recipients import Unaddressable
 

@@ -1,7 +1,6 @@
 """The inbox channel, as the pipeline uses it."""
 
 from collections.abc import Mapping, Sequence
-from datetime import datetime
 from uuid import UUID
 
 from tidings.contracts.codes import Channel, Reason
@@ -11,29 +10,25 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import HIDDEN, hidden
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
-from tidings.delivery.outcome import Failed, Outcome, Refused
+from tidings.delivery.channel import DeliveryChannel
 from tidings.inbox.arrivals.provider import FiledMessage, InboxProvider, OutboundInbox
 from tidings.rendering import RenderError
 from tidings.rendering.bounded import BoundedRenderer
 
 
-class InboxChannel:
+class InboxChannel(DeliveryChannel[FiledMessage, UUID]):
     """Reaches every user by their id, so no address can be missing or wrong."""
 
     name = Channel.INBOX
     no_target = Reason.UNKNOWN_USER
 
     def __init__(self, renderer: BoundedRenderer, provider: InboxProvider) -> None:
+        # Messages of test keys are stored as well, in inboxes that only test keys can open.
+        super().__init__([provider], sandbox=provider)
         self._renderer = renderer
-        self.providers = [provider]
-        self.sandbox = provider
-        """Messages of test keys are stored as well, in inboxes that only test keys can open."""
 
     def targets(self, contact: Contact) -> Sequence[tuple[str, UUID]]:
         return [("inbox", contact.user_id)]
-
-    def is_magic(self, _target: UUID) -> bool:
-        return False
 
     async def compose(
         self,
@@ -66,32 +61,12 @@ class InboxChannel:
         locales = (message.locale, contact.locale)
         return await self._renderer.render(RenderedInbox, template, message.variables, locales, provided)
 
+    def subject(self, content: FiledMessage) -> str:
+        return content.message.title
+
     def shown(
         self, template: CompiledTemplate, content: FiledMessage, _outbound: OutboundInbox | None
     ) -> NotificationContent:
         return NotificationContent(
             template_id=template.id, template_version=template.version, inbox=content.message
         )
-
-    def sender(self, _content: FiledMessage) -> None:
-        """Always None: no provider rejects a sender."""
-
-    def left_out(self, _contact: Contact) -> Mapping[str, Failed]:
-        return {}
-
-    async def refusal(
-        self,
-        _outbound_messages: Mapping[str, OutboundInbox],
-        _at: datetime,
-        *,
-        counts: bool,
-    ) -> None:
-        """Always None: there are no limits besides those of the user."""
-
-    async def taken(
-        self, outbound_messages: Mapping[str, OutboundInbox], outcomes: Mapping[str, Outcome]
-    ) -> None:
-        """Nothing to do: there are no receipts to request."""
-
-    async def recipient_refused(self, outbound: OutboundInbox, refused: Refused) -> None:
-        """Never called, because the provider rejects no recipient."""

@@ -7,7 +7,7 @@ import msgspec
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.inbox import KeptInbox, RenderedInbox
-from tidings.delivery.channel import BeforeBody, OutboundMessage, Proven
+from tidings.delivery.channel import BeforeBody, OutboundMessage, Proven, Provider
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.inbox.arrivals.store import Arrival, ArrivalStore, Arrived
@@ -31,16 +31,11 @@ class FiledMessage(msgspec.Struct, frozen=True):
     message: RenderedInbox
     without_secrets: RenderedInbox | None = None
 
-    @property
-    def title(self) -> str:
-        """The title, which lists of notifications show."""
-        return self.message.title
-
 
 OutboundInbox = OutboundMessage[FiledMessage, UUID]
 
 
-class InboxProvider:
+class InboxProvider(Provider[FiledMessage, UUID]):
     """Stores messages. Many share one statement, so that a broadcast costs little.
 
     Storing a message twice changes nothing, so no outcome is ever unknown. `on_arrival` is called with the
@@ -54,9 +49,6 @@ class InboxProvider:
         self._store = store
         self._on_arrival = on_arrival
         self._batches: Batcher[Arrival, None] = Batcher(self._add, max_size=MOST_TOLD)
-
-    def takes(self, _target: UUID) -> bool:
-        return True
 
     async def send(self, outbound: OutboundInbox, before_body: BeforeBody) -> Answer:
         """Store a message. If PostgreSQL is not responding, the message is retried."""

@@ -7,21 +7,20 @@ from http import HTTPStatus
 from typing import Annotated, Any, ClassVar
 from uuid import UUID, uuid5
 
-import aiohttp
 import msgspec
 from msgspec import Meta
-from yarl import URL
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.users import PushToken
-from tidings.delivery.channel import BeforeBody, Proven
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.providers.http import (
+    JSON,
+    AcceptedMessage,
+    ApiReply,
+    ApiRequest,
+    RejectedMessage,
+)
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.kit.diagnosis.clocks import clock_in
-from tidings.kit.ids import now
 from tidings.push.outbound_message import (
     OutboundPush,
-    PushTooLarge,
     app_data,
     fitted,
     header_tag,
@@ -30,7 +29,7 @@ from tidings.push.outbound_message import (
     topic,
     urgency,
 )
-from tidings.push.providers.http import HttpReply, get, post, refusal
+from tidings.push.providers.http import HttpPushProvider, MalformedToken
 from tidings.push.providers.resources import PushResources
 
 MAX_PAYLOAD_BYTES = 4096
@@ -49,86 +48,64 @@ class OneSignalConfig(ProviderConfig, frozen=True, kw_only=True, tag="onesignal"
     url: Url = "https://api.onesignal.com"
 
 
-class OneSignalProvider:
+class OneSignalProvider(HttpPushProvider):
     """Sends to every platform through one API. It recognises repeated requests by their key for 30 days."""
 
+    kind = "onesignal"
     idempotent = True
 
     def __init__(self, name: str, config: OneSignalConfig, resources: PushResources) -> None:
-        self.name = name
-        self._session = resources.session
-        self._app_id = config.app_id
-        self._url = f"{config.url.rstrip('/')}/notifications"
-        self._headers = {"Authorization": f"Key {config.api_key}"}
-        self._seconds = config.seconds
-
-    def takes(self, target: PushToken) -> bool:
-        """Whether this is a subscription at OneSignal."""
-        return target.provider == "onesignal"
-
-    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
-        if not _is_uuid(outbound.target.token):
-            message = "This is not a subscription id, because it is not a UUID"
-            return Refused(self.name, ErrorOwner.RECIPIENT, message, dead=True)
-        try:
-            words_and_data = msgspec.Raw(fitted(outbound, _content, MAX_PAYLOAD_BYTES))
-        except PushTooLarge as error:
-            return Refused(self.name, ErrorOwner.CONTENT, str(error))
-        body = _request(self._app_id, outbound, words_and_data)
-        await before_body()
-        reply = await post(
-            self.name, self._session, self._url, body=body, headers=self._headers, seconds=self._seconds
+        super().__init__(
+            name, resources.session, url=config.url, seconds=config.seconds, secrets=(config.api_key,)
         )
-        return reply if isinstance(reply, Refused) else self._answer(outbound.target.token, reply)
+        self._app_id = config.app_id
+        self._notifications = self._url / "notifications"
+        self._headers = {**JSON, "Authorization": f"Key {config.api_key}"}
+        self._proof = "The key is valid for the app"
 
-    async def ping(self) -> None:
-        """Raise unless OneSignal responds."""
-        async with self._session.get(self._url, timeout=aiohttp.ClientTimeout(total=5)):
-            pass
+    def _request(self, outbound: OutboundPush) -> ApiRequest:
+        if not _is_uuid(outbound.target.token):
+            raise MalformedToken("This is not a subscription id, because it is not a UUID")
+        content = fitted(outbound, _content, MAX_PAYLOAD_BYTES)
+        return ApiRequest(self._notifications, self._headers, _body(self._app_id, outbound, content))
 
-    async def prove(self) -> Proven | Refused:
+    def _judge(self, reply: ApiReply, outbound: OutboundPush) -> AcceptedMessage | RejectedMessage | None:
+        created = reply.decoded(_Created)
+        if created is not None and _names_invalid(created.errors, outbound.target.token):
+            return RejectedMessage(ErrorOwner.RECIPIENT, reply.text, dead=True)
+        if reply.status == HTTPStatus.CONFLICT:  # the first request is still running
+            return RejectedMessage(ErrorOwner.AMBIGUOUS, reply.text)
+        if _is_unknown_app(reply):
+            return RejectedMessage(ErrorOwner.CREDENTIAL, reply.text)
+        if reply.status != HTTPStatus.OK or created is None:
+            return None
+        if not created.id:
+            # The user may turn notifications on again, and then keeps the same subscription.
+            return RejectedMessage(ErrorOwner.RECIPIENT, f"Nothing was sent: {reply.text}")
+        return AcceptedMessage(created.id)
+
+    def _ping(self) -> ApiRequest:
         """Request the newest message of the app, which needs its key.
 
         Source: https://documentation.onesignal.com/reference/view-messages
         """
-        url = str(URL(self._url).with_query(app_id=self._app_id, limit="1"))
-        reply = await get(self.name, self._session, url, headers=self._headers, seconds=self._seconds)
-        if isinstance(reply, Refused):
-            return reply
-        if reply.status != HTTPStatus.OK:
-            return self._refused(reply)
-        return Proven("The key is valid for the app", clock_in(reply.headers))
+        url = self._notifications.with_query(app_id=self._app_id, limit="1")
+        return ApiRequest(url, self._headers, method="GET")
 
-    async def close(self) -> None:
-        """Do nothing: the session belongs to the service."""
-
-    def _answer(self, token: str, reply: HttpReply) -> Answer:
-        said = _read(reply)
-        if said is not None and _names_invalid(said.errors, token):
-            return Refused(self.name, ErrorOwner.RECIPIENT, reply.words, dead=True)
-        if reply.status != HTTPStatus.OK:
-            return self._refused(reply)
-        if said is None:
-            return Refused(self.name, ErrorOwner.AMBIGUOUS, f"The answer cannot be read: {reply.words}")
-        if not said.id:
-            # The user may turn notifications on again, and then keeps the same subscription.
-            return Refused(self.name, ErrorOwner.RECIPIENT, f"Nothing was sent: {reply.words}")
-        return ProviderAccepted(provider=self.name, provider_ref=said.id, detail="HTTP 200", at=now())
-
-    def _refused(self, reply: HttpReply) -> Refused:
-        if reply.status == HTTPStatus.CONFLICT:
-            return Refused(self.name, ErrorOwner.AMBIGUOUS, reply.words)  # the first request is still running
-        if reply.status == HTTPStatus.BAD_REQUEST and b"app_id" in reply.body:
-            return Refused(self.name, ErrorOwner.CREDENTIAL, reply.words)
-        return refusal(self.name, reply)
+    def _owner_by_ping(self, reply: ApiReply) -> ErrorOwner:
+        return ErrorOwner.CREDENTIAL if _is_unknown_app(reply) else super()._owner_by_ping(reply)
 
 
-class _Said(msgspec.Struct):
+class _Created(msgspec.Struct):
     id: str | None = None
     errors: Any = None
 
 
-def _request(app_id: str, outbound: OutboundPush, content: msgspec.Raw) -> bytes:
+def _is_unknown_app(reply: ApiReply) -> bool:
+    return reply.status == HTTPStatus.BAD_REQUEST and b"app_id" in reply.body
+
+
+def _body(app_id: str, outbound: OutboundPush, content: bytes) -> bytes:
     envelope = {
         "app_id": app_id,
         "include_subscription_ids": [outbound.target.token],
@@ -144,7 +121,7 @@ def _request(app_id: str, outbound: OutboundPush, content: msgspec.Raw) -> bytes
         "web_push_topic": topic(outbound),
     }
     # Merge two JSON objects. The content was measured in its original form.
-    return msgspec.json.encode(present(envelope))[:-1] + b"," + bytes(content)[1:]
+    return msgspec.json.encode(present(envelope))[:-1] + b"," + content[1:]
 
 
 def _content(outbound: OutboundPush) -> bytes:
@@ -169,13 +146,6 @@ def _content(outbound: OutboundPush) -> bytes:
         "buttons": buttons,
     }
     return msgspec.json.encode(present(fields))
-
-
-def _read(reply: HttpReply) -> _Said | None:
-    try:
-        return msgspec.json.decode(reply.body, type=_Said)
-    except (msgspec.DecodeError, UnicodeDecodeError):
-        return None
 
 
 def _names_invalid(errors: Any, token: str) -> bool:  # noqa: ANN401 - it has four shapes

@@ -3,11 +3,10 @@
 from urllib.parse import urlsplit
 
 from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.push import RenderedPush
 from tidings.contracts.users import PushToken
-from tidings.delivery.channel import BeforeBody, Proven
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.kit.ids import now
-from tidings.push.outbound_message import OutboundPush
+from tidings.delivery.outcome import Refused
+from tidings.delivery.providers.sandbox import SandboxProvider
 
 MAGIC_PREFIX = "tidings-sandbox-"
 MAGIC_HOST = "simulator.tidings.test"
@@ -21,34 +20,14 @@ _REFUSALS = {
 }
 
 
-class PushSandboxProvider:
-    """Accepts every push and sends none. Only a magic device can be rejected, depending on its name."""
+class PushSandboxProvider(SandboxProvider[RenderedPush, PushToken]):
+    """Rejects pushes to magic devices, depending on their name."""
 
-    name = "sandbox"
-    idempotent = True
-
-    def takes(self, _target: PushToken) -> bool:
-        return True
-
-    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
-        """Return the result in the device's name: -dead, -throttled, -unavailable, -too-large, or accept."""
-        await before_body()
-        refusal = _REFUSALS.get(_behaviour(outbound.target) or "")
-        if refusal is None:
-            return ProviderAccepted(provider=self.name, detail="sandbox", at=now())
-        owner, message = refusal
-        dead = owner is ErrorOwner.RECIPIENT
-        return Refused(self.name, owner, message, dead=dead, provider_wide=False)
-
-    async def ping(self) -> None:
-        """Always succeeds."""
-
-    async def prove(self) -> Proven | Refused:
-        """There is no login."""
-        return Proven("It sends nothing, and needs no credentials")
-
-    async def close(self) -> None:
-        """There is no connection to close."""
+    def _refusal(self, target: PushToken) -> Refused | None:
+        if (behaviour := _behaviour(target)) not in _REFUSALS:
+            return None
+        owner, detail = _REFUSALS[behaviour]
+        return Refused(self.name, owner, detail, dead=owner is ErrorOwner.RECIPIENT, provider_wide=False)
 
 
 def is_magic(target: PushToken) -> bool:

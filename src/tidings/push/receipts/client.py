@@ -2,12 +2,13 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from typing import Protocol
+from typing import Protocol, runtime_checkable
 
 from tidings.delivery.outcome import Answer, Refused
 from tidings.kit.batching import Batcher
 
 
+@runtime_checkable
 class GivesReceipts(Protocol):
     """A provider whose receipts contain the final outcome of pushes."""
 

@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from datetime import timedelta
-from typing import Any
 from uuid import UUID
 
 import msgspec
@@ -17,12 +16,11 @@ from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Answer, Refused
-from tidings.delivery.pipeline import Pipeline
 from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.reporter import Reporter
+from tidings.delivery.worker import ChannelRuntime
 from tidings.kit.broker.port import (
     Acknowledge,
-    Broker,
     BrokerUnavailable,
     Delay,
     Delivery,
@@ -172,23 +170,20 @@ class TicketsConsumer:
 
 
 def consuming_tickets(
-    broker: Broker,
-    providers: Sequence[GivesReceipts],
-    *,
-    tickets: Tickets,
-    pipeline: Pipeline[Any, Any],
-    users: UsersClient,
-    reporter: Reporter,
-    quotes: QuotedSecrets,
-    limit: float,
+    providers: Sequence[GivesReceipts], tickets: Tickets, runtime: ChannelRuntime
 ) -> AbstractAsyncContextManager[None]:
-    """Request receipts for as long as the block runs. At its end, the last requests have `limit` seconds."""
-    asking = {provider.name: ReceiptsClient(provider) for provider in providers}
-    throttled = ThrottledPushes(pipeline, tickets, reporter)
+    """Request receipts for as long as the block runs."""
+    given = runtime.collaborators
     handler = TicketsConsumer(
-        asking, tickets, devices=DeviceNotes(users), throttled=throttled, reporter=reporter, quotes=quotes
+        {provider.name: ReceiptsClient(provider) for provider in providers},
+        tickets,
+        devices=DeviceNotes(given.users),
+        throttled=ThrottledPushes(runtime.pipeline, tickets, given.reporter),
+        reporter=given.reporter,
+        quotes=given.quotes,
     )
-    return consuming(broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, limit=limit)
+    limit = given.settings.shutdown_seconds
+    return consuming(given.broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, limit=limit)
 
 
 def _age(pushes: Sequence[TakenPush]) -> float:

@@ -7,8 +7,8 @@ from datetime import datetime
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import BeforeBody
-from tidings.delivery.http_provider import MAX_WORDS, AcceptedMessage, ApiRequest, HttpProvider
 from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.providers.http import MAX_WORDS, AcceptedMessage, ApiRequest, HttpProvider
 from tidings.sms.composed_sms import ComposedSms, OutboundSms
 
 
@@ -22,10 +22,6 @@ class HttpSmsProvider(HttpProvider[ComposedSms, str]):
         Raises:
             ValueError: the text contains characters that cannot be written.
         """
-
-    def takes(self, _target: str) -> bool:
-        """Always true: each provider decides itself which countries it can reach."""
-        return True
 
     async def send(self, outbound: OutboundSms, before_body: BeforeBody) -> Answer:
         """Send the text message. If an error quotes the phone number, it contains its plus sign.

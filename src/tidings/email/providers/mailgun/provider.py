@@ -11,7 +11,7 @@ from typing import ClassVar
 from urllib.parse import quote
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.http_provider import (
+from tidings.delivery.providers.http import (
     QUOTA_SECONDS,
     AcceptedMessage,
     ApiReply,

@@ -20,7 +20,9 @@ from tidings.delivery.receipts.webhook import (
     moment,
     words,
 )
+from tidings.email.providers.mailgun.provider import MailgunConfig
 from tidings.email.providers.references import read_reference
+from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.verdicts import (
     ACCEPTED,
     AILING,
@@ -143,6 +145,14 @@ class MailgunWebhook:
             copy=mail.is_copy(event.recipient),
             detail=words(str(status.code or ""), status.message or status.description),
         )
+
+
+def open_mailgun_webhook(
+    name: str, config: MailgunConfig, resources: EmailResources
+) -> MailgunWebhook | None:
+    """The webhook, if the config contains its signing key."""
+    key = config.webhook_signing_key
+    return None if key is None else MailgunWebhook(name, key, resources.return_path)
 
 
 def _verdict(event: _Event) -> MailboxVerdict | None:

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.http_provider import (
+from tidings.delivery.providers.http import (
     JSON,
     AcceptedMessage,
     ApiReply,

@@ -15,7 +15,9 @@ from msgspec import Meta
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.delivery.receipts.webhook import Forged, WebhookEvent, WebhookRequest, decoded, past, words
+from tidings.email.providers.postmark.provider import PostmarkConfig
 from tidings.email.providers.references import read_reference
+from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.verdicts import (
     AILING,
     BLAMELESS,
@@ -128,6 +130,15 @@ class PostmarkWebhook:
             copy=mail.is_copy(address),
             detail=words(event.type, event.description, event.details),
         )
+
+
+def open_postmark_webhook(
+    name: str, config: PostmarkConfig, resources: EmailResources
+) -> PostmarkWebhook | None:
+    """The webhook, if the config contains its username and password."""
+    if config.webhook_username is None or config.webhook_password is None:
+        return None
+    return PostmarkWebhook(name, config.webhook_username, config.webhook_password, resources.return_path)
 
 
 def _verdict(event: _Event) -> MailboxVerdict | None:

@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.http_provider import (
+from tidings.delivery.providers.http import (
     JSON,
     QUOTA_SECONDS,
     AcceptedMessage,

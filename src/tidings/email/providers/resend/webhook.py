@@ -17,6 +17,8 @@ from msgspec import Meta
 from tidings.contracts.messages import Receipt
 from tidings.delivery.receipts.webhook import Forged, WebhookRequest, check_age, decoded, past, words
 from tidings.email.providers.references import read_reference
+from tidings.email.providers.resend.provider import ResendConfig
+from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.verdicts import (
     ACCEPTED,
     AILING,
@@ -129,6 +131,12 @@ class ResendWebhook:
             detail=words(data.bounce.said or data.failed.reason or data.suppressed.message),
         )
         return [receipt]
+
+
+def open_resend_webhook(name: str, config: ResendConfig, resources: EmailResources) -> ResendWebhook | None:
+    """The webhook, if the config contains its secret."""
+    secret = config.webhook_secret
+    return None if secret is None else ResendWebhook(name, secret, resources.return_path)
 
 
 def _tag(tags: dict[str, object] | list[_Tag] | None) -> object:

@@ -24,6 +24,8 @@ from tidings.delivery.receipts.webhook import (
     words,
 )
 from tidings.email.providers.references import read_reference
+from tidings.email.providers.resources import EmailResources
+from tidings.email.providers.sendgrid.provider import SendGridConfig
 from tidings.email.providers.verdicts import (
     ACCEPTED,
     AILING,
@@ -146,6 +148,14 @@ class SendGridWebhook:
             copy=mail.is_copy(event.email),
             detail=words(event.reason or event.response),
         )
+
+
+def open_sendgrid_webhook(
+    name: str, config: SendGridConfig, resources: EmailResources
+) -> SendGridWebhook | None:
+    """The webhook, if the config contains its public key."""
+    key = config.webhook_public_key
+    return None if key is None else SendGridWebhook(name, key, resources.return_path)
 
 
 def _verdict(event: _Event) -> MailboxVerdict | None:

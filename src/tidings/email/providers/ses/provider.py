@@ -11,10 +11,10 @@ import msgspec
 from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.aws_credentials import CredentialSource, check_credentials
-from tidings.delivery.aws_errors import COMMON_ERRORS, error_code
-from tidings.delivery.aws_provider import AwsProvider
-from tidings.delivery.http_provider import (
+from tidings.delivery.providers.aws import AwsProvider
+from tidings.delivery.providers.aws_credentials import CredentialSource, check_credentials
+from tidings.delivery.providers.aws_errors import COMMON_ERRORS, error_code
+from tidings.delivery.providers.http import (
     JSON,
     QUOTA_SECONDS,
     AcceptedMessage,

@@ -16,6 +16,8 @@ from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.delivery.receipts.sns import SnsMessage, SnsVerifier
 from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, past, words
 from tidings.email.providers.references import read_reference
+from tidings.email.providers.resources import EmailResources
+from tidings.email.providers.ses.provider import SesConfig
 from tidings.email.providers.verdicts import (
     ACCEPTED,
     AILING,
@@ -191,6 +193,14 @@ class SesWebhook:
             wanted=not subscription.new_topic_preferences.refuse,
             notification_id=notification_id,
         )
+
+
+def open_ses_webhook(name: str, config: SesConfig, resources: EmailResources) -> SesWebhook | None:
+    """The webhook, if the config contains a topic."""
+    if config.topic_arn is None or resources.outbound is None:
+        return None
+    verifier = SnsVerifier(config.topic_arn, resources.outbound, config.certificate_url_prefix)
+    return SesWebhook(name, verifier, resources.return_path)
 
 
 def _findings(event: _Event) -> Iterator[_Finding]:

@@ -12,8 +12,8 @@ from tidings.contracts.codes import Priority
 from tidings.email.providers.smtp.errors import FewerConnections, ReplyRefused, SmtpError
 from tidings.email.providers.smtp.login import Login
 from tidings.email.providers.smtp.mail import Mail
-from tidings.email.providers.smtp.places import SLOW_SECONDS, Places, Request
 from tidings.email.providers.smtp.replies import limits_connections
+from tidings.email.providers.smtp.scheduler import SLOW_SECONDS, Request, SmtpScheduler
 from tidings.email.providers.smtp.server import SmtpServer
 from tidings.email.providers.smtp.session import SmtpSession
 
@@ -84,15 +84,15 @@ class SmtpPool:
         self._server = server
         self._login = login
         self._seconds = seconds
-        self._places: Places[PooledConnection] = Places(size)
+        self._scheduler: SmtpScheduler[PooledConnection] = SmtpScheduler(size)
         self._idle: list[PooledConnection] = []
         self._closed = False
-        self._apart_until = 0.0
+        self._no_rounds_until = 0.0
         self._open = 0
         # Reading these numbers on request costs less than counting each change.
         CONNECTIONS.labels(name, "open").set_function(lambda: self._open)
-        CONNECTIONS.labels(name, "in_use").set_function(lambda: self._places.taken)
-        CONNECTIONS.labels(name, "waiting").set_function(lambda: self._places.waiting)
+        CONNECTIONS.labels(name, "in_use").set_function(lambda: self._scheduler.taken)
+        CONNECTIONS.labels(name, "waiting").set_function(lambda: self._scheduler.waiting)
         self._connected, self._failed = (CONNECTS.labels(name, outcome) for outcome in ("ok", "failed"))
 
     @asynccontextmanager
@@ -122,36 +122,36 @@ class SmtpPool:
                 if not is_left:
                     self._give_back(kept)
         except ReplyRefused as refused:
-            if limits_connections(refused.reply.text) and self._places.lower(entered):
+            if limits_connections(refused.reply.text) and self._scheduler.lower(entered):
                 self._close_surplus()
                 raise FewerConnections(refused.stage, refused.reply) from refused
             raise
         finally:
             late.cancel()
             if not is_left:
-                self._places.leave(request)
+                self._scheduler.leave(request)
 
     def finished(self, kept: PooledConnection) -> None:
         """Take note that the server has accepted the current email."""
         kept.clean = True
         if kept.request is not None:
-            self._places.took(kept.request, monotonic() - kept.since)
+            self._scheduler.took(kept.request, monotonic() - kept.since)
 
     def has_room(self, lane: Priority) -> bool:
         """Whether an email of this priority would get a connection immediately."""
-        return self._places.has_room(lane)
+        return self._scheduler.has_room(lane)
 
     def is_quick(self, lane: Priority) -> bool:
         """Whether the server replies so soon that emails can wait for each other."""
-        return self._places.is_quick(lane) and monotonic() >= self._apart_until
+        return self._scheduler.is_quick(lane) and monotonic() >= self._no_rounds_until
 
-    def be_apart(self) -> None:
+    def stay_out_of_rounds(self) -> None:
         """Let no email wait for another one for a time, because a reply is late."""
-        self._apart_until = monotonic() + APART_SECONDS
+        self._no_rounds_until = monotonic() + APART_SECONDS
 
     def patience(self, lane: Priority) -> float:
         """Seconds after which a reply is late, if many emails wait for it."""
-        return self._places.patience(lane)
+        return self._scheduler.patience(lane)
 
     def can_continue(self, kept: PooledConnection) -> bool:
         """Whether another email may follow the current one on this connection."""
@@ -164,12 +164,12 @@ class SmtpPool:
         another connection.
         """
         current = kept.request
-        if current is None or not self.can_continue(kept) or monotonic() < self._apart_until:
+        if current is None or not self.can_continue(kept) or monotonic() < self._no_rounds_until:
             return None
-        successor = self._places.successor(current)
+        successor = self._scheduler.successor(current)
         if successor is None or successor.mail is None or not kept.session.can_follow(successor.mail):
             return None
-        self._places.reserve(current, successor)
+        self._scheduler.reserve(current, successor)
         return successor.mail
 
     async def close(self) -> None:
@@ -181,7 +181,7 @@ class SmtpPool:
 
     async def _enter(self, request: Request[PooledConnection]) -> int:
         try:
-            return await self._places.enter(request)
+            return await self._scheduler.enter(request)
         except asyncio.CancelledError:
             if request.connection is not None:
                 self._drop(request.connection)
@@ -217,8 +217,8 @@ class SmtpPool:
 
     def _be_late(self, request: Request[PooledConnection]) -> None:
         if request.successor is not None:
-            self.be_apart()
-        self._places.be_late(request)
+            self.stay_out_of_rounds()
+        self._scheduler.be_late(request)
 
     def _leave_to_successor(self, kept: PooledConnection, request: Request[PooledConnection]) -> bool:
         """Leave connection and place to the email that was announced. False if that is not possible."""
@@ -226,7 +226,7 @@ class SmtpPool:
         if successor is None or successor.turn.done() or self._closed or not kept.session.is_announced:
             return False
         kept.rest()
-        self._places.hand_over(request, kept)
+        self._scheduler.hand_over(request, kept)
         return True
 
     def _give_back(self, kept: PooledConnection) -> None:
@@ -238,7 +238,7 @@ class SmtpPool:
 
     def _close_surplus(self, *, opening: int = 0) -> None:
         """Close idle connections, because the server counts them, too. The current email has none yet."""
-        while self._idle and self._places.taken - 1 + opening + len(self._idle) > self._places.limit:
+        while self._idle and self._scheduler.taken - 1 + opening + len(self._idle) > self._scheduler.limit:
             self._drop(self._idle.pop(0))
 
     def _drop(self, kept: PooledConnection) -> None:

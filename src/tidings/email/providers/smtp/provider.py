@@ -6,10 +6,10 @@ from dataclasses import replace
 from time import monotonic
 
 from tidings.contracts.codes import ErrorOwner, Priority
-from tidings.delivery.channel import BeforeBody, Proven, SendsInRounds
-from tidings.delivery.http_provider import REJECTED_LOGIN_SECONDS
+from tidings.delivery.channel import BeforeBody, BundleProvider, Proven, SendsInRounds
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
-from tidings.email.composed_email import OutboundEmail, built, copies_of
+from tidings.delivery.providers.http import REJECTED_LOGIN_SECONDS
+from tidings.email.composed_email import ComposedEmail, OutboundEmail, built, copies_of
 from tidings.email.mime import addresses, write_email
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.smtp.config import SmtpConfig
@@ -54,7 +54,7 @@ class _StaleConnection(Exception):
     """A reused connection turned out to be closed before any part of the email was sent."""
 
 
-class SmtpProvider:
+class SmtpProvider(BundleProvider[ComposedEmail, str]):
     """Sends each email to one server, over a connection that stays open.
 
     The commands are separate, so the stage of a failure is known: a connection that is lost before the body
@@ -64,8 +64,6 @@ class SmtpProvider:
     Raises:
         SettingsError: a setting is missing, or two contradict each other.
     """
-
-    idempotent = False
 
     def __init__(self, name: str, config: SmtpConfig, resources: EmailResources) -> None:
         self.name = name
@@ -81,10 +79,6 @@ class SmtpProvider:
             size=config.connections,
             seconds=config.seconds,
         )
-
-    def takes(self, target: str) -> bool:  # noqa: ARG002 - a mail server has the whole world
-        """Always true: the server's own routing decides."""
-        return True
 
     async def send(self, outbound: OutboundEmail, before_body: BeforeBody) -> Answer:
         """Make one attempt. If a reused connection was closed before its use, this uses a new one."""
@@ -107,7 +101,7 @@ class SmtpProvider:
         answer = await self._try(mail, copies, before_body)
         return _of_copy(answer) if outbound.only_copy and isinstance(answer, Refused) else answer
 
-    def takes_groups(self, lane: Priority) -> bool:
+    def takes_bundles(self, lane: Priority) -> bool:
         """Whether emails can be sent in rounds: the server replies soon, and to commands that come early."""
         return self._sends_ahead and self._pool.is_quick(lane)
 

@@ -1,4 +1,4 @@
-"""Sends emails together, in rounds. In each round, every connection of the group sends one email.
+"""Sends emails together, in rounds. In each round, every connection of the bundle sends one email.
 
 So an email needs no task of its own, and the emails of a round share a call to the delivery ledger. The body
 of an email and the envelope of the next one go out in one write (RFC 2920).
@@ -44,7 +44,7 @@ class _Line:
 
 
 class SmtpRounds:
-    """Sends the emails of one group. `answer` turns a reply or an error into the provider's answer."""
+    """Sends the emails of one bundle. `answer` turns a reply or an error into the provider's answer."""
 
     def __init__(
         self,
@@ -214,12 +214,12 @@ class SmtpRounds:
                 return self._answer(error, mail)
 
     def _be_late(self) -> None:
-        """End the group, because a late reply would hold up all its emails."""
-        self._pool.be_apart()
+        """End the bundle, because a late reply would hold up all its emails."""
+        self._pool.stay_out_of_rounds()
         self._stop()
 
     def _give_up(self, line: _Line, error: SmtpError) -> bool:
-        """End the group, because of an error that is not about one email."""
+        """End the bundle, because of an error that is not about one email."""
         line.error = error
         self._stop()
         return False

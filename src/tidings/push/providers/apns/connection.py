@@ -17,8 +17,12 @@ import h2.events
 import h2.exceptions
 import h2.settings
 from hpack import HeaderTuple, NeverIndexedHeaderTuple
+from multidict import CIMultiDict
 
-from tidings.push.providers.http import MAX_REPLY_BYTES, HttpReply
+from tidings.delivery.providers.http import (
+    MAX_REPLY_BYTES,
+    ApiReply,
+)
 
 FAREWELL_SECONDS = 2.0
 
@@ -38,7 +42,7 @@ class Lost(Exception):
 
 @dataclass(slots=True)
 class _Exchange:
-    answer: asyncio.Future[HttpReply]
+    answer: asyncio.Future[ApiReply]
     status: int = 0
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytearray = field(default_factory=bytearray)
@@ -67,7 +71,7 @@ class Http2Connection(asyncio.Protocol):
 
     async def request(
         self, path: str, headers: Mapping[str, str], body: bytes, *, seconds: float
-    ) -> HttpReply:
+    ) -> ApiReply:
         """Send one request, once the server accepts more, and wait for the response.
 
         Both take at most `seconds`.
@@ -239,7 +243,7 @@ class Http2Connection(asyncio.Protocol):
             if exchange is not None and len(exchange.body) < MAX_REPLY_BYTES:
                 exchange.body += event.data or b""
         elif exchange is not None:
-            exchange.headers = {str(name): str(value) for name, value in event.headers or ()}
+            exchange.headers = CIMultiDict((str(name), str(value)) for name, value in event.headers or ())
             exchange.status = int(exchange.headers.get(":status", "0"))
 
     def _going_away(self, last_stream: int, code: int) -> None:
@@ -255,7 +259,7 @@ class Http2Connection(asyncio.Protocol):
         if failure is not None:
             exchange.answer.set_exception(failure)
         else:
-            exchange.answer.set_result(HttpReply(exchange.status, exchange.headers, bytes(exchange.body)))
+            exchange.answer.set_result(ApiReply(exchange.status, exchange.headers, bytes(exchange.body)))
 
     def _ponged(self) -> None:
         if not self._pong.done():

@@ -10,7 +10,10 @@ from time import monotonic
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.push.providers.http import HttpReply, owner_of
+from tidings.delivery.providers.http import (
+    ApiReply,
+)
+from tidings.delivery.providers.statuses import owner_of_status
 
 WINDOW_SECONDS = 300.0
 MANY = 20
@@ -49,17 +52,14 @@ class ApnsErrorBody(msgspec.Struct, frozen=True):
             return None
 
 
-def read(reply: HttpReply) -> ApnsErrorBody:
+def read(reply: ApiReply) -> ApnsErrorBody:
     """The decoded error; without a reason if it cannot be read."""
-    try:
-        return msgspec.json.decode(reply.body, type=ApnsErrorBody)
-    except (msgspec.DecodeError, UnicodeDecodeError):
-        return ApnsErrorBody()
+    return reply.decoded(ApnsErrorBody) or ApnsErrorBody()
 
 
-def owner(reply: HttpReply, reason: str) -> ErrorOwner:
+def owner(reply: ApiReply, reason: str) -> ErrorOwner:
     """The owner of an error that the device did not cause."""
-    return _OWNERS.get(reason) or owner_of(reply.status)
+    return _OWNERS.get(reason) or owner_of_status(reply.status)
 
 
 class Environment:

@@ -13,16 +13,19 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.contracts.users import PushToken
 from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.providers.http import (
+    ApiReply,
+)
+from tidings.delivery.providers.statuses import wait_of
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
-from tidings.push.outbound_message import OutboundPush, PushTooLarge, fitted
+from tidings.push.outbound_message import OutboundPush, PushProvider, PushTooLarge, fitted
 from tidings.push.providers.apns import errors
 from tidings.push.providers.apns.errors import Environment
 from tidings.push.providers.apns.message import MAX_PAYLOAD_BYTES, headers, looks_like_token, payload
 from tidings.push.providers.apns.provider_token import ProviderTokens, SigningProblem
 from tidings.push.providers.apns.transport import Transport
-from tidings.push.providers.http import HttpReply, retry_after
 from tidings.push.providers.resources import PushResources
 
 _SERVERS = {
@@ -50,10 +53,8 @@ class ApnsConfig(ProviderConfig, frozen=True, kw_only=True, tag="apns"):
     url: Url | None = None
 
 
-class ApnsProvider:
+class ApnsProvider(PushProvider):
     """Sends to Apple's devices, without Firebase."""
-
-    idempotent = False
 
     def __init__(self, name: str, config: ApnsConfig, _resources: PushResources) -> None:
         self.name = name
@@ -108,9 +109,9 @@ class ApnsProvider:
         reply = await self._post(_NO_DEVICE, _NOTHING, sent, token)
         if isinstance(reply, Refused):
             return reply
-        said = errors.read(reply)
-        if said.reason not in errors.UNKNOWN_TOKEN:
-            return Refused(self.name, errors.owner(reply, said.reason), reply.words)
+        error_body = errors.read(reply)
+        if error_body.reason not in errors.UNKNOWN_TOKEN:
+            return Refused(self.name, errors.owner(reply, error_body.reason), reply.summary)
         return Proven("The key is valid", clock_in(reply.headers))
 
     async def close(self) -> None:
@@ -118,46 +119,47 @@ class ApnsProvider:
 
     async def _post(
         self, device: str, body: bytes, sent: Mapping[str, str], token: str
-    ) -> HttpReply | Refused:
+    ) -> ApiReply | Refused:
         signed = {**sent, "authorization": f"bearer {token}"}
         return await self._transport.post(f"/3/device/{device}", body=body, headers=signed)
 
-    def _answer(self, target: PushToken, reply: HttpReply) -> Answer:
+    def _answer(self, target: PushToken, reply: ApiReply) -> Answer:
         if reply.status == HTTPStatus.OK:
             self._environment.saw_known()
             ref = reply.headers.get("apns-id")
             return ProviderAccepted(provider=self.name, provider_ref=ref, detail="HTTP 200", at=now())
-        said = errors.read(reply)
-        if said.reason in errors.UNKNOWN_TOKEN:
+        error_body = errors.read(reply)
+        if error_body.reason in errors.UNKNOWN_TOKEN:
             return self._unknown(reply)
-        if said.reason in errors.UNUSED_TOKEN or reply.status == HTTPStatus.GONE:
+        if error_body.reason in errors.UNUSED_TOKEN or reply.status == HTTPStatus.GONE:
             self._environment.saw_known()
-            return self._unused(target, reply, said)
+            return self._unused(target, reply, error_body)
+        owner = errors.owner(reply, error_body.reason)
         return Refused(
             self.name,
-            errors.owner(reply, said.reason),
-            reply.words,
-            retry_after=retry_after(reply.headers),
-            provider_wide=said.reason not in errors.ONE_DEVICE,
+            owner,
+            reply.summary,
+            retry_after=wait_of(reply.headers, owner),
+            provider_wide=error_body.reason not in errors.ONE_DEVICE,
         )
 
-    def _unknown(self, reply: HttpReply) -> Refused:
+    def _unknown(self, reply: ApiReply) -> Refused:
         self._environment.saw_bad()
         if self._environment.suspect:
             message = (
-                f"{reply.words}: and so for every device of late; {self._configured} may not be the app's"
+                f"{reply.summary}: and so for every device of late; {self._configured} may not be the app's"
             )
             return Refused(self.name, ErrorOwner.CREDENTIAL, message)
         dead = self._environment.proven
-        return Refused(self.name, ErrorOwner.RECIPIENT, reply.words, dead=dead)
+        return Refused(self.name, ErrorOwner.RECIPIENT, reply.summary, dead=dead)
 
-    def _unused(self, target: PushToken, reply: HttpReply, said: errors.ApnsErrorBody) -> Refused:
+    def _unused(self, target: PushToken, reply: ApiReply, error_body: errors.ApnsErrorBody) -> Refused:
         # The app may have been installed again since then, with the same token.
         seen = target.last_seen or target.created_at
         # Apple's times are in milliseconds, and ours are more precise.
-        dead = said.last_known is None or said.last_known + timedelta(milliseconds=1) > seen
-        return Refused(self.name, ErrorOwner.RECIPIENT, reply.words, dead=dead)
+        dead = error_body.last_known is None or error_body.last_known + timedelta(milliseconds=1) > seen
+        return Refused(self.name, ErrorOwner.RECIPIENT, reply.summary, dead=dead)
 
 
-def _calls_expired(reply: HttpReply | Refused) -> bool:
-    return isinstance(reply, HttpReply) and errors.read(reply).reason == errors.EXPIRED_TOKEN
+def _calls_expired(reply: ApiReply | Refused) -> bool:
+    return isinstance(reply, ApiReply) and errors.read(reply).reason == errors.EXPIRED_TOKEN

@@ -7,8 +7,11 @@ from urllib.parse import urlsplit
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
+from tidings.delivery.providers.http import (
+    MAX_CONNECT_TIMEOUT,
+    ApiReply,
+)
 from tidings.push.providers.apns.connection import Http2Connection, Lost, Unprocessed
-from tidings.push.providers.http import MAX_CONNECT_SECONDS, HttpReply
 
 TRIES = 2
 """A request that the server has certainly not processed is sent once more, on a new connection."""
@@ -36,7 +39,7 @@ class Transport:
         self._connection: Http2Connection | None = None
         self._connecting = asyncio.Lock()
 
-    async def post(self, path: str, *, body: bytes, headers: Mapping[str, str]) -> HttpReply | Refused:
+    async def post(self, path: str, *, body: bytes, headers: Mapping[str, str]) -> ApiReply | Refused:
         """Send one request.
 
         If it was certainly not processed, that is an outage; otherwise it is ambiguous.
@@ -76,7 +79,7 @@ class Transport:
 
     async def _connect(self) -> Http2Connection:
         loop = asyncio.get_running_loop()
-        async with asyncio.timeout(min(MAX_CONNECT_SECONDS, self._seconds)):
+        async with asyncio.timeout(min(MAX_CONNECT_TIMEOUT, self._seconds)):
             transport, connection = await loop.create_connection(
                 lambda: Http2Connection(self._scheme, self._authority), self._host, self._port, ssl=self._tls
             )

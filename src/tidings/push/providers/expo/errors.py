@@ -4,14 +4,16 @@ Source: https://docs.expo.dev/push-notifications/sending-notifications/#errors
 """
 
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.outcome import Refused
-from tidings.kit.waiting import Waiting
-from tidings.push.providers.http import HttpReply, owner_of, retry_after
+from tidings.delivery.providers.http import (
+    ApiReply,
+    RejectedMessage,
+)
+from tidings.delivery.providers.statuses import owner_of_status
 
 NO_KEY = "InvalidCredentials"
 _BY_ERROR = {
@@ -31,8 +33,6 @@ _BY_CODE = {
     "UNAUTHORIZED": ErrorOwner.CREDENTIAL,
 }
 
-T = TypeVar("T")
-
 
 class ExpoVerdict(msgspec.Struct):
     """The result of one push in a ticket or a receipt: `ok`, or `error` with a code in the details."""
@@ -42,51 +42,30 @@ class ExpoVerdict(msgspec.Struct):
     message: str = ""
     details: dict[str, Any] | None = None
 
-
-class PushErrors:
-    """Classifies the errors in tickets and receipts."""
-
-    def __init__(self, provider: str) -> None:
-        self._provider = provider
-        self._keyless = Waiting("expo_lacks_a_key")
-
-    def refused(self, verdict: ExpoVerdict) -> Refused:
-        """The classified error. If Expo lacks a key for a platform, this is logged from time to time."""
-        error = str((verdict.details or {}).get("error", ""))
-        owner = _BY_ERROR.get(error, ErrorOwner.CONTENT)
-        message = f"{error}: {verdict.message}"
-        if error == NO_KEY:
-            # The breaker stays closed, because the other platform still works. So it does not report this
-            # problem.
-            self._keyless.say(provider=self._provider, detail=message)
-        return Refused(
-            self._provider,
-            owner,
-            message,
-            dead=owner is ErrorOwner.RECIPIENT,
-            provider_wide=error not in _ONE_DEVICE,
-        )
+    @property
+    def error(self) -> str:
+        """The code of the error; empty if there is none."""
+        return str((self.details or {}).get("error", ""))
 
 
-def refused_request(name: str, reply: HttpReply) -> Refused | None:
+def rejected_push(verdict: ExpoVerdict) -> RejectedMessage:
+    """The error in a ticket or a receipt."""
+    owner = _BY_ERROR.get(verdict.error, ErrorOwner.CONTENT)
+    return RejectedMessage(
+        owner,
+        f"{verdict.error}: {verdict.message}",
+        dead=owner is ErrorOwner.RECIPIENT,
+        provider_wide=verdict.error not in _ONE_DEVICE,
+    )
+
+
+def rejected_request(reply: ApiReply) -> RejectedMessage | None:
     """The error of a request that Expo rejected as a whole; None for others."""
-    said = read(reply, _Errors)
-    errors = said.errors if said is not None else []
+    errors = (reply.decoded(_Errors) or _Errors()).errors
     if reply.status == HTTPStatus.OK and not errors:
         return None
-    code = errors[0].code if errors else ""
-    owner = _BY_CODE.get(code) or (
-        ErrorOwner.CONTENT if reply.status == HTTPStatus.OK else owner_of(reply.status)
-    )
-    return Refused(name, owner, reply.words, retry_after=retry_after(reply.headers))
-
-
-def read(reply: HttpReply, kind: type[T]) -> T | None:
-    """The body as JSON of this kind; None if it has another format."""
-    try:
-        return msgspec.json.decode(reply.body, type=kind)
-    except (msgspec.DecodeError, UnicodeDecodeError):
-        return None
+    by_status = ErrorOwner.CONTENT if reply.status == HTTPStatus.OK else owner_of_status(reply.status)
+    return RejectedMessage(_BY_CODE.get(errors[0].code if errors else "", by_status), reply.text)
 
 
 class _RequestError(msgspec.Struct):

@@ -1,26 +1,31 @@
 """Sends through Expo's push service, for apps with React Native.
 
-A ticket means that Expo accepted a push. The response from Apple or Google is in its receipt (`receipts.py`).
+A ticket means that Expo accepted a push. The response from Apple or Google is in its receipt.
 Source: https://docs.expo.dev/push-notifications/sending-notifications/
 """
 
 import re
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, ClassVar
 from uuid import uuid4
 
-import aiohttp
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.users import PushToken
-from tidings.delivery.channel import BeforeBody, Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.providers.http import (
+    JSON,
+    AcceptedMessage,
+    ApiReply,
+    ApiRequest,
+    RejectedMessage,
+)
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
+from tidings.kit.waiting import Waiting
 from tidings.push.outbound_message import (
     OutboundPush,
-    PushTooLarge,
     app_data,
     fitted,
     header_tag,
@@ -29,11 +34,12 @@ from tidings.push.outbound_message import (
     time_to_live,
     urgency,
 )
-from tidings.push.providers.expo.errors import ExpoVerdict, PushErrors, read, refused_request
-from tidings.push.providers.http import HttpReply, post
+from tidings.push.providers.expo.errors import NO_KEY, ExpoVerdict, rejected_push, rejected_request
+from tidings.push.providers.http import HttpPushProvider, MalformedToken
 from tidings.push.providers.resources import PushResources
 
 MAX_PAYLOAD_BYTES = 4096
+TAKEN = "Apple's or Google's push service took it"
 
 _TOKEN = re.compile(
     r"Expo(nent)?PushToken\[[!-Z^-~]{1,200}\]|[0-9a-z]{8}(-[0-9a-z]{4}){3}-[0-9a-z]{12}", re.IGNORECASE
@@ -51,86 +57,100 @@ class ExpoConfig(ProviderConfig, frozen=True, kw_only=True, tag="expo"):
     url: Url = "https://exp.host"
 
 
-class ExpoProvider:
-    """Sends to devices with an Expo push token."""
+class ExpoProvider(HttpPushProvider):
+    """Sends to devices with an Expo push token, and requests their receipts, which Expo keeps for a day."""
 
-    idempotent = False
+    kind = "expo"
+    max_reply_bytes = 256 * 1024
+    most = 500
+    """Expo accepts 1,000 tickets in a request. But if all are errors, the response could exceed our limit."""
 
     def __init__(self, name: str, config: ExpoConfig, resources: PushResources) -> None:
-        self.name = name
-        self._session = resources.session
-        self._url = f"{config.url.rstrip('/')}/--/api/v2/push/send"
-        self._headers = headers_of(config)
-        self._seconds = config.seconds
-        self._errors = PushErrors(name)
-
-    def takes(self, target: PushToken) -> bool:
-        """Whether this is an Expo push token."""
-        return target.provider == "expo"
-
-    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
-        if not _TOKEN.fullmatch(outbound.target.token):
-            message = "This cannot be an Expo push token, which is as ExponentPushToken[...]"
-            return Refused(self.name, ErrorOwner.RECIPIENT, message, dead=True)
-        try:
-            body = fitted(outbound, _request, MAX_PAYLOAD_BYTES)
-        except PushTooLarge as error:
-            return Refused(self.name, ErrorOwner.CONTENT, str(error))
-        await before_body()
-        reply = await post(
-            self.name, self._session, self._url, body=body, headers=self._headers, seconds=self._seconds
+        token = config.access_token
+        super().__init__(
+            name, resources.session, url=config.url, seconds=config.seconds, secrets=(token,) if token else ()
         )
-        return reply if isinstance(reply, Refused) else self._answer(reply)
+        self._send_url = self._url / "--/api/v2/push/send"
+        self._headers = {**JSON, "Authorization": f"Bearer {token}"} if token else JSON
+        self._proof = "It knows our access token" if token else "It answers; no access token is set"
+        self._keyless = Waiting("expo_lacks_a_key")
 
-    async def ping(self) -> None:
-        """Raise unless Expo responds."""
-        async with self._session.get(self._url, timeout=aiohttp.ClientTimeout(total=5)):
-            pass
+    async def receipts(self, tickets: Sequence[str]) -> Mapping[str, Answer] | Refused:
+        """The outcome of each push, by its ticket. Receipts that Expo does not have yet are left out.
 
-    async def prove(self) -> Proven | Refused:
+        Source: https://docs.expo.dev/push-notifications/sending-notifications/#check-push-receipts-for-errors
+        """
+        reply = await self._exchange(self._receipts_request(tickets))
+        if isinstance(reply, Refused):
+            return reply
+        if rejected := rejected_request(reply):
+            return self._rejected(reply, rejected)
+        receipts = reply.decoded(_Receipts)
+        if receipts is None:
+            return self._refused(ErrorOwner.OUTAGE, f"The response cannot be read: {reply.summary}")
+        found = {ticket: self._receipt(ticket, fields) for ticket, fields in receipts.data.items()}
+        return {ticket: answer for ticket, answer in found.items() if answer is not None}
+
+    def _request(self, outbound: OutboundPush) -> ApiRequest:
+        if not _TOKEN.fullmatch(outbound.target.token):
+            raise MalformedToken("This cannot be an Expo push token, which is as ExponentPushToken[...]")
+        return ApiRequest(self._send_url, self._headers, fitted(outbound, _body, MAX_PAYLOAD_BYTES))
+
+    def _judge(self, reply: ApiReply, _outbound: OutboundPush) -> AcceptedMessage | RejectedMessage | None:
+        if rejected := rejected_request(reply):
+            return rejected
+        ticket = reply.decoded(_Ticket)
+        return None if ticket is None else self._meaning(ticket.data)
+
+    def _ping(self) -> ApiRequest:
         """Request the receipt of a push that does not exist: Expo checks the access token first.
 
         Source: https://docs.expo.dev/push-notifications/sending-notifications/#additional-security
         """
-        url = f"{self._url.removesuffix('send')}getReceipts"
-        body = msgspec.json.encode({"ids": [str(uuid4())]})
-        reply = await post(
-            self.name, self._session, url, body=body, headers=self._headers, seconds=self._seconds
-        )
-        if isinstance(reply, Refused):
-            return reply
-        refused = refused_request(self.name, reply)
-        if refused is not None:
-            return refused
-        known = "It knows our access token" if self._headers else "It answers; no access token is set"
-        return Proven(known, clock_in(reply.headers))
+        return self._receipts_request([str(uuid4())])
 
-    async def close(self) -> None:
-        """Do nothing: the session belongs to the service."""
+    def _known_by_ping(self, reply: ApiReply) -> bool:
+        return rejected_request(reply) is None
 
-    def _answer(self, reply: HttpReply) -> Answer:
-        refused = refused_request(self.name, reply)
-        if refused is not None:
-            return refused
-        said = read(reply, _Said)
-        ticket = said.data if said is not None else None
-        if ticket is None or ticket.status not in {"ok", "error"}:
-            return Refused(self.name, ErrorOwner.AMBIGUOUS, f"The answer cannot be read: {reply.words}")
-        if ticket.status == "ok":
-            return ProviderAccepted(provider=self.name, provider_ref=ticket.id, detail="HTTP 200", at=now())
-        return self._errors.refused(ticket)
+    def _owner_by_ping(self, reply: ApiReply) -> ErrorOwner:
+        return self._rejected(reply, rejected_request(reply)).owner
 
+    def _receipts_request(self, tickets: Sequence[str]) -> ApiRequest:
+        url = self._url / "--/api/v2/push/getReceipts"
+        return ApiRequest(url, self._headers, msgspec.json.encode({"ids": tickets}))
 
-def headers_of(config: ExpoConfig) -> dict[str, str]:
-    """The header with the access token, if there is one."""
-    return {"Authorization": f"Bearer {config.access_token}"} if config.access_token else {}
+    def _receipt(self, ticket: str, fields: object) -> Answer | None:
+        """The outcome in a receipt; None if it is invalid, so that the others can still be used."""
+        try:
+            meaning = self._meaning(msgspec.convert(fields, ExpoVerdict))
+        except msgspec.ValidationError:
+            return None
+        if isinstance(meaning, RejectedMessage):
+            refused = self._refused(meaning.owner, meaning.words)
+            return replace(refused, dead=meaning.dead, provider_wide=meaning.provider_wide)
+        accepted = ProviderAccepted(provider=self.name, provider_ref=ticket, detail=TAKEN, at=now())
+        return None if meaning is None else accepted
 
-
-class _Said(msgspec.Struct):
-    data: ExpoVerdict | None = None
+    def _meaning(self, verdict: ExpoVerdict) -> AcceptedMessage | RejectedMessage | None:
+        """The meaning of a ticket or a receipt; None if its status is unknown."""
+        if verdict.status != "error":
+            return AcceptedMessage(verdict.id) if verdict.status == "ok" else None
+        rejected = rejected_push(verdict)
+        if verdict.error == NO_KEY:
+            # The other platform still works, so the breaker stays closed and does not report this problem.
+            self._keyless.say(provider=self.name, detail=rejected.words)
+        return rejected
 
 
-def _request(outbound: OutboundPush) -> bytes:
+class _Ticket(msgspec.Struct):
+    data: ExpoVerdict
+
+
+class _Receipts(msgspec.Struct):
+    data: dict[str, Any]
+
+
+def _body(outbound: OutboundPush) -> bytes:
     content, manner = outbound.content, outbound.content.manner
     fields: dict[str, Any] = {
         "to": outbound.target.token,

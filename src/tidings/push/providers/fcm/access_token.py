@@ -11,9 +11,11 @@ import jwt
 import msgspec
 import structlog
 
+from tidings.delivery.providers.http import (
+    ApiReply,
+)
 from tidings.kit.ids import now
 from tidings.kit.text_files import decode_text
-from tidings.push.providers.http import HttpReply
 
 SCOPE = "https://www.googleapis.com/auth/firebase.messaging"
 GRANT = "urn:ietf:params:oauth:grant-type:jwt-bearer"
@@ -134,9 +136,9 @@ class GoogleAccessTokens:
         if reply.status in _REFUSED and self._learns_the_time(reply):
             reply = await self._ask(account)
         if reply.status in _REFUSED:
-            raise CredentialProblem(f"Google refuses the service account: {reply.words}")
+            raise CredentialProblem(f"Google refuses the service account: {reply.summary}")
         if reply.status != HTTPStatus.OK:
-            raise aiohttp.ClientPayloadError(f"The token endpoint answers {reply.words}")
+            raise aiohttp.ClientPayloadError(f"The token endpoint answers {reply.summary}")
         try:
             return msgspec.json.decode(reply.body, type=_TokenAnswer)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
@@ -144,10 +146,10 @@ class GoogleAccessTokens:
                 f"The token endpoint's answer cannot be read: {error}"
             ) from error
 
-    async def _ask(self, account: ServiceAccountKey) -> HttpReply:
+    async def _ask(self, account: ServiceAccountKey) -> ApiReply:
         form = {"grant_type": GRANT, "assertion": self._assertion(account)}
         async with self._session.post(account.token_uri, data=form, timeout=_TIMEOUT) as response:
-            return HttpReply(response.status, response.headers, await response.read())
+            return ApiReply(response.status, response.headers, await response.read())
 
     def _assertion(self, account: ServiceAccountKey) -> str:
         moment = now() + self._ahead
@@ -164,7 +166,7 @@ class GoogleAccessTokens:
         except (ValueError, jwt.PyJWTError) as error:
             raise CredentialProblem(f"The private key in {self._file} cannot be used: {error}") from error
 
-    def _learns_the_time(self, reply: HttpReply) -> bool:
+    def _learns_the_time(self, reply: ApiReply) -> bool:
         """Whether Google's clock differs from the one used for the signature.
 
         From now on, Google's is used.

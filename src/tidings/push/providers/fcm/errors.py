@@ -10,8 +10,11 @@ from http import HTTPStatus
 import msgspec
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.outcome import Refused
-from tidings.push.providers.http import HttpReply, owner_of, retry_after
+from tidings.delivery.providers.http import (
+    ApiReply,
+    RejectedMessage,
+)
+from tidings.delivery.providers.statuses import owner_of_status, wait_of
 
 FCM_ERROR = "type.googleapis.com/google.firebase.fcm.v1.FcmError"
 QUOTA_SECONDS = 60.0
@@ -32,8 +35,6 @@ _BY_CODE = {
     OTHER_SENDER: ErrorOwner.CREDENTIAL,
     **dict.fromkeys(NO_KEY, ErrorOwner.CREDENTIAL),
     DEVICE_QUOTA: ErrorOwner.THROTTLE,
-    "INTERNAL": ErrorOwner.OUTAGE,
-    "UNAVAILABLE": ErrorOwner.OUTAGE,
 }
 
 
@@ -52,33 +53,27 @@ class _Body(msgspec.Struct):
     error: _Error = msgspec.field(default_factory=_Error)
 
 
-def refusal(provider: str, reply: HttpReply) -> Refused:
+def rejection(reply: ApiReply) -> RejectedMessage:
     """The classified error. If the body cannot be read, the HTTP status decides."""
-    try:
-        error = msgspec.json.decode(reply.body, type=_Body).error
-    except (msgspec.DecodeError, UnicodeDecodeError):
-        error = _Error(message=reply.body[:200].decode(errors="replace"))
+    body = reply.decoded(_Body)
+    error = body.error if body else _Error()
     code = next((detail.error_code for detail in error.details if detail.type == FCM_ERROR), "")
     owner = _owner(reply.status, code, error.message)
-    wait = retry_after(reply.headers)
-    if wait is None and owner is ErrorOwner.THROTTLE:
-        wait = QUOTA_SECONDS
-    message = f"HTTP {reply.status} {code or error.status}: {error.message}"
-    return Refused(
-        provider,
+    text = f"{code or error.status}: {error.message}" if body else reply.text
+    return RejectedMessage(
         owner,
         # Google's own message is often about our access token, which is fine.
-        f"{REMEDY}. {message}" if code in NO_KEY else message,
-        retry_after=wait,
+        f"{REMEDY}. {text}" if code in NO_KEY else text,
+        wait=wait_of(reply.headers, owner) or (QUOTA_SECONDS if owner is ErrorOwner.THROTTLE else None),
         dead=owner is ErrorOwner.RECIPIENT,
         provider_wide=code not in ONE_DEVICE,
     )
 
 
-def _owner(status: int, code: str, message: str) -> ErrorOwner:
+def _owner(status: int, code: str, text: str) -> ErrorOwner:
     if code in _BY_CODE:
         return _BY_CODE[code]
-    if status == HTTPStatus.BAD_REQUEST and BAD_TOKEN_WORDS in message:
+    if status == HTTPStatus.BAD_REQUEST and BAD_TOKEN_WORDS in text:
         return ErrorOwner.RECIPIENT
     # For an unknown project, FCM responds with 404 without UNREGISTERED. The token is not the cause.
-    return owner_of(status)
+    return owner_of_status(status)

@@ -11,23 +11,28 @@ import structlog
 from msgspec import Meta
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.contracts.users import PushToken
-from tidings.delivery.channel import BeforeBody, Proven
-from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.channel import Proven
+from tidings.delivery.outcome import Answer, Refused
+from tidings.delivery.providers.http import (
+    JSON,
+    AcceptedMessage,
+    ApiReply,
+    ApiRequest,
+    RejectedMessage,
+)
 from tidings.delivery.providers_file import ProviderConfig, Url
 from tidings.kit.diagnosis.clocks import clock_in
-from tidings.kit.ids import now
 from tidings.kit.waiting import Waiting
-from tidings.push.outbound_message import OutboundPush, PushTooLarge, fitted
+from tidings.push.outbound_message import OutboundPush, fitted
 from tidings.push.providers.fcm.access_token import CredentialProblem, GoogleAccessTokens
-from tidings.push.providers.fcm.errors import REMEDY, refusal
+from tidings.push.providers.fcm.errors import REMEDY, rejection
 from tidings.push.providers.fcm.message import (
     MAX_PAYLOAD_BYTES,
     looks_like_token,
     payload_bytes,
     send_request,
 )
-from tidings.push.providers.http import HttpReply, post
+from tidings.push.providers.http import HttpPushProvider, MalformedToken
 from tidings.push.providers.resources import PushResources
 
 log = structlog.get_logger(__name__)
@@ -57,43 +62,17 @@ class _Sent(msgspec.Struct):
     name: str
 
 
-class FcmProvider:
+class FcmProvider(HttpPushProvider):
     """Sends to devices with the Firebase SDK: Android, Apple's, and browsers."""
 
-    idempotent = False
+    kind = "fcm"
 
     def __init__(self, name: str, config: FcmConfig, resources: PushResources) -> None:
-        self.name = name
+        super().__init__(name, resources.session, url=config.url, seconds=config.seconds, secrets=())
         self._file = Path(config.credentials_file)
         self._tokens = GoogleAccessTokens(self._file, resources.session)
-        self._session = resources.session
-        self._url = config.url.rstrip("/")
-        self._seconds = config.seconds
-        self._request = partial(send_request, android_data=config.android_data_messages)
+        self._body = partial(send_request, android_data=config.android_data_messages)
         self._keyless = Waiting("fcm_lacks_a_key")
-
-    def takes(self, target: PushToken) -> bool:
-        """Whether this is a registration token."""
-        return target.provider == "fcm"
-
-    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
-        if not looks_like_token(outbound.target.token):
-            message = "This cannot be a registration token: it is empty, too long, or has spaces in it"
-            return Refused(self.name, ErrorOwner.RECIPIENT, message, dead=True)
-        try:
-            body = fitted(outbound, self._request, MAX_PAYLOAD_BYTES, payload_bytes)
-        except PushTooLarge as error:
-            return Refused(self.name, ErrorOwner.CONTENT, str(error))
-        token = await self._token()
-        if isinstance(token, Refused):
-            return token
-        await before_body()
-        answer = await self._post(token, body)
-        if isinstance(answer, Refused) and answer.owner is ErrorOwner.CREDENTIAL and answer.provider_wide:
-            self._tokens.forget(token)
-            token = await self._token()
-            answer = token if isinstance(token, Refused) else await self._post(token, body)
-        return answer
 
     def look_for_key(self) -> None:
         """Log a warning if the key is missing. The service starts anyway."""
@@ -112,48 +91,52 @@ class FcmProvider:
         Source: https://firebase.google.com/docs/reference/fcm/rest/v1/projects.messages/send
         """
         # Do not use the cached token, which stays valid after the key was deleted.
-        token = await self._token(GoogleAccessTokens(self._file, self._session))
-        if isinstance(token, Refused):
-            return token
-        reply = await self._ask(token, _TRIAL)
+        request = await self._authorised(self._ping(), GoogleAccessTokens(self._file, self._session))
+        reply = request if isinstance(request, Refused) else await self._exchange(request)
         if isinstance(reply, Refused):
             return reply
         if reply.status != HTTPStatus.OK:
-            return refusal(self.name, reply)
+            return self._rejected(reply, rejection(reply))
         return Proven("The key is valid for the project", clock_in(reply.headers))
 
-    async def close(self) -> None:
-        """Do nothing: the session belongs to the service."""
+    def _request(self, outbound: OutboundPush) -> ApiRequest:
+        if not looks_like_token(outbound.target.token):
+            raise MalformedToken(
+                "This cannot be a registration token: it is empty, too long, or has spaces in it"
+            )
+        return ApiRequest(self._url, JSON, fitted(outbound, self._body, MAX_PAYLOAD_BYTES, payload_bytes))
 
-    async def _token(self, tokens: GoogleAccessTokens | None = None) -> str | Refused:
+    def _ping(self) -> ApiRequest:
+        return ApiRequest(self._url, JSON, _TRIAL)
+
+    async def _authorised(
+        self, request: ApiRequest, tokens: GoogleAccessTokens | None = None
+    ) -> ApiRequest | Refused:
+        """The request with an access token, for the project that the key names."""
+        tokens = tokens or self._tokens
         try:
-            return await (tokens or self._tokens).token()
+            token, project = await tokens.token(), tokens.account().project_id
         except CredentialProblem as error:
             return Refused(self.name, ErrorOwner.CREDENTIAL, str(error), retry_after=error.look_again)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             return Refused(self.name, ErrorOwner.OUTAGE, f"The token endpoint does not answer: {error!r}")
+        url = self._url / f"v1/projects/{project}/messages:send"
+        return ApiRequest(url, {**JSON, "Authorization": f"Bearer {token}"}, request.body)
 
-    async def _post(self, token: str, body: bytes) -> Answer:
-        reply = await self._ask(token, body)
-        if isinstance(reply, Refused):
-            return reply
+    async def _post(self, request: ApiRequest, outbound: OutboundPush) -> Answer:
+        answer = await super()._post(request, outbound)
+        if isinstance(answer, Refused) and answer.owner is ErrorOwner.CREDENTIAL and answer.provider_wide:
+            self._tokens.forget(request.headers["Authorization"].removeprefix("Bearer "))
+            renewed = await self._authorised(request)
+            return renewed if isinstance(renewed, Refused) else await super()._post(renewed, outbound)
+        return answer
+
+    def _judge(self, reply: ApiReply, _outbound: OutboundPush) -> AcceptedMessage | RejectedMessage | None:
         if reply.status == HTTPStatus.OK:
-            return self._taken(reply)
-        refused = refusal(self.name, reply)
-        if refused.detail.startswith(REMEDY):
-            # The breaker stays closed, because Android still works. So it does not report this problem to
-            # operators.
-            self._keyless.say(provider=self.name, detail=refused.detail)
-        return refused
-
-    async def _ask(self, token: str, body: bytes) -> HttpReply | Refused:
-        url = f"{self._url}/v1/projects/{self._tokens.account().project_id}/messages:send"
-        headers = {"Authorization": f"Bearer {token}"}
-        return await post(self.name, self._session, url, body=body, headers=headers, seconds=self._seconds)
-
-    def _taken(self, reply: HttpReply) -> Answer:
-        try:
-            name = msgspec.json.decode(reply.body, type=_Sent).name
-        except (msgspec.DecodeError, UnicodeDecodeError):
-            return Refused(self.name, ErrorOwner.AMBIGUOUS, f"The answer cannot be read: {reply.words}")
-        return ProviderAccepted(provider=self.name, provider_ref=name, detail="HTTP 200", at=now())
+            sent = reply.decoded(_Sent)
+            return None if sent is None else AcceptedMessage(sent.name)
+        rejected = rejection(reply)
+        if rejected.words.startswith(REMEDY):
+            # Android still works, so the breaker stays closed and does not report this problem.
+            self._keyless.say(provider=self.name, detail=rejected.words)
+        return rejected

@@ -10,8 +10,8 @@ from http import HTTPStatus
 
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
+from tidings.delivery.providers.statuses import owner_of_status, wait_of
 from tidings.kit.outbound import Fetched
-from tidings.push.providers.http import owner_of, retry_after
 
 _GONE = {HTTPStatus.NOT_FOUND, HTTPStatus.GONE}
 _ABOUT_OUR_KEY = (
@@ -25,11 +25,12 @@ _ABOUT_OUR_KEY = (
 
 def refusal(provider: str, reply: Fetched) -> Refused:
     """The classified error. It is about one push service, never about Web Push as a whole."""
+    owner = _owner(reply)
     return Refused(
         provider,
-        _owner(reply),
+        owner,
         f"HTTP {reply.status} {reply.body[:300].decode(errors='replace')}".rstrip(),
-        retry_after=retry_after(reply.headers),
+        retry_after=wait_of(reply.headers, owner),
         dead=reply.status in _GONE,
         provider_wide=False,
     )
@@ -42,4 +43,4 @@ def _owner(reply: Fetched) -> ErrorOwner:
         return ErrorOwner.THROTTLE
     if reply.status == HTTPStatus.BAD_REQUEST and any(word in reply.body for word in _ABOUT_OUR_KEY):
         return ErrorOwner.CREDENTIAL
-    return owner_of(reply.status)
+    return owner_of_status(reply.status)

@@ -24,7 +24,7 @@ from tidings.kit.outbound import Fetched, ForbiddenAddress, NotConnected, TooLar
 from tidings.kit.settings import SettingsError
 from tidings.kit.text_files import decode_text
 from tidings.push import outbound_message as push
-from tidings.push.outbound_message import OutboundPush, present, tag
+from tidings.push.outbound_message import OutboundPush, PushProvider, present, tag
 from tidings.push.providers.resources import PushResources, ReportUrl
 from tidings.push.providers.webpush.encryption import (
     MAX_BRIDGED_PLAINTEXT_BYTES,
@@ -76,10 +76,8 @@ class WebPushConfig(ProviderConfig, frozen=True, kw_only=True, tag="webpush"):
     private_key_file: str | None = None
 
 
-class WebPushProvider:
+class WebPushProvider(PushProvider):
     """Sends to browsers. The token of a device is the endpoint of its subscription."""
-
-    idempotent = False
 
     def __init__(self, name: str, config: WebPushConfig, resources: PushResources) -> None:
         self.name = name
@@ -95,54 +93,48 @@ class WebPushProvider:
         """Whether this is a browser's subscription."""
         return target.provider == "webpush"
 
-    async def send(self, outbound_message: OutboundPush, before_body: BeforeBody) -> Answer:
+    async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
         try:
-            receiver = self._receiver(outbound_message.target)
-            headers = self._headers(outbound_message)
+            receiver = self._receiver(outbound.target)
+            headers = self._headers(outbound)
         except (ValueError, KeyError, TypeError) as error:
             message = f"The subscription cannot be used: {error!r}"
             return Refused(self.name, ErrorOwner.RECIPIENT, message, dead=True, provider_wide=False)
         try:
-            plaintext = push.fitted(outbound_message, self._payload, MAX_PLAINTEXT_BYTES)
+            plaintext = push.fitted(outbound, self._payload, MAX_PLAINTEXT_BYTES)
         except push.PushTooLarge as error:
             return Refused(self.name, ErrorOwner.CONTENT, str(error), provider_wide=False)
         body = encrypt(plaintext, receiver)
         await before_body()
-        reply = await self._post(outbound_message.target.token, headers, body)
-        is_cuttable = outbound_message.content.manner.shorten and len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
+        reply = await self._post(outbound.target.token, headers, body)
+        is_cuttable = outbound.content.manner.shorten and len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
         if _is_too_large(reply) and is_cuttable:
             # The endpoint does not show which browser it belongs to. Only the error does.
             try:
-                plaintext = push.fitted(outbound_message, self._payload, MAX_BRIDGED_PLAINTEXT_BYTES)
+                plaintext = push.fitted(outbound, self._payload, MAX_BRIDGED_PLAINTEXT_BYTES)
             except push.PushTooLarge as error:
                 return Refused(self.name, ErrorOwner.CONTENT, str(error), provider_wide=False)
-            reply = await self._post(outbound_message.target.token, headers, encrypt(plaintext, receiver))
+            reply = await self._post(outbound.target.token, headers, encrypt(plaintext, receiver))
         return reply if isinstance(reply, Refused) else self._answer(reply)
-
-    async def ping(self) -> None:
-        """Do nothing: each subscription has its own push service, so there is no common one to call."""
 
     async def prove(self) -> Proven | Refused:
         """Always succeed: push services have no accounts, and neither the key nor its subject expires."""
         return Proven("The signing key is set. Push services have no accounts to check")
 
-    async def close(self) -> None:
-        """Do nothing: the connections belong to the service."""
-
     def _receiver(self, target: PushToken) -> WebPushReceiver:
         keys = (target.subscription or {})["keys"]
         return self._receivers(keys["p256dh"], keys["auth"])
 
-    def _headers(self, outbound_message: OutboundPush) -> Mapping[str, str]:
+    def _headers(self, outbound: OutboundPush) -> Mapping[str, str]:
         return {
-            "Authorization": self._vapid.header(outbound_message.target.token),
+            "Authorization": self._vapid.header(outbound.target.token),
             "Content-Encoding": "aes128gcm",
             "Content-Type": "application/octet-stream",
             # Microsoft rejects 0 unless its own header is set
             # (https://github.com/web-push-libs/pywebpush/issues/162).
-            "TTL": str(max(push.time_to_live(outbound_message), 1)),
-            "Urgency": push.urgency(outbound_message),
-            "Topic": push.topic(outbound_message),
+            "TTL": str(max(push.time_to_live(outbound), 1)),
+            "Urgency": push.urgency(outbound),
+            "Topic": push.topic(outbound),
         }
 
     async def _post(self, endpoint: str, headers: Mapping[str, str], body: bytes) -> Fetched | Refused:

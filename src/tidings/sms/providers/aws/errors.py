@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.aws_errors import COMMON_ERRORS
-from tidings.delivery.http_provider import QUOTA_SECONDS, RejectedMessage, text_of
+from tidings.delivery.providers.aws_errors import COMMON_ERRORS
+from tidings.delivery.providers.http import QUOTA_SECONDS, RejectedMessage, text_of
 
 _OPTED_OUT: Final = "DESTINATION_PHONE_NUMBER_OPTED_OUT"
 _OUT_OF_REACH: Final = frozenset(

@@ -98,7 +98,7 @@ class AwsSmsWebhook:
 _ABOUT_THE_NUMBER: Final = frozenset({ReceiptKind.DELIVERED, ReceiptKind.HARD_BOUNCE})
 
 
-def open_webhook(name: str, config: AwsSmsConfig, resources: SmsResources) -> AwsSmsWebhook | None:
+def open_aws_webhook(name: str, config: AwsSmsConfig, resources: SmsResources) -> AwsSmsWebhook | None:
     """The webhook, if there is a topic."""
     if config.topic_arn is None:
         return None

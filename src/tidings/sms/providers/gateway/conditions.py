@@ -8,7 +8,7 @@ from typing import Annotated, Any, Final
 import msgspec
 from msgspec import Meta
 
-from tidings.delivery.http_provider import ApiReply
+from tidings.delivery.providers.http import ApiReply
 
 Path = Annotated[str, Meta(min_length=1, max_length=200)]
 """The place of a value in JSON, such as `messages.0.status`. `*` stands for each value of a list."""

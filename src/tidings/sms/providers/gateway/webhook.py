@@ -262,7 +262,7 @@ def _uuid(text: str | None) -> UUID | None:
         return None
 
 
-def open_webhook(name: str, config: GatewayConfig, resources: SmsResources) -> GatewayWebhook | None:
+def open_gateway_webhook(name: str, config: GatewayConfig, resources: SmsResources) -> GatewayWebhook | None:
     """The webhook, if the gateway sends reports."""
     return GatewayWebhook(name, config, config.reports, resources) if config.reports else None
 

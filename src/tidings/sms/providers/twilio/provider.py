@@ -10,7 +10,7 @@ from urllib.parse import urlencode
 
 from msgspec import Meta
 
-from tidings.delivery.http_provider import (
+from tidings.delivery.providers.http import (
     AcceptedMessage,
     ApiReply,
     ApiRequest,

@@ -6,10 +6,10 @@ from functools import partial
 
 import aiohttp
 
-from tidings.delivery.aws_credentials import AwsFields, NoAwsKey, keys_of
 from tidings.delivery.channel import Content, Target
-from tidings.delivery.http_provider import ApiRequest, HttpProvider
 from tidings.delivery.outcome import Refused
+from tidings.delivery.providers.aws_credentials import AwsFields, NoAwsKey, keys_of
+from tidings.delivery.providers.http import ApiRequest, HttpProvider
 from tidings.kit.ids import now
 from tidings.kit.sigv4 import AwsKey, SigningScope, sign
 

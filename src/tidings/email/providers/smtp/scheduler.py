@@ -70,7 +70,7 @@ class _Lane(Generic[T]):
         self.patience = max(LATE_SECONDS, LATE_FACTOR * servers_time)
 
 
-class Places(Generic[T]):
+class SmtpScheduler(Generic[T]):
     """At most `most` places, and fewer while the server rejects connections.
 
     Bulk emails can use half of the places, and bulk and normal ones together three quarters. So a critical

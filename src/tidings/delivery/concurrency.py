@@ -5,7 +5,7 @@ from collections import deque
 from contextlib import suppress
 
 
-class Places:
+class ConcurrencyLimit:
     """At most `most` callers have a place at the same time. The others wait, in the order of arrival.
 
     A semaphore of asyncio does the same, and takes several times as long for callers that need not wait. If

@@ -4,10 +4,10 @@ import asyncio
 
 import pytest
 
-from tidings.delivery.places import Places
+from tidings.delivery.concurrency import ConcurrencyLimit
 
 
-async def _has_entered(place: Places) -> bool:
+async def _has_entered(place: ConcurrencyLimit) -> bool:
     """Whether there is a free place immediately."""
     try:
         async with asyncio.timeout(0.05):
@@ -20,7 +20,7 @@ async def _has_entered(place: Places) -> bool:
 @pytest.mark.parametrize("pause", [0.0, 0.01])
 async def test_callers_wait_in_their_order(pause: float) -> None:
     """There are never more callers than places, and those that give up do not keep one."""
-    places, order, at_once = Places(2, pause=pause), list[int](), list[int]()
+    places, order, at_once = ConcurrencyLimit(2, pause=pause), list[int](), list[int]()
     inside = 0
 
     async def work(number: int) -> None:

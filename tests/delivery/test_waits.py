@@ -5,8 +5,9 @@ from email.utils import format_datetime
 
 import pytest
 
+from tidings.contracts.codes import ErrorOwner
+from tidings.delivery.providers.statuses import MAX_WAIT_SECONDS, wait_of
 from tidings.kit.ids import now
-from tidings.push.providers.http import MAX_WAIT_SECONDS, retry_after
 
 
 @pytest.mark.parametrize(
@@ -29,16 +30,18 @@ from tidings.push.providers.http import MAX_WAIT_SECONDS, retry_after
 )
 def test_formats_of_retry_after(given: str, wait: float | None) -> None:
     """It contains seconds or a date, and counts up to a day. Past or invalid values are ignored."""
-    assert retry_after({"Retry-After": given}) == wait
+    assert wait_of({"Retry-After": given}, ErrorOwner.OUTAGE) == wait
 
 
 def test_retry_after_with_date() -> None:
     """A date is converted to a delay from now on."""
-    wait = retry_after({"Retry-After": format_datetime(now() + timedelta(minutes=1), usegmt=True)})
+    wait = wait_of(
+        {"Retry-After": format_datetime(now() + timedelta(minutes=1), usegmt=True)}, ErrorOwner.OUTAGE
+    )
     assert wait is not None
     assert 50 < wait <= 60
 
 
 def test_missing_retry_after() -> None:
     """Without the header, our own schedule decides."""
-    assert retry_after({}) is None
+    assert wait_of({}, ErrorOwner.OUTAGE) is None

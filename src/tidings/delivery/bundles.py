@@ -20,18 +20,18 @@ from tidings.contracts.decoding import decode
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact
-from tidings.delivery.channel import Content, GroupProvider, Target
+from tidings.delivery.channel import BundleProvider, Content, Target
 from tidings.delivery.claims import SendClaim
+from tidings.delivery.concurrency import ConcurrencyLimit
 from tidings.delivery.consumer import UNREPORTED, DeliveryConsumer, after_bug, note_first_attempt
 from tidings.delivery.directory import Directory
 from tidings.delivery.ledger import Ledger
 from tidings.delivery.ledger_entries import UnconfirmedSend
 from tidings.delivery.outcome import Answer, Attempt, Failed, Outcome, ProviderAccepted, Retry, Sent
 from tidings.delivery.pipeline import Pipeline
-from tidings.delivery.places import Places
 from tidings.delivery.preparation import Preparation, Prepared
 from tidings.delivery.reporter import Reporter
-from tidings.delivery.rounds import FIRST, GroupMember, GroupSend, Rounds
+from tidings.delivery.rounds import FIRST, BundleMember, BundleSend, Rounds
 from tidings.delivery.routing.backpressure import Backpressure
 from tidings.delivery.routing.failover import FailoverRouter, short_result
 from tidings.delivery.routing.routes import Route
@@ -40,15 +40,15 @@ from tidings.kit.ids import now
 from tidings.kit.telemetry import continue_trace
 
 AT_ONCE: Final = 3
-"""While one group is sent, others are reported."""
+"""While one bundle is sent, others are reported."""
 SLOW_SECONDS: Final = 0.05
 """If preparing a message takes longer, that message and the following ones are handled alone."""
 
 log = structlog.get_logger(__name__)
 
 
-class GroupDelivery(Generic[Content, Target]):
-    """The handler for groups of messages of one priority. It sends at most `at_once` at the same time."""
+class BundleDelivery(Generic[Content, Target]):
+    """The handler for bundles of messages of one priority. It sends at most `at_once` at the same time."""
 
     def __init__(
         self,
@@ -74,8 +74,8 @@ class GroupDelivery(Generic[Content, Target]):
         self._pipeline = pipeline
         self._ledger = ledger
         self._reporter = reporter
-        self._places = Places(AT_ONCE)
-        # A worker that dies between a send and its record leaves a duplicate. To prepare another group
+        self._places = ConcurrencyLimit(AT_ONCE)
+        # A worker that dies between a send and its record leaves a duplicate. To prepare another bundle
         # meanwhile would make that more likely.
         self._one_by_one = asyncio.Lock()
 
@@ -85,7 +85,7 @@ class GroupDelivery(Generic[Content, Target]):
         try:
             if self._backpressure.is_stopping:
                 return [Requeue()] * len(deliveries)
-            route = self._router.group_route(self._lane)
+            route = self._router.bundle_route(self._lane)
             if route is None:
                 return [self._alone] * len(deliveries)
             return await self._deliver(deliveries, route)
@@ -106,7 +106,7 @@ class GroupDelivery(Generic[Content, Target]):
         for index, send in sends.items():
             if send.late is not None:
                 results[index] = partial(self._finish_late, send, send.late)
-        # Messages that leave the group may wait or expire, so they must not use up a frequency cap.
+        # Messages that leave the bundle may wait or expire, so they must not use up a frequency cap.
         await asyncio.gather(
             *(
                 self._preparation.release(member.message, contact)
@@ -118,10 +118,10 @@ class GroupDelivery(Generic[Content, Target]):
 
     async def _prepared(
         self,
-        members: Mapping[int, GroupMember],
+        members: Mapping[int, BundleMember],
         contacts: Sequence[Contact | Failed | Retry],
         route: Route[Content, Target],
-    ) -> dict[int, GroupSend[Content, Target]]:
+    ) -> dict[int, BundleSend[Content, Target]]:
         """The messages to send. Those that must not be sent now have their outcome."""
         sends = {}
         for (index, member), contact in zip(members.items(), contacts, strict=True):
@@ -136,8 +136,8 @@ class GroupDelivery(Generic[Content, Target]):
         return sends
 
     async def _prepare(
-        self, member: GroupMember, contact: Contact | Failed | Retry, route: Route[Content, Target]
-    ) -> GroupSend[Content, Target] | None:
+        self, member: BundleMember, contact: Contact | Failed | Retry, route: Route[Content, Target]
+    ) -> BundleSend[Content, Target] | None:
         message = member.message
         clear_contextvars()
         continue_trace(member.delivery.message.headers)
@@ -151,13 +151,15 @@ class GroupDelivery(Generic[Content, Target]):
             member.attempt = Attempt(prepared)
             return None
         (key, outbound), *others = prepared.outbound_messages.items()
-        own = None if others else self._router.route_in_group(route, outbound)
+        own = None if others else self._router.route_in_bundle(route, outbound)
         if own is None:
             return None
         await self._pipeline.starting(message)
-        return GroupSend(member, prepared, key, outbound, own)
+        return BundleSend(member, prepared, key, outbound, own)
 
-    async def _send(self, sends: Sequence[GroupSend[Content, Target]], route: Route[Content, Target]) -> None:
+    async def _send(
+        self, sends: Sequence[BundleSend[Content, Target]], route: Route[Content, Target]
+    ) -> None:
         permit = route.breaker.enter() if route.places() == inf else None
         if permit is None:
             return
@@ -170,7 +172,7 @@ class GroupDelivery(Generic[Content, Target]):
             backpressure=self._backpressure,
             at_once=self._at_once,
         )
-        provider = cast("GroupProvider[Content, Target]", route.provider)
+        provider = cast("BundleProvider[Content, Target]", route.provider)
         try:
             await provider.send_together([send.outbound for send in sends], rounds)
         except BaseException:
@@ -184,7 +186,7 @@ class GroupDelivery(Generic[Content, Target]):
             elif send.is_left_out and send.is_claimed:
                 await self._ledger.release(*send.place)
 
-    async def _conclude(self, send: GroupSend[Content, Target], answer: Answer) -> None:
+    async def _conclude(self, send: BundleSend[Content, Target], answer: Answer) -> None:
         """Set the result that follows from the provider's answer."""
         try:
             outcome = await self._outcome(send, answer)
@@ -192,7 +194,7 @@ class GroupDelivery(Generic[Content, Target]):
         except Exception as error:  # noqa: BLE001 - see `after_bug`
             send.member.attempt = send.member.context.run(after_bug, send.member.message, error)
 
-    async def _outcome(self, send: GroupSend[Content, Target], answer: Answer) -> Outcome:
+    async def _outcome(self, send: BundleSend[Content, Target], answer: Answer) -> Outcome:
         trace = send.member.trace
         if send.is_claimed:
             trace.note(Step.CLAIM, Verdict.PASSED, send.route.provider.name)
@@ -213,7 +215,7 @@ class GroupDelivery(Generic[Content, Target]):
             claim.granted(send.route.provider.name)
         return await self._pipeline.settled(send.outbound, claim, answer, policy)
 
-    async def _report(self, members: Mapping[int, GroupMember]) -> dict[int, Settlement]:
+    async def _report(self, members: Mapping[int, BundleMember]) -> dict[int, Settlement]:
         """Report the messages that have an outcome. Returns their settlements."""
         events, settlements, at = [], {}, now()
         for index, member in members.items():
@@ -230,9 +232,9 @@ class GroupDelivery(Generic[Content, Target]):
         return settlements
 
     async def _finish_late(
-        self, send: GroupSend[Content, Target], late: asyncio.Task[Answer], _delivery: Delivery
+        self, send: BundleSend[Content, Target], late: asyncio.Task[Answer], _delivery: Delivery
     ) -> Settlement:
-        """Continue with a message whose answer took too long for its group."""
+        """Continue with a message whose answer took too long for its bundle."""
         try:
             answer = await late
         except BaseException:
@@ -241,11 +243,11 @@ class GroupDelivery(Generic[Content, Target]):
         await self._conclude(send, answer)
         return (await self._report({0: send.member}))[0]
 
-    def _abandon(self, send: GroupSend[Content, Target]) -> None:
+    def _abandon(self, send: BundleSend[Content, Target]) -> None:
         self._ledger.abandon(*send.place, UnconfirmedSend(send.route.provider.name, FIRST))
 
 
-def _read(delivery: Delivery) -> GroupMember | None:
+def _read(delivery: Delivery) -> BundleMember | None:
     """The message, unless it needs decisions of its own."""
     if delivery.attempt != FIRST or delivery.redelivered:
         return None
@@ -255,4 +257,4 @@ def _read(delivery: Delivery) -> GroupMember | None:
         return None
     parts = message.email or EmailParts()
     has_more = bool(parts.attachments or parts.cc or parts.bcc)
-    return None if message.sandbox or has_more else GroupMember(delivery, message)
+    return None if message.sandbox or has_more else BundleMember(delivery, message)

@@ -6,7 +6,7 @@ Source: https://docs.aws.amazon.com/ses/latest/APIReference-V2/CommonErrors.html
 from typing import Final
 
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.http_provider import ApiReply, in_json, text_of
+from tidings.delivery.providers.http import ApiReply, in_json, text_of
 
 COMMON_ERRORS: Final = {
     "AccessDeniedException": ErrorOwner.CREDENTIAL,

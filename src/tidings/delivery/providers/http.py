@@ -1,16 +1,13 @@
 """The common part of providers with an HTTP API: one request per message, and its outcome."""
 
 import re
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
-from datetime import datetime
-from email.utils import parsedate_to_datetime
+from dataclasses import dataclass
 from http import HTTPStatus
 from io import BytesIO
-from math import isfinite
 from time import monotonic
-from typing import Any, ClassVar, Generic
+from typing import Any, ClassVar, TypeVar
 from urllib.parse import quote_plus
 
 import aiohttp
@@ -19,15 +16,16 @@ from yarl import URL
 
 import tidings
 from tidings.contracts.codes import ErrorOwner
-from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, Proven, Target
+from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, Proven, Provider, Target
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.providers.statuses import owner_of_status, wait_of
 from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
 from tidings.kit.outbound import exact_url
 from tidings.kit.settings import SettingsError
 
 MAX_WORDS = 500
-MAX_ANSWER_BYTES = 65_536
+MAX_REPLY_BYTES = 65_536
 MAX_CONNECT_TIMEOUT = 10.0
 JSON = {"Content-Type": "application/json", "Accept": "application/json"}
 QUOTA_SECONDS = 900.0
@@ -36,35 +34,7 @@ REJECTED_LOGIN_SECONDS = 60.0
 """After rejected credentials, pings do not use them again for this time: many servers lock an account after a
 few failed logins, and APIs limit requests."""
 
-_MAX_WAIT_SECONDS = 24 * 3600.0
-_WAITS = {
-    ErrorOwner.THROTTLE: ("Retry-After", "X-RateLimit-Reset", "RateLimit-Reset"),
-    # Each response contains the headers of rate limits, so they only mean a delay after a throttle.
-    ErrorOwner.OUTAGE: ("Retry-After",),
-}
-"""The headers that ask for a delay, by the owner of the error. Only an operator can correct credentials."""
-_FIRST_UNIX_TIME = 1e9
-_FIRST_UNIX_MILLISECONDS = 1e12
-
-_CLOUDFLARE_TIMEOUT = 524
-"""https://developers.cloudflare.com/support/troubleshooting/http-status-codes/cloudflare-5xx-errors/error-524/"""
-_BY_STATUS: Mapping[int, ErrorOwner] = {
-    # The address would reject every request with this key, so the set-up is wrong.
-    HTTPStatus.UNAUTHORIZED: ErrorOwner.CREDENTIAL,
-    HTTPStatus.PAYMENT_REQUIRED: ErrorOwner.CREDENTIAL,
-    HTTPStatus.FORBIDDEN: ErrorOwner.CREDENTIAL,
-    HTTPStatus.NOT_FOUND: ErrorOwner.CREDENTIAL,
-    HTTPStatus.METHOD_NOT_ALLOWED: ErrorOwner.CREDENTIAL,
-    HTTPStatus.PROXY_AUTHENTICATION_REQUIRED: ErrorOwner.CREDENTIAL,
-    HTTPStatus.GONE: ErrorOwner.CREDENTIAL,
-    HTTPStatus.REQUEST_TIMEOUT: ErrorOwner.OUTAGE,
-    HTTPStatus.TOO_EARLY: ErrorOwner.OUTAGE,
-    HTTPStatus.TOO_MANY_REQUESTS: ErrorOwner.THROTTLE,
-    # A gateway forwarded the request and got no response. The server behind it may have accepted the message.
-    HTTPStatus.GATEWAY_TIMEOUT: ErrorOwner.AMBIGUOUS,
-    _CLOUDFLARE_TIMEOUT: ErrorOwner.AMBIGUOUS,
-}
-
+T = TypeVar("T")
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+")
 _NO_ANSWER = (aiohttp.ClientError, TimeoutError, OSError)
 
@@ -85,11 +55,28 @@ class ApiRequest:
 
 @dataclass(frozen=True, slots=True)
 class ApiReply:
-    """A response with at most `MAX_ANSWER_BYTES` of its body."""
+    """A response with the start of its body. Header names can have any case."""
 
     status: int
     headers: Mapping[str, str]
     body: bytes
+
+    @property
+    def text(self) -> str:
+        """The body, for people."""
+        return self.body.decode(errors="replace").strip() or "no further details"
+
+    @property
+    def summary(self) -> str:
+        """The status and the start of the body, for people."""
+        return f"HTTP {self.status} {self.body[:300].decode(errors='replace')}".rstrip()
+
+    def decoded(self, kind: type[T]) -> T | None:
+        """The body as JSON of this kind; None if it has another format."""
+        try:
+            return msgspec.json.decode(self.body, type=kind)
+        except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+            return None
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +92,7 @@ class RejectedMessage:
     """The provider rejected the message: the owner of the error, and the provider's text.
 
     `wait` is in seconds, and replaces the delay in the response's headers. `sender`: the provider rejects the
-    sender's address or domain, and would accept messages from another one. `elsewhere` and `opted_out` have
+    sender's address or domain, and would accept messages from another one. The other fields have
     the same meaning as in `Refused`.
     """
 
@@ -115,15 +102,18 @@ class RejectedMessage:
     sender: bool = False
     elsewhere: bool = False
     opted_out: bool = False
+    dead: bool = False
+    provider_wide: bool = True
 
 
-class HttpProvider(ABC, Generic[Content, Target]):
+class HttpProvider(Provider[Content, Target]):
     """A provider with an HTTP API. Subclasses write the request and interpret the response.
 
     If there is no connection, that is an outage. After the request was sent, a missing response is ambiguous.
     """
 
-    idempotent: ClassVar[bool] = False
+    max_reply_bytes: ClassVar[int] = MAX_REPLY_BYTES
+    """The rest of a longer response is not read."""
 
     def __init__(
         self, name: str, session: aiohttp.ClientSession, *, url: str, seconds: float, secrets: tuple[str, ...]
@@ -132,6 +122,7 @@ class HttpProvider(ABC, Generic[Content, Target]):
         self._url = _base_url(name, url)
         self._session = session
         self._hide(*secrets)
+        self._proof = "The key is valid"
         self._rejection = ""
         self._rejected_until = 0.0
         self._timeout = aiohttp.ClientTimeout(total=seconds, connect=min(seconds / 2, MAX_CONNECT_TIMEOUT))
@@ -167,14 +158,7 @@ class HttpProvider(ABC, Generic[Content, Target]):
         if isinstance(request, Refused):
             return request
         await before_body()
-        try:
-            reply = await self._ask(request)
-        except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
-            return self._refused(ErrorOwner.OUTAGE, f"No connection: {_words_of(error)}")
-        except _NO_ANSWER as error:
-            message = f"The request was sent, but got no response: {_words_of(error)}"
-            return self._refused(ErrorOwner.AMBIGUOUS, message)
-        return self._answer(reply, self._judge(reply, outbound))
+        return await self._post(request, outbound)
 
     async def ping(self) -> None:
         """Send a small request that needs the credentials. After a rejection, wait a minute before the next.
@@ -193,7 +177,7 @@ class HttpProvider(ABC, Generic[Content, Target]):
         except _NO_ANSWER as error:
             raise ConnectionError(self._clean(f"No answer: {_words_of(error)}")) from error
         if not self._known_by_ping(reply):
-            words = self._clean(f"HTTP {reply.status}: {_text(reply.body)}")
+            words = self._clean(f"HTTP {reply.status}: {reply.text}")
             if self._owner_by_ping(reply) is ErrorOwner.CREDENTIAL:
                 self._rejection, self._rejected_until = words, monotonic() + REJECTED_LOGIN_SECONDS
             raise ConnectionError(words)
@@ -208,11 +192,8 @@ class HttpProvider(ABC, Generic[Content, Target]):
         except _NO_ANSWER as error:
             return self._refused(ErrorOwner.OUTAGE, _words_of(error))
         if not self._known_by_ping(reply):
-            return self._refused(self._owner_by_ping(reply), f"HTTP {reply.status}: {_text(reply.body)}")
-        return Proven("The key is valid", clock_in(reply.headers))
-
-    async def close(self) -> None:
-        """Do nothing by default: the session belongs to the service."""
+            return self._refused(self._owner_by_ping(reply), f"HTTP {reply.status}: {reply.text}")
+        return Proven(self._proof, clock_in(reply.headers))
 
     async def _ask(self, request: ApiRequest) -> ApiReply:
         headers = {"User-Agent": f"tidings/{tidings.__version__}", **request.headers}
@@ -224,36 +205,58 @@ class HttpProvider(ABC, Generic[Content, Target]):
             timeout=self._timeout,
             allow_redirects=False,  # a redirect would send the key to another host
         ) as response:
-            return ApiReply(response.status, response.headers, await _start_of_body(response))
+            return ApiReply(
+                response.status, response.headers, await _start_of_body(response, self.max_reply_bytes)
+            )
 
-    def _answer(self, reply: ApiReply, verdict: AcceptedMessage | RejectedMessage | None) -> Answer:
-        if isinstance(verdict, AcceptedMessage):
-            message = self._clean(f"HTTP {reply.status} {verdict.words}".strip())
-            ref = self._clean(verdict.ref) if verdict.ref else None
-            return ProviderAccepted(provider=self.name, provider_ref=ref, detail=message, at=now())
-        if verdict is None:
-            verdict = RejectedMessage(owner_of_status(reply.status), _text(reply.body))
-        wait = verdict.wait or wait_of(reply.headers, verdict.owner, now())
-        refused = self._refused(verdict.owner, f"HTTP {reply.status}: {verdict.words}", wait=wait)
-        too_large = reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE
-        return replace(
-            refused,
+    async def _exchange(self, request: ApiRequest) -> ApiReply | Refused:
+        """The response to a request, or the reason why there is none."""
+        try:
+            return await self._ask(request)
+        except (aiohttp.ClientConnectorError, aiohttp.ConnectionTimeoutError) as error:
+            return self._refused(ErrorOwner.OUTAGE, f"No connection: {_words_of(error)}")
+        except _NO_ANSWER as error:
+            detail = f"The request was sent, but got no response: {_words_of(error)}"
+            return self._refused(ErrorOwner.AMBIGUOUS, detail)
+
+    async def _post(self, request: ApiRequest, outbound: OutboundMessage[Content, Target]) -> Answer:
+        """Send the request of a claimed message, and interpret the response."""
+        reply = await self._exchange(request)
+        if isinstance(reply, Refused):
+            return reply
+        verdict = self._judge(reply, outbound)
+        if not isinstance(verdict, AcceptedMessage):
+            return self._rejected(reply, verdict)
+        detail = self._clean(f"HTTP {reply.status} {verdict.words}".strip())
+        ref = self._clean(verdict.ref) if verdict.ref else None
+        return ProviderAccepted(provider=self.name, provider_ref=ref, detail=detail, at=now())
+
+    def _rejected(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
+        """The error in a response. Without a verdict, its status decides."""
+        verdict = verdict or RejectedMessage(owner_of_status(reply.status), reply.text)
+        return Refused(
+            self.name,
+            verdict.owner,
+            self._clean(f"HTTP {reply.status}: {verdict.words}"),
+            retry_after=verdict.wait or wait_of(reply.headers, verdict.owner),
+            dead=verdict.dead,
+            provider_wide=verdict.provider_wide,
             sender_only=verdict.sender,
-            elsewhere=verdict.elsewhere or too_large,
+            elsewhere=verdict.elsewhere or reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
             opted_out=verdict.opted_out,
         )
 
-    def _refused(self, owner: ErrorOwner, message: str, *, wait: float | None = None) -> Refused:
-        return Refused(self.name, owner, self._clean(message), retry_after=wait)
+    def _refused(self, owner: ErrorOwner, detail: str) -> Refused:
+        return Refused(self.name, owner, self._clean(detail))
 
     def _hide(self, *secrets: str) -> None:
         """Set the secrets that are removed from all texts."""
         self._secrets = (*secrets, *map(quote_plus, secrets))  # some are in a URL or a form
 
-    def _clean(self, message: str) -> str:
+    def _clean(self, text: str) -> str:
         for secret in self._secrets:  # before the text is cut, because half a secret could remain
-            message = message.replace(secret, "***")
-        return _UNPRINTABLE.sub(" ", message)[:MAX_WORDS]
+            text = text.replace(secret, "***")
+        return _UNPRINTABLE.sub(" ", text)[:MAX_WORDS]
 
 
 def in_json(body: bytes) -> dict[str, Any]:
@@ -270,53 +273,22 @@ def text_of(members: Mapping[str, Any], name: str) -> str:
     return str(members.get(name) or "")
 
 
-def owner_of_status(status: int) -> ErrorOwner:
-    """The owner of an error, by its status (RFC 9110, section 15).
-
-    A success that cannot be read is ambiguous. Redirects are never followed.
-    """
-    if status in _BY_STATUS:
-        return _BY_STATUS[status]
-    if status < HTTPStatus.MULTIPLE_CHOICES:
-        return ErrorOwner.AMBIGUOUS
-    if status < HTTPStatus.BAD_REQUEST:
-        return ErrorOwner.CREDENTIAL
-    return ErrorOwner.CONTENT if status < HTTPStatus.INTERNAL_SERVER_ERROR else ErrorOwner.OUTAGE
-
-
-def wait_of(headers: Mapping[str, str], owner: ErrorOwner, at: datetime) -> float | None:
-    """The delay in seconds that an error asks for, at most a day; None if it asks for none.
-
-    `Retry-After` is defined in RFC 9110, section 10.2.3, and `RateLimit-Reset`, which Resend sends, in
-    draft-ietf-httpapi-ratelimit-headers. SendGrid's `X-RateLimit-Reset` is a Unix time.
-    """
-    for name in _WAITS.get(owner, ()):
-        seconds = _seconds(headers.get(name, ""), at)
-        if seconds is not None and seconds > 0:
-            return min(seconds, _MAX_WAIT_SECONDS)
-    return None
-
-
-async def _start_of_body(response: aiohttp.ClientResponse) -> bytes:
+async def _start_of_body(response: aiohttp.ClientResponse, most: int) -> bytes:
     body = bytearray()
     try:
         async for chunk in response.content.iter_any():
             body += chunk
-            if len(body) >= MAX_ANSWER_BYTES:
+            if len(body) >= most:
                 break
     except _NO_ANSWER:
         pass  # The status is enough, even if the rest of the body is missing.
-    return bytes(body[:MAX_ANSWER_BYTES])
+    return bytes(body[:most])
 
 
 def _words_of(error: Exception) -> str:
     """The error without its URL, which may contain credentials and the message."""
     text = error.message if isinstance(error, aiohttp.ClientResponseError) else error
     return f"{type(error).__name__}: {text}"
-
-
-def _text(body: bytes) -> str:
-    return body.decode(errors="replace").strip() or "no further details"
 
 
 def _base_url(name: str, url: str) -> URL:
@@ -327,24 +299,3 @@ def _base_url(name: str, url: str) -> URL:
     if not base.host:
         raise SettingsError(f"The url of the provider `{name}` names no host: {url}")
     return base
-
-
-def _seconds(given: str, at: datetime) -> float | None:
-    try:
-        number = float(given)
-    except ValueError:
-        return _until(given, at)
-    if not isfinite(number):
-        return None
-    if number >= _FIRST_UNIX_MILLISECONDS:
-        return number / 1000 - at.timestamp()
-    return number - at.timestamp() if number >= _FIRST_UNIX_TIME else number
-
-
-def _until(given: str, at: datetime) -> float | None:
-    try:
-        then = parsedate_to_datetime(given)
-    except (ValueError, OverflowError):
-        return None
-    # A date without a time zone is not a valid HTTP date (RFC 9110, section 5.6.7).
-    return (then - at).total_seconds() if then.tzinfo else None

@@ -1,0 +1,46 @@
+"""The provider for development, which prints messages and sends nothing."""
+
+import sys
+
+import msgspec
+
+from tidings.contracts.codes import ErrorOwner
+from tidings.delivery.channel import BeforeBody, Content, OutboundMessage, Proven, Provider, Target
+from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.providers_file import ProviderConfig
+from tidings.kit.ids import now
+
+
+class ConsoleConfig(ProviderConfig, frozen=True, kw_only=True, tag="console"):
+    """Prints every message and sends nothing."""
+
+
+class ConsoleProvider(Provider[Content, Target]):
+    """Accepts every message, and writes it to standard output: by default as one line of JSON."""
+
+    def __init__(self, name: str, _config: ProviderConfig, _resources: object) -> None:
+        self.name = name
+
+    async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
+        text = self._text(outbound)
+        if isinstance(text, Refused):
+            return text
+        await before_body()
+        try:
+            sys.stdout.write(f"{text}\n")
+            sys.stdout.flush()
+        except OSError as error:
+            return Refused(self.name, ErrorOwner.OUTAGE, f"Cannot write to standard output: {error}")
+        return ProviderAccepted(provider=self.name, detail="Printed, not sent", at=now())
+
+    async def prove(self) -> Proven:
+        return Proven("It sends nothing, and needs no credentials")
+
+    def _text(self, outbound: OutboundMessage[Content, Target]) -> str | Refused:
+        """The text to print, or the reason why a real provider would reject the message."""
+        line = {"notification_id": outbound.message.notification_id, **self._fields(outbound)}
+        return msgspec.json.encode(line).decode()
+
+    def _fields(self, outbound: OutboundMessage[Content, Target]) -> dict[str, object]:
+        """The fields of the line, besides the notification's id."""
+        return {"to": outbound.target, "content": outbound.content}

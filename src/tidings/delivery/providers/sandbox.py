@@ -1,0 +1,65 @@
+"""The provider for test keys and magic recipients, which sends nothing."""
+
+from collections.abc import Sequence
+from datetime import timedelta
+
+from tidings.contracts.codes import ErrorOwner
+from tidings.contracts.messages import Receipt, ReceiptKind
+from tidings.delivery.channel import SANDBOX, BeforeBody, Content, OutboundMessage, Proven, Provider, Target
+from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.delivery.receipts.publisher import PublishReceipts
+from tidings.kit.broker.port import BrokerUnavailable
+from tidings.kit.ids import now
+
+NOTHING_SENT = "Sandbox: nothing was sent"
+_BETWEEN_RECEIPTS = timedelta(milliseconds=1)
+
+
+class SandboxProvider(Provider[Content, Target]):
+    """Accepts every message. A channel with magic recipients overrides `_refusal` or `_receipts`.
+
+    With `publish`, it also reports receipts. They are processed like real ones, except that they do not
+    change the suppression list.
+    """
+
+    name = SANDBOX
+    idempotent = True
+
+    def __init__(self, publish: PublishReceipts | None = None) -> None:
+        self._publish = publish
+
+    async def send(self, outbound: OutboundMessage[Content, Target], before_body: BeforeBody) -> Answer:
+        """Accept or reject the message. Sending it again repeats the same receipts."""
+        await before_body()
+        if refused := self._refusal(outbound.target):
+            return refused
+        notification_id, accepted_at = outbound.message.notification_id, now()
+        if self._publish is not None:
+            receipts = [
+                Receipt(
+                    event_id=f"{notification_id}:{kind}",
+                    kind=kind,
+                    notification_id=notification_id,
+                    at=accepted_at + number * _BETWEEN_RECEIPTS,
+                    provider=self.name,
+                    detail=NOTHING_SENT,
+                )
+                for number, kind in enumerate(self._receipts(outbound.target), start=1)
+            ]
+            try:
+                await self._publish(receipts)
+            except BrokerUnavailable as error:
+                detail = f"The broker did not accept the receipts: {error}"
+                return Refused(self.name, ErrorOwner.OUTAGE, detail)
+        return ProviderAccepted(provider=self.name, detail=NOTHING_SENT, at=accepted_at)
+
+    async def prove(self) -> Proven:
+        return Proven("It sends nothing, and needs no credentials")
+
+    def _refusal(self, _target: Target, /) -> Refused | None:
+        """The error that a magic recipient asks for."""
+        return None
+
+    def _receipts(self, _target: Target, /) -> Sequence[ReceiptKind]:
+        """The events after a message to this recipient was accepted."""
+        return (ReceiptKind.DELIVERED,)

@@ -1,0 +1,88 @@
+"""The meaning of an HTTP status and of a requested delay, for the providers of every channel."""
+
+import re
+from collections.abc import Mapping
+from datetime import UTC
+from email.utils import parsedate_to_datetime
+from http import HTTPStatus
+
+from tidings.contracts.codes import ErrorOwner
+from tidings.kit.ids import now
+
+MAX_WAIT_SECONDS = 24 * 3600.0
+_WAITS = {
+    ErrorOwner.THROTTLE: ("Retry-After", "X-RateLimit-Reset", "RateLimit-Reset"),
+    # Each response contains the headers of rate limits, so they only mean a delay after a throttle.
+    ErrorOwner.OUTAGE: ("Retry-After",),
+}
+"""The headers that ask for a delay, by the owner of the error. Only an operator can correct credentials."""
+_NUMBER = re.compile(r"[0-9]+(\.[0-9]+)?")
+_FIRST_UNIX_TIME = 1e9
+_FIRST_UNIX_MILLISECONDS = 1e12
+
+_CLOUDFLARE_TIMEOUT = 524
+"""https://developers.cloudflare.com/support/troubleshooting/http-status-codes/cloudflare-5xx-errors/error-524/"""
+_BY_STATUS: Mapping[int, ErrorOwner] = {
+    # The address would reject every request with this key, so the set-up is wrong.
+    HTTPStatus.UNAUTHORIZED: ErrorOwner.CREDENTIAL,
+    HTTPStatus.PAYMENT_REQUIRED: ErrorOwner.CREDENTIAL,
+    HTTPStatus.FORBIDDEN: ErrorOwner.CREDENTIAL,
+    HTTPStatus.NOT_FOUND: ErrorOwner.CREDENTIAL,
+    HTTPStatus.METHOD_NOT_ALLOWED: ErrorOwner.CREDENTIAL,
+    HTTPStatus.PROXY_AUTHENTICATION_REQUIRED: ErrorOwner.CREDENTIAL,
+    HTTPStatus.GONE: ErrorOwner.CREDENTIAL,
+    HTTPStatus.REQUEST_TIMEOUT: ErrorOwner.OUTAGE,
+    HTTPStatus.TOO_EARLY: ErrorOwner.OUTAGE,
+    HTTPStatus.TOO_MANY_REQUESTS: ErrorOwner.THROTTLE,
+    # A gateway forwarded the request and got no response. The server behind it may have accepted the message.
+    HTTPStatus.GATEWAY_TIMEOUT: ErrorOwner.AMBIGUOUS,
+    _CLOUDFLARE_TIMEOUT: ErrorOwner.AMBIGUOUS,
+}
+
+
+def owner_of_status(status: int) -> ErrorOwner:
+    """The owner of an error, by its status (RFC 9110, section 15).
+
+    A success that cannot be read is ambiguous. Redirects are never followed.
+    """
+    if status in _BY_STATUS:
+        return _BY_STATUS[status]
+    if status < HTTPStatus.MULTIPLE_CHOICES:
+        return ErrorOwner.AMBIGUOUS
+    if status < HTTPStatus.BAD_REQUEST:
+        return ErrorOwner.CREDENTIAL
+    return ErrorOwner.CONTENT if status < HTTPStatus.INTERNAL_SERVER_ERROR else ErrorOwner.OUTAGE
+
+
+def wait_of(headers: Mapping[str, str], owner: ErrorOwner) -> float | None:
+    """The delay in seconds that an error asks for, at most a day; None if it asks for none.
+
+    `Retry-After` is defined in RFC 9110, section 10.2.3, and `RateLimit-Reset`, which Resend sends, in
+    draft-ietf-httpapi-ratelimit-headers. SendGrid's `X-RateLimit-Reset` is a Unix time. After zero, or a
+    time in the past, our own schedule decides.
+    """
+    for name in _WAITS.get(owner, ()):
+        seconds = _seconds(name, headers.get(name, "").strip())
+        if seconds is not None and seconds > 0:
+            return min(seconds, MAX_WAIT_SECONDS)
+    return None
+
+
+def _seconds(header: str, given: str) -> float | None:
+    if header == "Retry-After":
+        return float(given) if given.isascii() and given.isdigit() else _until(given)
+    if not _NUMBER.fullmatch(given):
+        return _until(given)
+    number = float(given)
+    if number >= _FIRST_UNIX_MILLISECONDS:
+        return number / 1000 - now().timestamp()
+    return number - now().timestamp() if number >= _FIRST_UNIX_TIME else number
+
+
+def _until(given: str) -> float | None:
+    try:
+        then = parsedate_to_datetime(given)
+    except (ValueError, OverflowError):
+        return None
+    # A date with the zone -0000 is parsed without one. HTTP dates are always in UTC.
+    return (then.replace(tzinfo=then.tzinfo or UTC) - now()).total_seconds()
