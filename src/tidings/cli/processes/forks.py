@@ -106,13 +106,13 @@ class Forks:
     async def _listen(self, zygote: asyncio.subprocess.Process) -> None:
         if zygote.stdout:
             async for line in zygote.stdout:
-                self._hear(_decode_event(line))
+                self._apply(_decode_event(line))
         # When the zygote ends, the kernel ends its forks.
         for number in tuple(self._forks):
-            self._hear(Forked(id=number, pid=NEVER_FORKED))
-            self._hear(Ended(id=number, code=-signal.SIGKILL))
+            self._apply(Forked(id=number, pid=NEVER_FORKED))
+            self._apply(Ended(id=number, code=-signal.SIGKILL))
 
-    def _hear(self, event: Event) -> None:
+    def _apply(self, event: Event) -> None:
         fork = self._forks[event.id]
         if isinstance(event, Forked):
             if not fork.started.done():

@@ -20,10 +20,14 @@ from tidings.cli.processes.prctl import dies_with_parent, show_as
 
 _SHARED = (
     "aiohttp",
+    "aiosmtpd.smtp",
     "asyncpg",
+    "dns.asyncresolver",
     "email_validator",
     "h2.connection",
+    "phonenumbers",
     "redis.asyncio",
+    "regex",
     "tomllib",
     "uvicorn.lifespan.off",
     "uvicorn.protocols.http.httptools_impl",
@@ -75,7 +79,6 @@ def preload() -> None:
         import_module(name)
     _make_an_application()
     # These objects are never deleted, and garbage collection would copy every page that it visits.
-    gc.collect()
     gc.freeze()
     gc.enable()
 
@@ -108,7 +111,7 @@ class Zygote:
         if pid == 0:
             os._exit(self._become(request))
         self._ids[pid] = request.id
-        _tell(Forked(id=request.id, pid=pid))
+        _report(Forked(id=request.id, pid=pid))
         signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGCHLD})
 
     def _become(self, request: Request) -> int:
@@ -148,7 +151,7 @@ class Zygote:
                 pid, status = os.waitpid(-1, os.WNOHANG)
                 if pid == 0:
                     return
-                _tell(Ended(id=self._ids.pop(pid), code=os.waitstatus_to_exitcode(status)))
+                _report(Ended(id=self._ids.pop(pid), code=os.waitstatus_to_exitcode(status)))
 
 
 def _open_log(path: str) -> int:
@@ -182,7 +185,7 @@ def _run_job(request: RunJob) -> None:
     os.write(answers, _encode(result) + b"\n")
 
 
-def _tell(event: Event) -> None:
+def _report(event: Event) -> None:
     # Lines of several processes do not mix, because each is one write of less than PIPE_BUF bytes.
     os.write(STDOUT, _encode(event) + b"\n")
 

@@ -27,7 +27,7 @@ from tidings.kit.background import background
 READY_TIMEOUT = 1_800.0
 """After this time, a start counts as stuck. Seconds of CPU time can be many minutes on a busy machine."""
 REPORT_EVERY = 30.0
-"""How often the operator is told why a process is not ready yet."""
+"""Seconds between two lines that say why a process is not ready yet."""
 WARN_SECONDS = 5.0
 """How long a service waits for optional dependencies, such as one of several providers."""
 ASK_EVERY = 0.1
@@ -208,7 +208,7 @@ class Stack:
 
         try:
             async with background(report()), asyncio.timeout(READY_TIMEOUT):
-                while not await ready():  # noqa: ASYNC110 - another process tells by answering
+                while not await ready():  # noqa: ASYNC110 - only its response shows that another process is ready
                     await asyncio.sleep(ASK_EVERY)
         except TimeoutError:
             log = self._home.last_lines(name)

@@ -45,7 +45,8 @@ class SnsKey:
     """The RSA key that signs messages, and its certificate."""
 
     def __init__(self, pem: str) -> None:
-        key = serialization.load_pem_private_key(pem.encode(), password=None)
+        # The key protects nothing, and testing its primes takes 50 ms.
+        key = serialization.load_pem_private_key(pem.encode(), None, unsafe_skip_rsa_key_validation=True)
         if not isinstance(key, rsa.RSAPrivateKey):
             raise TypeError("SNS signs with RSA")
         self._key = key

@@ -60,7 +60,7 @@ class OAuthTokens:
 
     def __init__(self, account: ServiceAccount) -> None:
         self._account = account
-        self._key = account.public_key()
+        self._key = account.key().public_key()
         self._ends: dict[str, Any] = {}
 
     def grant(self, assertion: str) -> str:

@@ -33,16 +33,18 @@ class ServiceAccount(msgspec.Struct, frozen=True, kw_only=True):
         """Shows no key."""
         return f"ServiceAccount({self.client_email})"
 
-    def public_key(self) -> rsa.RSAPublicKey:
-        """The public key, which verifies signatures.
+    def key(self) -> rsa.RSAPrivateKey:
+        """The private key. It protects nothing, so its primes are not tested, which would take 50 ms.
 
         Raises:
             ValueError: the private key is not an RSA key in PEM.
         """
-        key = serialization.load_pem_private_key(self.private_key.encode(), password=None)
+        key = serialization.load_pem_private_key(
+            self.private_key.encode(), password=None, unsafe_skip_rsa_key_validation=True
+        )
         if not isinstance(key, rsa.RSAPrivateKey):
             raise ValueError("the private key is not an RSA key")  # noqa: TRY004 - the file's value is wrong
-        return key.public_key()
+        return key
 
 
 def open_service_account(path: Path, *, token_uri: str) -> ServiceAccount:
@@ -78,7 +80,7 @@ def _new_account(token_uri: str) -> ServiceAccount:
 def _read(path: Path) -> ServiceAccount:
     try:
         account = msgspec.json.decode(path.read_bytes(), type=ServiceAccount)
-        account.public_key()
+        account.key()
     except ValueError as error:
         raise _foreign(path, str(error)) from error
     if account.client_email != CLIENT_EMAIL:
