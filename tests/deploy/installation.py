@@ -13,6 +13,7 @@ import httpx
 
 import tidings
 from simulator.running import Simulator
+from support.connections import http_client
 from support.polling import eventually
 from support.ports import free_port_base
 from support.postgres import PostgresNode
@@ -49,7 +50,7 @@ class Installation:
         self.admin_url = ""
         base = free_port_base()
         self._ports = {service: base + offset for service, offset in PORTS.items()}
-        self.http = httpx.AsyncClient(base_url=self.url("gateway"), timeout=30)
+        self.http = http_client(self.url("gateway"))
         self.simulator = simulator
         self._postgres, self._valkey = PostgresNode(), ValkeyNode()
         self._rabbit = RabbitNode() if rabbitmq else None
@@ -101,7 +102,7 @@ class Installation:
     async def until_ready(self, *services: str) -> None:
         """Return once each of the services is ready, whoever started them."""
         for service in services:
-            await eventually(partial(_is_ready, self.url(service)), within=START_SECONDS)
+            await eventually(partial(self._is_ready, service), within=START_SECONDS)
 
     async def spawn(self, service: str, **settings: str) -> ServiceProcess:
         """Start a service, or `all`, without waiting for it. `settings` replace those of the installation."""
@@ -151,10 +152,8 @@ class Installation:
         simulator_url = str(self.simulator.http.base_url).rstrip("/")
         return self._environment() | ours | {"SIMULATOR_URL": simulator_url}
 
-
-async def _is_ready(url: str) -> bool:
-    try:
-        async with httpx.AsyncClient() as http:
-            return (await http.get(f"{url}/health/ready")).is_success
-    except httpx.TransportError:
-        return False
+    async def _is_ready(self, service: str) -> bool:
+        try:
+            return (await self.http.get(f"{self.url(service)}/health/ready")).is_success
+        except httpx.TransportError:
+            return False

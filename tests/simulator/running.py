@@ -7,6 +7,7 @@ from pathlib import Path
 
 import httpx
 
+from support.connections import http_client
 from support.ports import free_port
 from support.serving import ServiceProcess, service_process
 from tidings.simulator.settings import SimulatorSettings
@@ -43,7 +44,7 @@ async def running(settings: SimulatorSettings) -> AsyncIterator[Simulator]:
     """A simulator that responds, and is stopped at the end."""
     async with (
         service_process("simulator", settings) as process,
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{settings.port}", timeout=30) as http,
+        http_client(f"http://127.0.0.1:{settings.port}") as http,
     ):
         yield Simulator(
             process,

@@ -15,9 +15,11 @@ import msgspec
 import psutil
 
 from support.commands import folder_for_homes, output_of, start_command, up_arguments
+from support.connections import http_client
 from support.polling import eventually
 from support.ports import free_port_base
 from support.servers import PATIENCE, ValkeyNode
+from tidings.contracts.codes import Status
 
 READY_SECONDS = 120.0
 STOP_SECONDS = 40.0
@@ -59,7 +61,7 @@ class Stack:
         base = port_base or free_port_base()
         arguments = up_arguments(home, base, **(options or {}))
         process = await start_command(home, *arguments, env={**PATIENT, **env})
-        stack = cls(process, home, base, httpx.AsyncClient(timeout=30))
+        stack = cls(process, home, base, http_client())
         try:
             await eventually(stack._is_ready, within=READY_SECONDS)
         except BaseException:
@@ -171,13 +173,20 @@ class Stack:
         return await self._all("push", "pushes", {})
 
     async def faults(self, *faults: Mapping[str, Any]) -> None:
-        """Replace all faults of the simulator with these."""
+        """Replace all faults of the simulator with these.
+
+        A fault with `times` and without `match` is for the next message, so earlier notifications end first.
+        """
+        if any("times" in fault and "match" not in fault for fault in faults):
+            await eventually(self._cancel_unfinished)
         answer = await self.http.put(f"{self.simulator}/api/faults", json=list(faults))
         assert answer.is_success, answer.text
 
     async def clear(self) -> None:
-        """Empty the simulator and remove its faults."""
-        for path in ("inbox", "push", "sms", "faults"):
+        """Remove all faults, end all notifications and empty the simulator, so that it stays empty."""
+        await self.faults()
+        await eventually(self._cancel_unfinished)
+        for path in ("inbox", "push", "sms"):
             await self.http.delete(f"{self.simulator}/api/{path}")
 
     async def stop(self, number: signal.Signals = signal.SIGINT) -> int:
@@ -192,6 +201,15 @@ class Stack:
         ended = self._process.returncode
         assert ended is None, f"tidings up ended with {ended}:\n{self.output}"
         return self.ready_file.exists()
+
+    async def _cancel_unfinished(self) -> bool:
+        """Returns whether all notifications were finished. Those that are being sent cannot be cancelled."""
+        unfinished = {"status": [status for status in Status if not status.settled]}
+        response = await self.http.post(
+            f"{self.gateway}/v1/notifications/cancel", json={"filter": unfinished}
+        )
+        assert not response.is_client_error, response.text
+        return response.is_success and not response.json()["items"]
 
     async def _all(self, path: str, key: str, params: dict[str, str]) -> list[dict[str, Any]]:
         found: list[dict[str, Any]] = []
