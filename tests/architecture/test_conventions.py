@@ -38,8 +38,8 @@ def test_tests_have_a_docstring() -> None:
     silent = []
     for path in sources(TESTS):
         for node in functions(path):
-            said = node.body[0]
-            documented = isinstance(said, ast.Expr) and said.lineno == said.end_lineno
+            first = node.body[0]
+            documented = isinstance(first, ast.Expr) and first.lineno == first.end_lineno
             if node.name.startswith("test_") and not documented:
                 silent.append(f"{shown(path)}:{node.lineno}: {node.name}")
     assert silent == []

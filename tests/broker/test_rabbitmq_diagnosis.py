@@ -110,8 +110,8 @@ async def test_diagnosis_of_new_node_without_copies(cluster):
 
         await eventually(noticed)
         for command in re.findall(r"`([^`]+)`", (await errors())[subject].remedy):
-            program, *message = shlex.split(command)
-            first.control(*message, program=program)
+            program, *arguments = shlex.split(command)
+            first.control(*arguments, program=program)
 
         async def corrected():
             return await errors() == {}

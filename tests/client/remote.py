@@ -36,9 +36,9 @@ class Asked:
 
 def problem(status: int, code: str) -> Reply:
     """An error response in the format of our services."""
-    message = {"title": "Error", "status": status, "code": code, "detail": f"It is {code}"}
+    fields = {"title": "Error", "status": status, "code": code, "detail": f"It is {code}"}
     faults = [{"field": "$.name", "message": "wrong"}]
-    return Reply(message | {"errors": faults}, status)
+    return Reply(fields | {"errors": faults}, status)
 
 
 class Remote:

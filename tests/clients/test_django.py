@@ -108,9 +108,9 @@ async def test_a_forgotten_password(remote: Remote, page: str) -> None:
     assert await in_django(forget) == 302
     (asked,) = remote.asked
     assert (asked.body["to"], asked.body["category"]) == (address, "transactional")
-    message = asked.body["content"]["email"]
-    assert "password" in message["subject"].lower()
-    assert "http://testserver/" in message["text"]
+    email = asked.body["content"]["email"]
+    assert "password" in email["subject"].lower()
+    assert "http://testserver/" in email["text"]
 
 
 @pytest.mark.usefixtures("site")

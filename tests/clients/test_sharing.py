@@ -68,8 +68,8 @@ async def test_unclosed_client_causes_no_warning(remote: Remote) -> None:
         env={"TIDINGS_URL": remote.url, "TIDINGS_API_KEY": KEY},
         stderr=asyncio.subprocess.PIPE,
     )
-    _, said = await process.communicate()
-    assert (process.returncode, said.decode()) == (0, "")
+    _, errors = await process.communicate()
+    assert (process.returncode, errors.decode()) == (0, "")
 
 
 async def test_forked_processes(remote: Remote) -> None:

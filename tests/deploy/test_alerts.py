@@ -1,5 +1,6 @@
 """The alerts are valid, fire when they should, and have a runbook each."""
 
+import os
 import re
 import shutil
 import subprocess
@@ -28,22 +29,23 @@ def alerts():
 
 def promtool(*arguments):
     """The exit code and output of promtool."""
-    done = subprocess.run(["promtool", *arguments], capture_output=True, text=True, check=False)
+    environ = {**os.environ, "GOGC": "1000"}  # collecting garbage would take a quarter of its time
+    done = subprocess.run(["promtool", *arguments], env=environ, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout + done.stderr
 
 
 @with_promtool
 def test_prometheus_accepts_the_rules():
     """Prometheus finds no error in the file, such as two rules with the same name and labels."""
-    code, said = promtool("check", "rules", "--lint-fatal", str(RULES))
-    assert code == 0, said
+    code, output = promtool("check", "rules", "--lint-fatal", str(RULES))
+    assert code == 0, output
 
 
 @with_promtool
 def test_alerts_fire_on_time():
     """Each alert is silent a minute before its time, and then fires with its labels, texts and runbook."""
-    code, said = promtool("test", "rules", str(TESTS))
-    assert code == 0, said
+    code, output = promtool("test", "rules", str(TESTS))
+    assert code == 0, output
 
 
 def test_each_alert_is_tested():

@@ -33,6 +33,7 @@ class Callers:
         """Send one email after the other until `stop`."""
         while not self._stopped:
             await self.send_to("ada@example.com")
+            await asyncio.sleep(0.1)  # the intended rate
 
     async def send_to(self, address: str) -> None:
         request = {

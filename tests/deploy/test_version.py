@@ -31,20 +31,19 @@ def build(checkout, dist, *options, **environ):
 @pytest.mark.parametrize(
     ("package", "folder", "files"),
     [
-        ("tidings", ROOT, ("pyproject.toml", "LICENSE", "README.md", "src", "scripts")),
-        ("tidings_client", ROOT / "clients/python", ("pyproject.toml", "README.md", "src", "version.py")),
+        ("tidings", ROOT, ("pyproject.toml", "LICENSE", "README.md", "scripts/version.py")),
+        ("tidings_client", ROOT / "clients/python", ("pyproject.toml", "README.md", "version.py")),
     ],
 )
 def test_newer_wheel_replaces_an_older_one(package, folder, files, tmp_path):
     """Sources without git make an sdist and a wheel. The next build replaces an installed one."""
     checkout, environment = tmp_path / "checkout", tmp_path / "environment"
-    checkout.mkdir()
-    for name in files:
-        copy = shutil.copytree if (folder / name).is_dir() else shutil.copy2
-        copy(folder / name, checkout / name)
+    source = f"src/{package}/__init__.py"  # one file is enough to give a version
+    for name in (*files, source):
+        (checkout / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.copy2(folder / name, checkout / name)
     older = build(checkout, tmp_path / "older")
-    changed = checkout / "src" / package / "__init__.py"
-    os.utime(changed, (time.time() + 60,) * 2)
+    os.utime(checkout / source, (time.time() + 60,) * 2)
     newer = build(checkout, tmp_path / "newer", "--wheel")
 
     # pip has the same rules, but takes ten times as long.

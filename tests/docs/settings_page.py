@@ -151,10 +151,10 @@ def _value(hint: Any) -> str:
 def _limits(meta: Meta | None) -> Iterator[str]:
     if meta is None:
         return
-    for name, message in _LIMITS.items():
+    for name, wording in _LIMITS.items():
         limit = getattr(meta, name)
         if limit is not None and (name, limit) != ("min_length", 1):
-            yield message.format(limit)
+            yield wording.format(limit)
 
 
 def _default(field: msgspec.structs.FieldInfo) -> str:
@@ -193,9 +193,9 @@ def _option_rows() -> Iterator[str]:
             _, commands, _ = named.setdefault(option.envvar, (option.opts[-1], [], option.help or ""))
             if name not in commands:
                 commands.append(name)
-    for variable, (option, commands, message) in named.items():
+    for variable, (option, commands, description) in named.items():
         same = f"`{option}` of most commands" if len(commands) > 1 else f"`{commands[0]} {option}`"
-        yield f"| `{variable}` | {same} | {message} |\n"
+        yield f"| `{variable}` | {same} | {description} |\n"
     yield "| `TIDINGS_<SERVICE>_PORT`, `TIDINGS_SIMULATOR_SMTP_PORT` | | the ports, without `--port-base` |\n"
 
 

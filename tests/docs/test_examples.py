@@ -98,8 +98,8 @@ def test_guides(stack: Stack, page: Path) -> None:
 @pytest.mark.parametrize("command", TYPED)
 def test_documented_commands_exist(command: str) -> None:
     """Each command with an output on a page exists, with the options shown."""
-    program, *message = shlex.split(command)
-    done = CliRunner().invoke(app, [*message, "--help"])
+    program, *arguments = shlex.split(command)
+    done = CliRunner().invoke(app, [*arguments, "--help"])
     assert (program, done.exit_code) == ("tidings", 0), done.output
 
 

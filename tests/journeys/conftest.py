@@ -129,7 +129,7 @@ async def shared_real_world(
 ) -> AsyncIterator[Stack]:
     """`tidings up` on existing RabbitMQ, PostgreSQL and Valkey servers, with more providers.
 
-    Its services record spans.
+    Its services record spans for requests with a `traceparent`.
     """
     base = free_port_base()
     with folder_for_homes() as folder:
@@ -144,6 +144,7 @@ async def shared_real_world(
                 "TIDINGS_GATEWAY_LIMIT_RECIPIENT_PER_HOUR": "0",  # one user gets most of the notifications
                 "OTEL_EXPORTER_OTLP_ENDPOINT": collector.url,
                 "OTEL_BSP_SCHEDULE_DELAY": "500",
+                "OTEL_TRACES_SAMPLER": "parentbased_always_off",
                 "TIDINGS_EMAIL_PROVIDERS_FILE": _file(folder / "email.toml", EMAIL_PROVIDERS.format(**ports)),
                 "TIDINGS_PUSH_PROVIDERS_FILE": _file(
                     folder / "push.toml", PUSH_PROVIDERS.format(home=home, **ports)

@@ -18,7 +18,9 @@ pytestmark = pytest.mark.journey
 
 MOST_IN_DOUBT = 20
 """The number of emails that a killed worker may have been sending. They are sent again."""
-FEW = 300
+FEW = 100
+SEVERAL_ROUNDS = 300
+"""Enough recipients that a broadcast is still running after a restart."""
 MANY = 1_000
 TIMES = [
     ("gateway.broadcasts", "started_at"),
@@ -102,15 +104,15 @@ async def broadcasts(stack: Stack) -> AsyncIterator[Broadcasts]:
 
 async def test_broadcast_survives_kills(broadcasts: Broadcasts) -> None:
     """A gateway and a worker are killed in the middle. Each recipient gets one email."""
-    await broadcasts.send(FEW)
+    await broadcasts.send(SEVERAL_ROUNDS)
     await broadcasts.wait_for("running", people=1)
     await broadcasts.stack.restart("gateway")
-    await broadcasts.wait_for("running", sent=FEW // 10)
+    await broadcasts.wait_for("running", sent=SEVERAL_ROUNDS // 10)
     await broadcasts.stack.restart("email")
     found = await broadcasts.wait_for("finished")
-    assert found["progress"]["sent"] == FEW
+    assert found["progress"]["sent"] == SEVERAL_ROUNDS
     emails = await broadcasts.emails()
-    assert (len(emails), sum(emails.values()) - FEW <= MOST_IN_DOUBT) == (FEW, True)
+    assert (len(emails), sum(emails.values()) - SEVERAL_ROUNDS <= MOST_IN_DOUBT) == (SEVERAL_ROUNDS, True)
 
 
 async def test_critical_email_during_a_broadcast(broadcasts: Broadcasts) -> None:

@@ -38,7 +38,7 @@ async def test_each_is_sent_or_cancelled(world: Stack) -> None:
 
     # A worker's first messages wait for responses, so there is time to cancel those behind them.
     await world.faults({"provider": "smtp", "latency_s": 1})
-    told = dict(await asyncio.gather(*map(one, range(MANY))))
-    ends = {each: str((await world.wait_settled(each))["status"]) for each in told}
-    assert ends == {each: "cancelled" if was else "sent" for each, was in told.items()}
-    assert await emails(world) == Counter(each for each, was in told.items() if not was)
+    cancels = dict(await asyncio.gather(*map(one, range(MANY))))
+    ends = {each: str((await world.wait_settled(each))["status"]) for each in cancels}
+    assert ends == {each: "cancelled" if was else "sent" for each, was in cancels.items()}
+    assert await emails(world) == Counter(each for each, was in cancels.items() if not was)

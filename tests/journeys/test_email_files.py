@@ -223,10 +223,10 @@ async def test_missing_response_of_a_provider(
 async def test_sandbox_addresses(world: EmailWorld, name: str) -> None:
     """A sandbox address goes through all its states with a live key, and nothing is sent or suppressed."""
     address = f"{name}+{secrets.token_hex(4)}@simulator.tidings.test"
-    told = SANDBOX_LIVES[name]
-    found = await world.until(await world.send(address), *SENT, *told)
-    assert Counter(steps_of(found)) == Counter(SENT + told)
-    assert found["status"] == told[-1][0]
+    reported = SANDBOX_LIVES[name]
+    found = await world.until(await world.send(address), *SENT, *reported)
+    assert Counter(steps_of(found)) == Counter(SENT + reported)
+    assert found["status"] == reported[-1][0]
     assert await world.suppressed(address) == []
     assert await world.stack.inbox() == []
 

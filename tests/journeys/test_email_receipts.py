@@ -78,10 +78,10 @@ async def test_provider_reports_after_sending(world: EmailWorld, kind: str, life
     address = someone(life)
     user_id = await world.person(address)
     notification_id = await world.stack.accept(user_id=user_id)
-    told = LIVES[life]
-    found = await world.until(notification_id, *SENT, *told)
-    assert Counter(steps_of(found)) == Counter(SENT + told)
-    assert found["status"] == told[-1][0]
+    reported = LIVES[life]
+    found = await world.until(notification_id, *SENT, *reported)
+    assert Counter(steps_of(found)) == Counter(SENT + reported)
+    assert found["status"] == reported[-1][0]
     assert {step["provider"] for step in found["timeline"][2:]} == {kind}
     assert await world.suppressed(address) == SUPPRESSED.get(life, [])
     again = await world.stack.wait_settled(await world.stack.accept(user_id=user_id))
@@ -169,7 +169,7 @@ async def _sent_unheard(world: EmailWorld, events: int) -> dict[str, str]:
     """Emails whose events were not reported, enough for that many events."""
     await world.stack.http.delete(f"{world.stack.simulator}/api/webhooks/deliveries")
     await world.report_to(f"http://127.0.0.1:{free_port()}")
-    events_of = {life: 1 + len(told) for life, told in LIVES.items()}
+    events_of = {life: 1 + len(reported) for life, reported in LIVES.items()}
     rounds = events // sum(events_of.values())
     ids = {
         notification_id: life

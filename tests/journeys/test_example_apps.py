@@ -46,11 +46,11 @@ async def running(name: str, folder: Path, stack: Stack) -> AsyncIterator[httpx.
         await process.wait()
 
 
-async def _start(folder: Path, stack: Stack, message: Sequence[str]) -> asyncio.subprocess.Process:
+async def _start(folder: Path, stack: Stack, arguments: Sequence[str]) -> asyncio.subprocess.Process:
     env = {"TIDINGS_URL": stack.gateway, "TIDINGS_API_KEY": stack.ready["api_key"]}
     with (folder / "shown.txt").open("ab") as shown:
         return await asyncio.create_subprocess_exec(
-            sys.executable, *message, cwd=folder, env=env, stdout=shown, stderr=shown
+            sys.executable, *arguments, cwd=folder, env=env, stdout=shown, stderr=shown
         )
 
 

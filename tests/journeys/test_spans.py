@@ -26,15 +26,17 @@ def ways(spans: Sequence[TakenSpan], last: str) -> Iterator[list[str]]:
             yield names
 
 
+async def accept_in_trace(world: Stack, trace_id: str) -> str:
+    """Send a notification from a caller's span, and wait for its end. Returns its id."""
+    headers = {"traceparent": f"00-{trace_id}-{CALLER}-01"}
+    answer = await world.http.post(f"{world.gateway}/v1/notifications", json=world.request(), headers=headers)
+    return str((await world.wait_settled(answer.json()["id"]))["id"])
+
+
 async def test_notification_is_one_trace(real_world: Stack, collector: Collector) -> None:
     """The request, the provider's response and the status event are all below the caller's span."""
     trace_id = "0af7651916cd43dd8448eb211c80319c"
-    answer = await real_world.http.post(
-        f"{real_world.gateway}/v1/notifications",
-        json=real_world.request(),
-        headers={"traceparent": f"00-{trace_id}-{CALLER}-01"},
-    )
-    await real_world.wait_settled(answer.json()["id"])
+    notification_id = await accept_in_trace(real_world, trace_id)
 
     await eventually(lambda: any(ways(collector.of_trace(trace_id), TRACKED)))
     spans = collector.of_trace(trace_id)
@@ -44,7 +46,7 @@ async def test_notification_is_one_trace(real_world: Stack, collector: Collector
         assert list(ways(spans, step)) == [[*delivered, step]]
     assert [way[:3] for way in ways(spans, TRACKED)] == [delivered]
     (handled,) = (span for span in spans if span.name == HANDLED.partition(": ")[2])
-    assert handled.attributes["messaging.message.id"] == answer.json()["id"]
+    assert handled.attributes["messaging.message.id"] == notification_id
     assert f"00-{trace_id}-{handled.span_id}-01" in (real_world.home / "logs" / "email.log").read_text()
     values = " ".join(str(value) for span in spans for value in span.attributes.values())
     assert not any(personal in values for personal in ("@", "Ada", "example.com"))
@@ -53,8 +55,7 @@ async def test_notification_is_one_trace(real_world: Stack, collector: Collector
 async def test_retry_is_in_the_same_trace(real_world: Stack, collector: Collector) -> None:
     """Each attempt is below the same publish, and a rejected one is marked as an error."""
     await real_world.faults({"provider": "smtp", "smtp_code": 451, "times": 1})
-    notification_id = await real_world.accept()
-    await real_world.wait_settled(notification_id)
+    notification_id = await accept_in_trace(real_world, "4bf92f3577b34da6a3ce929d0e0e4736")
 
     def attempts() -> list[TakenSpan]:
         found = [

@@ -86,8 +86,8 @@ async def test_displayed_and_clicked(stack: Stack) -> None:
     (device,) = await devices_of(stack, user_id)
     notification_id, push = await pushed(stack, user_id)
     async with httpx.AsyncClient(timeout=30) as worker:  # its only credential is the address
-        for told in ({"event": "displayed"}, {"event": "clicked", "action": "track"}):
-            answer = await worker.post(push["message"]["notification"]["engagement_url"], json=told)
+        for event in ({"event": "displayed"}, {"event": "clicked", "action": "track"}):
+            answer = await worker.post(push["message"]["notification"]["engagement_url"], json=event)
             assert answer.status_code == httpx.codes.NO_CONTENT, answer.text
     found = await stack.notification(notification_id)
     assert found["status"] == "delivered"

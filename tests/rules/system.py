@@ -4,6 +4,7 @@ import asyncio
 import json
 import os
 import signal
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
@@ -48,6 +49,7 @@ class System:
     numbers: count = field(default_factory=count)
     since: datetime | None = None
     _faults: dict[str, dict] = field(default_factory=dict)
+    _logged: Counter[str] = field(default_factory=Counter)
     _changing_faults: asyncio.Lock = field(default_factory=asyncio.Lock)
     _readings: dict[Callable, tuple[asyncio.Task, float]] = field(default_factory=dict)
 
@@ -118,9 +120,14 @@ class System:
             os.kill(self.stack.ready["services"][channel]["pid"], number)
 
     def logs(self) -> dict[str, str]:
-        """The log of each process of Tidings."""
-        files = (self.stack.home / "logs").iterdir()
-        return {file.name: file.read_text() for file in files if not file.name.startswith("simulator")}
+        """The lines that each process of Tidings has logged since the last call."""
+        logs = {}
+        for path in (self.stack.home / "logs").iterdir():
+            if not path.name.startswith("simulator"):
+                lines = path.read_bytes()[self._logged[path.name] :].rpartition(b"\n")[0]
+                self._logged[path.name] += len(lines)
+                logs[path.name] = lines.decode()
+        return logs
 
     async def notifications(self) -> dict[str, asyncpg.Record]:
         """The rule's notifications by id, for waiting. Asking the API for each would cost most of the CPU."""

@@ -21,8 +21,8 @@ async def open_browser(tested: str) -> AsyncIterator[Browser]:
     """Chromium. Without it, the test is skipped, or fails in CI. `tested` names what was not tried then."""
     command = lean_chromium()
     if command is None:
-        message = f"CHROMIUM IS NOT INSTALLED: {tested} WAS NOT TRIED IN A BROWSER"
-        (pytest.fail if "CI" in os.environ else pytest.skip)(message)
+        reason = f"CHROMIUM IS NOT INSTALLED: {tested} WAS NOT TRIED IN A BROWSER"
+        (pytest.fail if "CI" in os.environ else pytest.skip)(reason)
     expect.set_options(timeout=SECONDS * 1_000)
     async with async_playwright() as playwright:
         browser = await playwright.chromium.launch(executable_path=command, args=FLAGS)

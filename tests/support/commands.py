@@ -29,9 +29,9 @@ def folder_for_homes() -> Iterator[Path]:
 
 def up_arguments(home: Path, port_base: int, **options: str) -> list[str]:
     """The arguments that start a stack."""
-    message = ["up", "--home", str(home), "--port-base", str(port_base)]
-    message += ["--ready-file", str(home / "for-scripts.json")]
-    return message + [word for name, value in options.items() for word in (f"--{name}", value)]
+    arguments = ["up", "--home", str(home), "--port-base", str(port_base)]
+    arguments += ["--ready-file", str(home / "for-scripts.json")]
+    return arguments + [word for name, value in options.items() for word in (f"--{name}", value)]
 
 
 async def start_command(

@@ -88,13 +88,13 @@ class Composed:
         await eventually(healthy, within=HEALTHY_SECONDS)
 
     async def _run(
-        self, name: str, message: Sequence[str], *, of: str | None = None
+        self, name: str, arguments: Sequence[str], *, of: str | None = None
     ) -> asyncio.subprocess.Process:
         service = self.services[of or name]
         command = self._store.command(
             self.containers[service["image"]],
             [*_variables(service.get("environment", {})), *self._volumes(service["volumes"])],
-            message,
+            arguments,
         )
         with (self._folder / f"{name}.log").open("wb") as log:
             return await asyncio.create_subprocess_exec(
@@ -102,12 +102,12 @@ class Composed:
             )
 
     def _volumes(self, volumes: Sequence[str]) -> list[str]:
-        message = []
+        options = []
         for volume in volumes:
             name, path = volume.split(":", 1)
             place = self._file.parent if name.startswith("./") else self._folder
-            message += ["--volume", f"{place / name}:{path}"]
-        return message
+            options += ["--volume", f"{place / name}:{path}"]
+        return options
 
 
 def _variables(environment: Mapping[str, object]) -> list[str]:

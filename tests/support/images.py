@@ -71,12 +71,12 @@ class ImageStore:
         known = [word for host in hosts for word in ("--add-host", f"{host}:127.0.0.1")]
         return self._run("from", "--pull-never", *known, f"localhost/{name}")
 
-    def command(self, container: str, options: Sequence[str], message: Sequence[str]) -> list[str]:
+    def command(self, container: str, options: Sequence[str], arguments: Sequence[str]) -> list[str]:
         """The command that runs `words` in a container, as its user, without capabilities."""
         safe = ["--isolation", "chroot", "--cap-drop", "all", "--mount", "type=tmpfs,destination=/tmp"]
         # This identifies the process if the test run is killed (support/leftovers.py).
         origin = ["--env", f"TEST_RUN={tempfile.gettempdir()}"]
-        return [*self._buildah, "run", *safe, *origin, *options, container, "--", *message]
+        return [*self._buildah, "run", *safe, *origin, *options, container, "--", *arguments]
 
     def files(self, container: str) -> Path:
         """The container's root folder."""
@@ -87,8 +87,8 @@ class ImageStore:
         self._run("rm", "--all")
         self._run("rmi", "--all", "--force")
 
-    def _run(self, *message: str) -> str:
-        return _run([*self._buildah, *message])
+    def _run(self, *arguments: str) -> str:
+        return _run([*self._buildah, *arguments])
 
 
 def _run(command: Sequence[str]) -> str:

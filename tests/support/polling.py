@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable
 
-FIRST_PAUSE, LONGEST_PAUSE = 0.005, 0.25
+FIRST_PAUSE, LONGEST_PAUSE = 0.008, 0.25
 """Seconds between two checks. They grow, because checks use processor time that the awaited work needs."""
 
 
@@ -14,7 +14,7 @@ async def eventually(condition: Callable[[], bool | Awaitable[bool]], *, within:
         async with asyncio.timeout(within):
             while not await _holds(condition):
                 await asyncio.sleep(pause)
-                pause = min(pause * 1.4, LONGEST_PAUSE)
+                pause = min(pause * 1.6, LONGEST_PAUSE)
     except TimeoutError:
         raise AssertionError(f"the condition did not hold within {within:g} s") from None
 

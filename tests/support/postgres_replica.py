@@ -43,8 +43,8 @@ class PostgresReplica:
         self._control("stop", "--mode", "immediate")
         shutil.rmtree(self._folder, ignore_errors=True)
 
-    def _control(self, *message: str | Path) -> None:
-        self._run("pg_ctl", "--pgdata", self._data, *message, user="pgserver" if os.getuid() == 0 else None)
+    def _control(self, *arguments: str | Path) -> None:
+        self._run("pg_ctl", "--pgdata", self._data, *arguments, user="pgserver" if os.getuid() == 0 else None)
 
-    def _run(self, program: str, *message: str | Path, user: str | None = None) -> None:
-        subprocess.run([_BINARIES / program, *message], user=user, check=True, stdout=subprocess.DEVNULL)
+    def _run(self, program: str, *arguments: str | Path, user: str | None = None) -> None:
+        subprocess.run([_BINARIES / program, *arguments], user=user, check=True, stdout=subprocess.DEVNULL)

@@ -25,6 +25,10 @@ _CONFIG = """
 log.console = false
 raft.wal_max_size_bytes = 33554432
 """
+_NO_SPINNING = "+sbwt none +sbwtdcpu none +sbwtdio none"
+"""By default, Erlang's schedulers actively wait for work."""
+_FEW_TICKS = " -rabbit quorum_tick_interval 60000 collect_statistics_interval 60000"
+"""By default, each queue computes its statistics every 5 s. Only the management API shows them."""
 
 
 def rabbitmq_is_installed() -> bool:
@@ -193,9 +197,7 @@ class RabbitNode:
             "RABBITMQ_LOG_BASE": f"{folder}/log",
             "RABBITMQ_ENABLED_PLUGINS_FILE": f"{folder}/enabled_plugins",
             "RABBITMQ_CONFIG_FILE": f"{folder}/rabbitmq.conf",
-            # By default, Erlang's schedulers actively wait for work, which would slow down tests on two
-            # cores.
-            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": "+sbwt none +sbwtdcpu none +sbwtdio none",
+            "RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS": _NO_SPINNING + ("" if self._api_port else _FEW_TICKS),
         }
 
 

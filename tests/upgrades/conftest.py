@@ -53,15 +53,18 @@ def release():
 
 
 @pytest.fixture
-def process_of_then(tmp_path, release):
-    """Starts a service with an earlier release's code."""
-    archive = subprocess.run(
-        ["git", "archive", release, "src"], cwd=PACKAGE.parents[1], capture_output=True, check=False
-    )
-    if archive.returncode:
-        pytest.skip(f"this clone lacks the commit {release}: {archive.stderr.decode()}")
-    subprocess.run(["tar", "--extract", "--directory", tmp_path], input=archive.stdout, check=True)
-    return process_of(tmp_path / "src")
+def process_of_then(tmp_path_factory, release):
+    """Starts a service with an earlier release's code. Tests share its files, so that these compile once."""
+    folder = tmp_path_factory.getbasetemp() / release
+    if not folder.exists():
+        archive = subprocess.run(
+            ["git", "archive", release, "src"], cwd=PACKAGE.parents[1], capture_output=True, check=False
+        )
+        if archive.returncode:
+            pytest.skip(f"this clone lacks the commit {release}: {archive.stderr.decode()}")
+        folder.mkdir()
+        subprocess.run(["tar", "--extract", "--directory", folder], input=archive.stdout, check=True)
+    return process_of(folder / "src")
 
 
 def process_of(source):

@@ -127,8 +127,8 @@ async def test_users_of_the_first_release(gateway):
 
 async def test_templates_of_the_first_release(gateway):
     """Versions render in the same way, and the draft can be published."""
-    message = {"variables": {"name": "Ada"}, "version": 1}
-    rendered = (await gateway.post("/v1/templates/hello/render", json=message)).json()
+    body = {"variables": {"name": "Ada"}, "version": 1}
+    rendered = (await gateway.post("/v1/templates/hello/render", json=body)).json()
     assert rendered["email"]["html"] == "<p>Hello Ada. Yours, Tidings</p>"
     assert (await gateway.post("/v1/templates/hello/publish")).json()["version"] == 3
 
