@@ -32,8 +32,6 @@ ACQUIRE_SHARE = 0.8
 """The part of that time in which a connection must be available."""
 PLAN_SECONDS = 3_600
 """How long a connection keeps the plan of a statement. Planning for many partitions takes up to 50 ms."""
-IDLE_SECONDS = 15.0
-"""A connection that is not used for this long is closed."""
 CUT_STEPS = 4
 _PASSING = (
     OSError,
@@ -211,7 +209,6 @@ async def open_database(
         url,
         min_size=0,
         max_size=pool_size,
-        max_inactive_connection_lifetime=IDLE_SECONDS,
         timeout=patience * ACQUIRE_SHARE,
         max_cached_statement_lifetime=PLAN_SECONDS,
         reset=_leave_as_it_is,

@@ -53,6 +53,8 @@ _UNSUPPORTED: Final = frozenset(
         "sslkeylogfile",
     }
 )
+IDLE_SECONDS: Final = 15.0
+"""A pool closes a connection that was not used for this long."""
 _REJECTED: Final = (
     asyncpg.UndefinedObjectError,  # unknown setting
     asyncpg.InvalidParameterValueError,
@@ -83,9 +85,11 @@ class Connection(asyncpg.Connection):
 
 def create_pool(url: str, **options: Any) -> "asyncpg.Pool[Any]":  # noqa: ANN401 - as asyncpg has it
     """A pool whose connections are opened by `connect`. `options` are those of `asyncpg.create_pool`."""
-    return asyncpg.create_pool(
-        url, connect=cast("Any", connect), **{"connection_class": Connection, **options}
-    )
+    defaults: dict[str, Any] = {
+        "connection_class": Connection,
+        "max_inactive_connection_lifetime": IDLE_SECONDS,
+    }
+    return asyncpg.create_pool(url, connect=cast("Any", connect), **(defaults | options))
 
 
 async def connect(url: str, *, timeout: float = CONNECT_SECONDS, **options: Any) -> asyncpg.Connection:  # noqa: ANN401, ASYNC109 - as asyncpg has it

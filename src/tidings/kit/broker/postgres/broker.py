@@ -22,6 +22,7 @@ from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.consumer import PostgresConsumer
 from tidings.kit.broker.postgres.schema import Connection, ensure_schema
 from tidings.kit.broker.postgres.session import TROUBLE
+from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
 from tidings.kit.database_urls import create_pool
 
 _POOL_SIZE = 4
@@ -29,7 +30,7 @@ _CLOSE_LIMIT = 3.0
 
 
 class PostgresBroker:
-    """Publishes through a small pool. Each consumer has its own connection."""
+    """Publishes through a small pool. Each busy consumer has its own connection; idle ones share one."""
 
     def __init__(self, url: str, topology: BrokerTopology, pool: "asyncpg.Pool[Any]", limit: float) -> None:
         self._url = url
@@ -37,6 +38,7 @@ class PostgresBroker:
         self._queues = {*(spec.name for spec in topology.queues), topology.failed_queue}
         self._pool = pool
         self._limit = limit
+        self._watch = QueueWatch(url)
         self._consumers: list[PostgresConsumer] = []
 
     async def publish(self, queue: str, messages: Sequence[Message], *, bundled: bool = False) -> None:  # noqa: ARG002 - one statement writes them all
@@ -55,8 +57,9 @@ class PostgresBroker:
         together: GroupHandler | None = None,  # noqa: ARG002 - messages do not arrive together
     ) -> Consumer:
         self._check(queue)
+        self._watch.add(subscriber := Subscriber(queue, concurrency))
         consumer = PostgresConsumer(
-            self._url, queue=queue, failed_queue=self._failed_queue, handler=handler, concurrency=concurrency
+            self._url, self._watch, subscriber, failed_queue=self._failed_queue, handler=handler
         )
         self._consumers.append(consumer)
         return consumer
@@ -81,13 +84,17 @@ class PostgresBroker:
 
     async def ping(self) -> None:
         """Raise unless PostgreSQL responds."""
-        async with self._connection("asking for a response") as connection:
-            await connection.execute("SELECT")
+        async with self._in_time("asking for a response"):
+            # An idle process then needs no second connection.
+            if not await self._watch.responds():
+                async with self._pooled() as connection:
+                    await connection.execute("SELECT")
 
     async def close(self) -> None:
         """Stop the remaining consumers, and disconnect."""
         for consumer in self._consumers:
             await consumer.stop(limit=0)
+        await self._watch.close()
         try:
             async with asyncio.timeout(_CLOSE_LIMIT):
                 await self._pool.close()
@@ -100,17 +107,26 @@ class PostgresBroker:
 
     @asynccontextmanager
     async def _connection(self, doing: str) -> AsyncIterator[Connection]:
+        async with self._in_time(doing), self._pooled() as connection:
+            yield connection
+
+    @asynccontextmanager
+    async def _pooled(self) -> AsyncIterator[Connection]:
+        connection = await self._pool.acquire()
+        try:
+            yield connection
+        except BaseException:
+            # The state of this connection is unknown, and the server may never respond on it.
+            connection.terminate()
+            raise
+        finally:
+            await self._pool.release(connection)
+
+    @asynccontextmanager
+    async def _in_time(self, doing: str) -> AsyncIterator[None]:
         try:
             async with asyncio.timeout(self._limit):
-                connection = await self._pool.acquire()
-                try:
-                    yield connection
-                except BaseException:
-                    # The state of this connection is unknown, and the server may never respond on it.
-                    connection.terminate()
-                    raise
-                finally:
-                    await self._pool.release(connection)
+                yield
         except TimeoutError as error:
             raise BrokerUnavailable(f"{doing}: PostgreSQL did not answer within {self._limit:g} s") from error
         except TROUBLE as error:

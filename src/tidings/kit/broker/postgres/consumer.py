@@ -1,37 +1,40 @@
-"""A consumer: one loop that settles, claims and waits for notifications, on its own session."""
+"""A consumer: one loop that settles, claims and waits for notifications, on its own session.
+
+It only has that session while its queue is in use. Otherwise, the broker's watch waits for it.
+"""
 
 import asyncio
+from contextlib import suppress
 from functools import partial
-
-import structlog
+from time import monotonic
 
 from tidings.kit.broker.deadletters import HANDOUT_LIMIT, handed_out_too_often
 from tidings.kit.broker.handling import Handling
 from tidings.kit.broker.port import Delivery, Handler
-from tidings.kit.broker.postgres.session import TROUBLE, ConsumerSession, open_session
+from tidings.kit.broker.postgres.session import ConsumerSession, Reconnecting, open_session
 from tidings.kit.broker.postgres.store import Claimed
-from tidings.kit.waiting import Waiting
+from tidings.kit.broker.postgres.watch import QueueWatch, Subscriber
 
 _POLL = 1.0  # for events without a notification: delays of other consumers, and messages of dead ones
 _SHORTEST_WAIT = 0.01  # another consumer may be claiming the message that is due
 _RENEW_INTERVAL = 10.0
-_FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 2.0
+_KEEP_SESSION = 20.0  # seconds without work
 _FLUSH_LIMIT = 5.0
-
-_log = structlog.get_logger(__name__)
 
 
 class PostgresConsumer:
     """The consumer of one queue, until `stop`."""
 
     def __init__(
-        self, url: str, *, queue: str, failed_queue: str, handler: Handler, concurrency: int
+        self, url: str, watch: QueueWatch, subscriber: Subscriber, *, failed_queue: str, handler: Handler
     ) -> None:
         self._url = url
-        self._queue = queue
+        self._watch = watch
+        self._subscriber = subscriber
+        self._queue = subscriber.queue
         self._failed_queue = failed_queue
-        self._concurrency = concurrency
-        self._handling = Handling(queue, handler, concurrency)
+        self._concurrency = subscriber.concurrency
+        self._handling = Handling(self._queue, handler, self._concurrency)
         self._session: ConsumerSession | None = None
         self._stopping = False
         self._finished = asyncio.Event()
@@ -51,47 +54,33 @@ class PostgresConsumer:
             await asyncio.wait([self._loop], timeout=_FLUSH_LIMIT)
         self._loop.cancel()
         await asyncio.gather(self._loop, return_exceptions=True)
+        self._watch.remove(self._subscriber)
 
     async def _keep_consuming(self) -> None:
-        pause, waiting = _FIRST_PAUSE, Waiting("consumer_waits_for_broker")
+        reconnecting = Reconnecting()
         while not self._stopping:
-            try:
-                async with open_session(self._url, self._queue, self._failed_queue) as session:
-                    self._session = session
-                    _log.info("consumer_started", queue=self._queue, concurrency=self._concurrency)
-                    pause = _FIRST_PAUSE
-                    waiting.end()
+            await self._watch.wait_for_work(self._subscriber)
+            async with (
+                reconnecting.attempt(self._queue),
+                open_session(self._url, self._queue, self._failed_queue) as session,
+            ):
+                reconnecting.succeed()
+                self._session = session
+                try:
                     await self._pump(session)
-                return
-            except TROUBLE as error:
-                waiting.say(queue=self._queue, error=repr(error))
-            except Exception:  # noqa: BLE001 - a consumer that ends in silence is worse than one that goes on
-                _log.exception("consumer_session_failed", queue=self._queue, retry_in=pause)
-            finally:
-                self._session = None
-            await asyncio.sleep(pause)
-            pause = min(pause * 2, _LONGEST_PAUSE)
+                finally:
+                    self._session = None
 
     async def _pump(self, session: ConsumerSession) -> None:
+        """Work until the consumer has stopped, or is idle."""
         while True:
             session.wake.clear()
             await session.flush()
             if self._finished.is_set():
                 return
             await self._keep_house(session)
-            await self._rest(session, _POLL if self._stopping else await self._claim(session))
-
-    async def _rest(self, session: ConsumerSession, seconds: float) -> None:
-        """Wait for a notification, or for this time. If the queue is empty then, continue to wait."""
-        while True:
-            try:
-                async with asyncio.timeout(seconds):
-                    await session.wake.wait()
+            if not await _wait_for_work(session, _POLL if self._stopping else await self._claim(session)):
                 return
-            except TimeoutError:
-                if not await session.is_empty():
-                    return
-            seconds = _POLL
 
     async def _claim(self, session: ConsumerSession) -> float:
         """Start handlers for as many messages as there are free places.
@@ -124,3 +113,17 @@ class PostgresConsumer:
         if now >= self._renew_at:
             self._renew_at = now + _RENEW_INTERVAL
             await session.renew()
+
+
+async def _wait_for_work(session: ConsumerSession, seconds: float) -> bool:
+    """Wait for a notification, or for this time and then for work. False if the queue stays idle."""
+    idle_at = monotonic() + _KEEP_SESSION
+    while True:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                return await session.wake.wait()
+        seconds = await session.seconds_until_work()
+        if seconds <= _POLL or session.held:
+            return True
+        if monotonic() >= idle_at:
+            return False

@@ -7,12 +7,14 @@ from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass
 
 import asyncpg
+import structlog
 
 from tidings.kit.broker.deadletters import dead_letter_headers
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Requeue, Settlement
 from tidings.kit.broker.postgres import store
 from tidings.kit.broker.postgres.schema import Connection, ensure_schema
 from tidings.kit.database_urls import connect
+from tidings.kit.waiting import Waiting
 
 TROUBLE = (
     OSError,
@@ -24,8 +26,15 @@ TROUBLE = (
 )
 """Errors of a database that is down, starting, stopping, failing over or wrongly named."""
 
+IDLE_POLL = 10.0
+"""How often to look at a queue without work. New messages come with a notification, so this only finds
+changes by hand, and connections that a firewall has dropped."""
+
 _ANSWER_LIMIT = 10.0
 _CLOSE_LIMIT = 3.0
+_FIRST_PAUSE, _LONGEST_PAUSE = 0.2, 2.0
+
+_log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,9 +77,9 @@ class ConsumerSession:
         """Seconds until the next delayed message is due; None when there is none."""
         return await store.next_due(self._connection, self._queue)
 
-    async def is_empty(self) -> bool:
-        """Whether the queue has no messages, not even delayed ones or those of other consumers."""
-        return await store.is_empty(self._connection, self._queue)
+    async def seconds_until_work(self) -> float:
+        [seconds] = await store.seconds_until_work(self._connection, [self._queue], most=IDLE_POLL)
+        return seconds
 
     async def settle(self, seq: int, delivery: Delivery, settlement: Settlement) -> bool:
         """Settle with the next batch.
@@ -153,20 +162,51 @@ async def open_session(url: str, queue: str, failed_queue: str) -> AsyncIterator
     Raises:
         TROUBLE: no connection.
     """
+    async with open_connection(url, store.consumer_name(queue)) as connection:
+        session = ConsumerSession(connection, queue, failed_queue, owner=secrets.randbits(62))
+        connection.add_termination_listener(session.lose)
+        try:
+            await store.take_ownership(connection, session.owner)
+            await connection.add_listener(store.CHANNEL, session.notice)
+            yield session
+        finally:
+            session.lose()
+
+
+@asynccontextmanager
+async def open_connection(url: str, name: str) -> AsyncIterator[Connection]:
+    """A connection outside of the pool. `name` identifies it in PostgreSQL."""
     connection: Connection = await connect(
-        url,
-        timeout=_ANSWER_LIMIT,
-        command_timeout=_ANSWER_LIMIT,
-        server_settings={"application_name": store.consumer_name(queue)},
+        url, timeout=_ANSWER_LIMIT, command_timeout=_ANSWER_LIMIT, server_settings={"application_name": name}
     )
-    session = ConsumerSession(connection, queue, failed_queue, owner=secrets.randbits(62))
-    connection.add_termination_listener(session.lose)
     try:
         await ensure_schema(connection)
-        await store.take_ownership(connection, session.owner)
-        await connection.add_listener(store.CHANNEL, session.notice)
-        yield session
+        yield connection
     finally:
-        session.lose()
         with suppress(*TROUBLE):
             await connection.close(timeout=_CLOSE_LIMIT)
+
+
+class Reconnecting:
+    """Logs why a connection has failed, and pauses before the next one, longer each time."""
+
+    def __init__(self) -> None:
+        self._pause = _FIRST_PAUSE
+        self._waiting = Waiting("consumer_waits_for_broker")
+
+    @asynccontextmanager
+    async def attempt(self, queue: str) -> AsyncIterator[None]:
+        try:
+            yield
+        except TROUBLE as error:
+            self._waiting.say(queue=queue, error=repr(error))
+        except Exception:  # noqa: BLE001 - a consumer that ends in silence is worse than one that goes on
+            _log.exception("consumer_session_failed", queue=queue, retry_in=self._pause)
+        else:
+            return
+        await asyncio.sleep(self._pause)
+        self._pause = min(self._pause * 2, _LONGEST_PAUSE)
+
+    def succeed(self) -> None:
+        self._pause = _FIRST_PAUSE
+        self._waiting.end()

@@ -69,9 +69,27 @@ def consumer_name(queue: str) -> str:
     return f"tidings-broker {queue}"
 
 
+async def show_consumer(connection: Connection, queue: str, key: int) -> None:
+    """Have `consumers` count one more, for as long as this connection exists."""
+    await connection.execute("SELECT pg_advisory_lock(hashtext($1), $2)", queue, key)
+
+
+async def hide_consumer(connection: Connection, queue: str, key: int) -> None:
+    await connection.execute("SELECT pg_advisory_unlock(hashtext($1), $2)", queue, key)
+
+
 async def consumers(connection: Connection, queue: str) -> int:
+    # Consumers of earlier releases hold no such lock, but always have a session.
     count: int = await connection.fetchval(
-        "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND application_name = $1",
+        """
+        SELECT greatest(
+            (SELECT count(*) FROM pg_locks
+             WHERE locktype = 'advisory' AND objsubid = 2 AND classid = hashtext($1)::oid
+                 AND database = (SELECT oid FROM pg_database WHERE datname = current_database())),
+            (SELECT count(*) FROM pg_stat_activity
+             WHERE datname = current_database() AND application_name = $2))
+        """,
+        queue,
         consumer_name(queue),
     )
     return count
@@ -114,16 +132,22 @@ async def next_due(connection: Connection, queue: str) -> float | None:
     return seconds
 
 
-async def is_empty(connection: Connection, queue: str) -> bool:
+async def seconds_until_work(connection: Connection, queues: Sequence[str], *, most: float) -> list[float]:
+    """For each queue, the seconds until a message is due; 0 while a consumer, which may die, holds one."""
     # Each half has its own index.
-    empty: bool = await connection.fetchval(
+    rows = await connection.fetch(
         """
-        SELECT NOT EXISTS (SELECT FROM broker.message WHERE queue = $1 AND owner IS NULL)
-            AND NOT EXISTS (SELECT FROM broker.message WHERE queue = $1 AND owner IS NOT NULL)
+        SELECT least(
+            $2::float8,
+            (SELECT 0 FROM broker.message WHERE queue = name AND owner IS NOT NULL LIMIT 1),
+            (SELECT extract(epoch FROM available_at - clock_timestamp())::float8 FROM broker.message
+             WHERE queue = name AND owner IS NULL ORDER BY available_at, seq LIMIT 1)
+        ) FROM unnest($1::text[]) WITH ORDINALITY AS queues (name, place) ORDER BY place
         """,
-        queue,
+        queues,
+        most,
     )
-    return empty
+    return [seconds for (seconds,) in rows]
 
 
 async def acknowledge(connection: Connection, owner: int, seqs: Sequence[int]) -> None:

@@ -1,0 +1,132 @@
+"""One connection that waits for messages on behalf of all idle consumers of a broker."""
+
+import asyncio
+import secrets
+from dataclasses import dataclass, field
+
+import structlog
+
+from tidings.kit.broker.postgres import store
+from tidings.kit.broker.postgres.schema import Connection
+from tidings.kit.broker.postgres.session import IDLE_POLL, Reconnecting, open_connection
+from tidings.kit.jobs import Wakeup
+
+_CLOSE_LIMIT = 1.0
+
+_log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Subscriber:
+    """A consumer, as the watch knows it. `key` tells it from other consumers of the queue."""
+
+    queue: str
+    concurrency: int
+    key: int = field(default_factory=lambda: secrets.randbits(31))
+    has_work: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+class QueueWatch:
+    """Wakes idle consumers, and shows other processes that they exist. The first consumer connects it."""
+
+    def __init__(self, url: str) -> None:
+        self._url = url
+        self._subscribers: set[Subscriber] = set()
+        self._look = Wakeup()
+        self._task: asyncio.Task[None] | None = None
+        self._closing = False
+        self._pings: list[asyncio.Future[bool]] | None = None
+        """None while there is no connection."""
+
+    def add(self, subscriber: Subscriber) -> None:
+        self._subscribers.add(subscriber)
+        self._look.wake()
+        self._task = self._task or asyncio.create_task(self._keep_watching())
+
+    def remove(self, subscriber: Subscriber) -> None:
+        self._subscribers.discard(subscriber)
+        self._look.wake()
+
+    async def wait_for_work(self, subscriber: Subscriber) -> None:
+        """Return when the queue has a message that is due, or one that a dead consumer may hold."""
+        subscriber.has_work.clear()
+        self._look.wake()
+        await subscriber.has_work.wait()
+
+    async def responds(self) -> bool:
+        """Whether PostgreSQL responds on this connection; False if there is none."""
+        if self._pings is None:
+            return False
+        response: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
+        self._pings.append(response)
+        self._look.wake()
+        return await response
+
+    async def close(self) -> None:
+        if self._task is None:
+            return
+        self._closing = True
+        self._look.wake()
+        if self._pings is not None:  # Interrupting a statement would need another connection.
+            await asyncio.wait([self._task], timeout=_CLOSE_LIMIT)
+        self._task.cancel()
+        await asyncio.gather(self._task, return_exceptions=True)
+
+    async def _keep_watching(self) -> None:
+        reconnecting = Reconnecting()
+        while not self._closing:
+            queues = ", ".join(sorted(one.queue for one in self._subscribers))
+            async with (
+                reconnecting.attempt(queues),
+                open_connection(self._url, "tidings-broker") as connection,
+            ):
+                connection.add_termination_listener(lambda _: self._look.wake())
+                await connection.add_listener(store.CHANNEL, self._notice)
+                reconnecting.succeed()
+                await self._watch(connection)
+
+    async def _watch(self, connection: Connection) -> None:
+        shown: set[Subscriber] = set()
+        pings: list[asyncio.Future[bool]] = []
+        self._pings = pings
+        try:
+            while not self._closing:
+                self._look.clear()
+                asked = len(pings)
+                shown = await self._show(connection, shown)
+                self._look.wake_in(await self._wake_consumers(connection))
+                _respond(pings[:asked], responds=True)
+                del pings[:asked]
+                await self._look.wait()
+        finally:
+            self._pings = None
+            _respond(pings, responds=False)
+
+    async def _show(self, connection: Connection, shown: set[Subscriber]) -> set[Subscriber]:
+        present = set(self._subscribers)
+        for one in present - shown:
+            await store.show_consumer(connection, one.queue, one.key)
+            _log.info("consumer_started", queue=one.queue, concurrency=one.concurrency)
+        for one in shown - present:
+            await store.hide_consumer(connection, one.queue, one.key)
+        return present
+
+    async def _wake_consumers(self, connection: Connection) -> float:
+        """Wake the idle consumers that have work; returns the seconds until the next look."""
+        idle = [one for one in self._subscribers if not one.has_work.is_set()]
+        waits = await store.seconds_until_work(connection, [one.queue for one in idle], most=IDLE_POLL)
+        for one, seconds in zip(idle, waits, strict=True):
+            if seconds <= 0:
+                one.has_work.set()
+        return min((seconds for seconds in waits if seconds > 0), default=IDLE_POLL)
+
+    def _notice(self, _connection: object, _pid: int, _channel: str, queue: object) -> None:
+        for one in self._subscribers:
+            if one.queue == queue:
+                one.has_work.set()
+
+
+def _respond(pings: list[asyncio.Future[bool]], *, responds: bool) -> None:
+    for ping in pings:
+        if not ping.done():
+            ping.set_result(responds)
