@@ -239,15 +239,14 @@ async def test_import_into_a_list(users: httpx.AsyncClient) -> None:
     assert {answer.json()["errors"][0]["field"] for answer in refused} == {"$.audience"}
 
 
-async def test_limit_on_audiences(users: httpx.AsyncClient) -> None:
+async def test_limit_on_audiences(users: httpx.AsyncClient, users_settings: UsersSettings) -> None:
     """There can be 500 audiences. Existing ones can still be replaced."""
-    there, cursor = 0, None
-    while there == 0 or cursor:
-        params = {"limit": 200, **({"cursor": cursor} if cursor else {})}
-        page = (await users.get("/audiences", params=params)).json()
-        there, cursor = there + len(page["audiences"]), page["next_cursor"]
-    for number in range(there, 499):
-        await users.put(f"/audiences/full-{number}", json={"name": "Full"})
+    connection = await asyncpg.connect(users_settings.database_url)
+    await connection.execute(
+        "insert into users.audiences (id, name) select 'full-' || number, 'Full' "
+        "from generate_series((select count(*) from users.audiences), 498) as number"
+    )
+    await connection.close()
     answers = await asyncio.gather(
         *(users.put(f"/audiences/last-{number}", json={"name": "Last"}) for number in range(3))
     )

@@ -47,12 +47,12 @@ def is_slug(text: str) -> bool:
     return True
 
 
-def slug_of(message: str) -> str | None:
+def slug_of(name: str) -> str | None:
     """A slug from a name: `Frühling 2026` becomes `fruhling-2026`.
 
     None if no letter from a to z and no digit is left.
     """
-    plain = _ACCENTS.sub("", normalize("NFKD", message.strip().casefold()))
+    plain = _ACCENTS.sub("", normalize("NFKD", name.strip().casefold()))
     return _NO_SLUG.sub("-", plain).strip("-._")[:100] or None
 
 

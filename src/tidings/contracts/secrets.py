@@ -66,13 +66,13 @@ def hidden_address(address: str | None) -> str | None:
 def hidden_body(body: bytes) -> str:
     """The body of an unreadable message with hidden secrets. A newer release also lists their paths in it."""
     try:
-        said = msgspec.json.decode(body)
-        secrets = msgspec.convert(said["secrets"], list[list[str]])
+        values = msgspec.json.decode(body)
+        secrets = msgspec.convert(values["secrets"], list[list[str]])
     except (ValueError, LookupError, TypeError, RecursionError):
         return body.decode(errors="replace")
     for path in secrets:
-        said = changed_at(said, path, _dots_for)
-    return msgspec.json.encode(said).decode()
+        values = changed_at(values, path, _dots_for)
+    return msgspec.json.encode(values).decode()
 
 
 def hidden_paths(value: object, path: tuple[str, ...] = ()) -> Iterator[tuple[str, ...]]:
@@ -103,9 +103,9 @@ def changed_edits(
     edits: DeadLetterEdits, message: DeliveryMessage, change: Callable[[DeliveryMessage], DeliveryMessage]
 ) -> DeadLetterEdits:
     """The edits of a message after `change`, which gets the message as a replay would send it."""
-    said = {name: value for name, value in msgspec.structs.asdict(edits).items() if value is not UNSET}
-    changed = change(msgspec.structs.replace(message, **said))
-    return msgspec.structs.replace(edits, **{name: getattr(changed, name) for name in said})
+    values = {name: value for name, value in msgspec.structs.asdict(edits).items() if value is not UNSET}
+    changed = change(msgspec.structs.replace(message, **values))
+    return msgspec.structs.replace(edits, **{name: getattr(changed, name) for name in values})
 
 
 def is_confidential(message: DeliveryMessage) -> bool:
@@ -120,8 +120,8 @@ def variable_paths(secrets: Paths) -> list[Sequence[str]]:
 
 def deleted_paths(message: DeliveryMessage) -> list[Sequence[str]]:
     """The paths of deleted secrets, whose values are needed to send the message again."""
-    said = {VARIABLES: message.variables, CONTENT: msgspec.to_builtins(message.content)}
-    return [path for path in message.secrets if value_at(said, path) is None]
+    values = {VARIABLES: message.variables, CONTENT: msgspec.to_builtins(message.content)}
+    return [path for path in message.secrets if value_at(values, path) is None]
 
 
 def value_at(values: Any, path: Sequence[str]) -> Any:  # noqa: ANN401 - any JSON
@@ -198,9 +198,9 @@ def without_secret_characters(characters: str, message: DeliveryMessage) -> str:
 
 def secret_texts(message: DeliveryMessage) -> Iterator[str]:
     """Each secret value of a message, as text."""
-    said = {VARIABLES: message.variables, CONTENT: msgspec.to_builtins(message.content)}
+    values = {VARIABLES: message.variables, CONTENT: msgspec.to_builtins(message.content)}
     for path in message.secrets:
-        yield from _texts_in(value_at(said, path))
+        yield from _texts_in(value_at(values, path))
 
 
 def _texts_in(value: object) -> Iterator[str]:
@@ -232,9 +232,9 @@ def _dots_for(value: object) -> object:
 def with_old_words(content: MessageContent, old: MessageContent) -> MessageContent:
     """New content in which hidden values are replaced with those of the old content."""
     new = {
-        channel: said.with_old(old.on(channel), HIDDEN)
+        channel: part.with_old(old.on(channel), HIDDEN)
         for channel in Channel
-        if (said := content.on(channel)) and old.on(channel)
+        if (part := content.on(channel)) and old.on(channel)
     }
     return msgspec.structs.replace(content, **new)
 

@@ -170,12 +170,12 @@ class InlineSms(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
 
 def _rendered(text: str, manner: SmsManner) -> RenderedSms:
-    said = with_cheap_characters(text) if manner.replace_characters else text
-    length = length_of(said)
+    sent = with_cheap_characters(text) if manner.replace_characters else text
+    length = length_of(sent)
     # Typographic characters are not to blame: without the others, they would be replaced.
     blamed = length_of(without_typography(text)) if manner.replace_characters else length
     return RenderedSms(
-        text=said,
+        text=sent,
         manner=msgspec.convert(manner, StoredSmsManner, from_attributes=True),
         parts=length.parts,
         costly_characters=blamed.costly,

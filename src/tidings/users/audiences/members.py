@@ -32,11 +32,11 @@ _LOCK_AUDIENCE = "select number, filter is null as is_list from audiences where 
 # An erasure takes this lock exclusively, and then deletes the user from all lists.
 _NO_ERASURES = "select pg_advisory_xact_lock_shared(hashtext(current_schema || '.erasures'))"
 _FIND = """
-    select said.name, coalesce(
-        (select id from users where id = said.id and erased_at is null),
-        (select id from users where external_id = said.name and erased_at is null)
+    select given.name, coalesce(
+        (select id from users where id = given.id and erased_at is null),
+        (select id from users where external_id = given.name and erased_at is null)
     ) as user_id
-    from unnest($1::text[], $2::uuid[]) as said (name, id)
+    from unnest($1::text[], $2::uuid[]) as given (name, id)
 """
 # In the same order everywhere, so that two requests cannot deadlock.
 _ADD = """
@@ -151,7 +151,7 @@ class AudienceMembers:
             member=row["member"],
             person=row["details"],
             conditions=[
-                CheckedCondition(path=one.path, condition=dict(one.said), met=met)
+                CheckedCondition(path=one.path, condition=dict(one.written), met=met)
                 for one, met in zip(conditions, row["met"], strict=True)
             ],
         )

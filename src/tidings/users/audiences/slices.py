@@ -2,7 +2,7 @@
 
 from collections import Counter
 from time import monotonic
-from typing import Any
+from typing import Any, Literal
 from uuid import UUID
 
 import msgspec
@@ -23,13 +23,13 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER, choose_sender
 from tidings.contracts.sms import PHONE_NUMBER
+from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.kit.auth import only_services, requires
 from tidings.kit.database import Database
 from tidings.kit.http.routes import Routes
 from tidings.kit.phone_numbers import country_of
 from tidings.users.audiences.details import DETAILS, lacks
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
-from tidings.users.audiences.reach import fate_of
 from tidings.users.audiences.store import AudienceStore
 from tidings.users.audiences.walk import BY_KEY, FIRST, Span, steps
 from tidings.users.categories.api import CATEGORY
@@ -109,7 +109,7 @@ class AudienceSlices:
         ids = [
             user_id
             for user_id, contact in contacts.items()
-            if fate_of(contact, category, sender, query.channel) == "reachable"
+            if _fate_of(contact, category, sender, query.channel) == "reachable"
         ]
         statement = _KEYS.format(key=_key(query.channel), has_address=has_address(query.channel))
         async with self._database.transaction(limit=KEYS_TIMEOUT) as connection:
@@ -141,7 +141,7 @@ class AudienceSlices:
             contacts = await self._contacts.contacts([person.user_id for person in part.people])
             details = {person.user_id: person.details or {} for person in part.people}
             for user_id, contact in contacts.items():
-                fate = fate_of(contact, category, sender, query.channel)
+                fate = _fate_of(contact, category, sender, query.channel)
                 fates[fate] += 1
                 if fate == "reachable":
                     lacking.update(name for name in query.details if lacks(details[user_id], name))
@@ -224,3 +224,16 @@ async def read_address_keys(
 ) -> dict[str, str]:
     """Returns the key of each address. Broadcasts use this."""
     return await slices.address_keys(data)
+
+
+def _fate_of(
+    contact: Contact, category: Category, sender: str, channel: Channel
+) -> Literal["reachable", "no_address", "suppressed", "opted_out"]:
+    """Whether a notification can reach a user, or the first reason why not, by the rules of the workers."""
+    if not CHANNELS[channel].reaches(contact):
+        return "no_address"
+    listed = contact.suppression_on(channel)
+    if listed and not (category.required and listed is SuppressionReason.UNSUBSCRIBE):
+        return "suppressed"
+    allowed = contact.preferences.allow(sender, channel) and category.wanted(contact.preferences, channel)
+    return "reachable" if category.required or allowed else "opted_out"

@@ -80,7 +80,7 @@ class AudienceStore:
             (row,) = await connection.fetch(_PUT, audience_id, new.name, new.filter)
             action = "audience.created" if is_new else "audience.replaced"
             # Only the fields, because the values in a filter may be about people.
-            fields = [] if node is None else sorted({one.said["field"] for one in conditions_in(node)})
+            fields = [] if node is None else sorted({one.written["field"] for one in conditions_in(node)})
             await record(connection, actor, action, audience_id, {"name": new.name, "fields": fields})
         return _audience(row), is_new
 
@@ -167,7 +167,7 @@ class AudienceStore:
 
 def member_of(audience_id: str) -> Condition:
     """The filter for the users in an audience."""
-    return Condition(path="$", said={}, field=Field.AUDIENCE, operator=Operator.IS, value=[audience_id])
+    return Condition(path="$", written={}, field=Field.AUDIENCE, operator=Operator.IS, value=[audience_id])
 
 
 async def _snapshot(connection: Connection, names: Collection[str]) -> dict[str, AudienceDefinition]:
@@ -190,8 +190,8 @@ def _read(snapshot: Mapping[str, AudienceDefinition]) -> dict[str, Definition]:
     return {name: Definition(one.number, _node(one.filter)) for name, one in snapshot.items()}
 
 
-def _node(said: dict[str, Any] | None) -> Node | None:
-    return None if said is None else read_filter(said)
+def _node(written: dict[str, Any] | None) -> Node | None:
+    return None if written is None else read_filter(written)
 
 
 def _built_in() -> Conflict:

@@ -93,9 +93,9 @@ class DeviceStore:
         )
         token = msgspec.convert(row["device"], PushToken)
         dropped = await connection.fetch(DROP_STALEST, user_id, self._most, OVER_LIMIT)
-        deeds = [] if had_by == user_id else [_registered(user_id, token, row["moved_from"])]
-        deeds += [_removed(user_id, stale["id"], OVER_LIMIT) for stale in dropped]
-        await record_all(connection, actor, deeds)
+        actions = [] if had_by == user_id else [_registered(user_id, token, row["moved_from"])]
+        actions += [_removed(user_id, stale["id"], OVER_LIMIT) for stale in dropped]
+        await record_all(connection, actor, actions)
         await self._forget({user_id, row["moved_from"] or user_id})
         return token, token.id == proposed
 

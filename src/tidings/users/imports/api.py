@@ -18,10 +18,10 @@ from tidings.users.imports import suppressed
 from tidings.users.imports.answers import CSV, ERRORS, NDJSON, RESPONSES, answer_to, unsupported, upload_of
 from tidings.users.imports.batches import Report, Stored, import_rows
 from tidings.users.imports.columns import OtherColumns
+from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Options, read_csv, read_ndjson
 from tidings.users.imports.lines import XLSX, Chunks, Line, read_lines
 from tidings.users.imports.phones import ImportedPhones
-from tidings.users.imports.rehearsals import Rehearsal
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.suppressed import SuppressionRow
 from tidings.users.imports.uploads import csv_lines
@@ -111,7 +111,7 @@ async def import_users(
     options = Options(ImportedPhones(phone_numbers.country), other_columns, date_order, decimal_mark)
     rows = (read_ndjson if request.content_type[0] == NDJSON else read_csv)(lines, options, report)
     store = (
-        partial(import_store.rehearse, rehearsal=Rehearsal())
+        partial(import_store.dry_run, forecast=ImportForecast())
         if dry_run
         else partial(import_store.store, actor=request.user.owner, audience=audience)
     )
@@ -147,7 +147,7 @@ async def import_suppressions(
     async def store(rows: Sequence[SuppressionRow], import_id: UUID) -> Stored:
         entries = [entry for row in rows for entry in row.entries]
         created = await (
-            import_store.rehearse_suppressions(entries, seen=seen)
+            import_store.count_new_suppressions(entries, seen=seen)
             if dry_run
             else suppression_store.import_all(entries, import_id=import_id, actor=request.user.owner)
         )

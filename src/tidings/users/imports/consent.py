@@ -28,7 +28,7 @@ _REFUSING_CELL = re.compile(
 )
 
 
-class _Said(Enum):
+class _Meaning(Enum):
     NOTHING = auto()
     YES = auto()
     NO = auto()
@@ -40,27 +40,27 @@ class _Said(Enum):
 
 
 _CLEAR = {
-    _Said.AGREED: "subscribed optedin abonniert abonne suscrito",
-    _Said.NEVER_AGREED: "notsubscribed nonsubscribed neversubscribed notoptedin",
-    _Said.REFUSED: "unsubscribed unsubscribe optedout optout blocklisted blacklisted suppressed "
+    _Meaning.AGREED: "subscribed optedin abonniert abonne suscrito",
+    _Meaning.NEVER_AGREED: "notsubscribed nonsubscribed neversubscribed notoptedin",
+    _Meaning.REFUSED: "unsubscribed unsubscribe optedout optout blocklisted blacklisted suppressed "
     "usersuppressed abgemeldet abbestellt desabonne desinscrit dadodebaja",
-    _Said.BOUNCED: "cleaned bounced bounce hardbounce hardbounced invalidemail undeliverable",
-    _Said.COMPLAINED: "complained spamcomplaint spamreport markedasspam",
+    _Meaning.BOUNCED: "cleaned bounced bounce hardbounce hardbounced invalidemail undeliverable",
+    _Meaning.COMPLAINED: "complained spamcomplaint spamreport markedasspam",
 }
 """Words that are about consent in any column."""
 _OF_ACCOUNTS = {
-    _Said.AGREED: "active enabled confirmed granted valid verified delivered aktiv actif activo",
-    _Said.NEVER_AGREED: "unconfirmed pending transactional notset notspecified",
-    _Said.REFUSED: "blocked disabled denied revoked redacted stop stopped baja cancelado",
-    _Said.BOUNCED: "invalid",
-    _Said.COMPLAINED: "complaint spam abuse junk",
+    _Meaning.AGREED: "active enabled confirmed granted valid verified delivered aktiv actif activo",
+    _Meaning.NEVER_AGREED: "unconfirmed pending transactional notset notspecified",
+    _Meaning.REFUSED: "blocked disabled denied revoked redacted stop stopped baja cancelado",
+    _Meaning.BOUNCED: "invalid",
+    _Meaning.COMPLAINED: "complaint spam abuse junk",
 }
 """Words that can also describe an account, so they only count in a column that is surely consent."""
-_TICKS = {_Said.YES: "x on", _Said.NO: "off none never"}
+_TICKS = {_Meaning.YES: "x on", _Meaning.NO: "off none never"}
 
 
-def _by_word(words: dict[_Said, str]) -> dict[str, _Said]:
-    return {word: said for said, some in words.items() for word in some.split()}
+def _by_word(words: dict[_Meaning, str]) -> dict[str, _Meaning]:
+    return {word: meaning for meaning, some in words.items() for word in some.split()}
 
 
 _CLEAR_WORDS = _by_word(_CLEAR)
@@ -97,7 +97,7 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:
         (field, one)
         for field, cell in cells
         for one in _REASON.findall(cell) or [cell]
-        if _said(one) is not _Said.NOTHING
+        if _meaning_of(one) is not _Meaning.NOTHING
     ]
     for_all = has_phone and not any(field.startswith(TEXTS) for field, _ in cells)
     for field, cell in cells:
@@ -117,13 +117,13 @@ def part_of(field: str) -> ColumnPart:
 
 def says_subscribed(cell: str) -> bool:
     """Whether a cell shows that its column `status` is about subscriptions."""
-    return _CLEAR_WORDS.get(plain(cell)) is _Said.AGREED
+    return _CLEAR_WORDS.get(plain(cell)) is _Meaning.AGREED
 
 
 def may_be_refusal(cell: str) -> bool:
     """Whether a cell of the column `status` is not read as consent, but would be in a column about it."""
     word = plain(cell)
-    return word not in _CLEAR_WORDS and _WORDS.get(word) not in {None, _Said.AGREED, _Said.YES}
+    return word not in _CLEAR_WORDS and _WORDS.get(word) not in {None, _Meaning.AGREED, _Meaning.YES}
 
 
 def cell_warning(column: str, cell: str) -> str | None:
@@ -137,28 +137,28 @@ def cell_warning(column: str, cell: str) -> str | None:
     return f"The column {column!r} is not read as consent, but contains {cell!r}. {about_consent(column)}"
 
 
-def _said(cell: str) -> _Said | None:
+def _meaning_of(cell: str) -> _Meaning | None:
     if (boolean := boolean_of(cell.removesuffix(".0"))) is not None:
-        return _Said.YES if boolean else _Said.NO
-    if said := _WORDS.get(plain(cell)):
-        return said
+        return _Meaning.YES if boolean else _Meaning.NO
+    if meaning := _WORDS.get(plain(cell)):
+        return meaning
     if is_nothing(cell) or _UNSET.fullmatch(cell):
-        return _Said.NOTHING
-    return _Said.YES if is_date(cell) else None
+        return _Meaning.NOTHING
+    return _Meaning.YES if is_date(cell) else None
 
 
 def _consent(channel: Channel, part: ColumnPart, cell: str) -> Consent:
     match _meant(part, cell):
-        case _Said.AGREED:
+        case _Meaning.AGREED:
             return Consent()
-        case _Said.NEVER_AGREED:
+        case _Meaning.NEVER_AGREED:
             # Shops write `no` for customers who never agreed to marketing. They still get their orders.
             return Consent(frozenset({Choice(channel=channel, category="marketing")}))
-        case _Said.REFUSED:
+        case _Meaning.REFUSED:
             return Consent(frozenset({Choice(channel=channel)}))
-        case _Said.BOUNCED:
+        case _Meaning.BOUNCED:
             return Consent(suppressed=SuppressionReason.HARD_BOUNCE)
-        case _Said.COMPLAINED:
+        case _Meaning.COMPLAINED:
             return Consent(frozenset({Choice(channel=channel)}), SuppressionReason.COMPLAINT)
     if part in _YES_MEANS:
         words = f"yes if {part.value!r} is true of this user, and otherwise no"
@@ -172,26 +172,31 @@ def _consent(channel: Channel, part: ColumnPart, cell: str) -> Consent:
 
 
 _YES_MEANS = {
-    ColumnPart.UNSUBSCRIBED: _Said.REFUSED,
-    ColumnPart.NO_MARKETING: _Said.NEVER_AGREED,
-    ColumnPart.BOUNCED: _Said.BOUNCED,
-    ColumnPart.BOUNCE_REASON: _Said.BOUNCED,
-    ColumnPart.COMPLAINED: _Said.COMPLAINED,
+    ColumnPart.UNSUBSCRIBED: _Meaning.REFUSED,
+    ColumnPart.NO_MARKETING: _Meaning.NEVER_AGREED,
+    ColumnPart.BOUNCED: _Meaning.BOUNCED,
+    ColumnPart.BOUNCE_REASON: _Meaning.BOUNCED,
+    ColumnPart.COMPLAINED: _Meaning.COMPLAINED,
 }
+_AS_ANSWER: dict[_Meaning | None, _Meaning] = {
+    _Meaning.YES: _Meaning.AGREED,
+    _Meaning.NO: _Meaning.NEVER_AGREED,
+}
+"""Yes and no in a column that asks for consent."""
 
 
-def _meant(part: ColumnPart, cell: str) -> _Said | None:
+def _meant(part: ColumnPart, cell: str) -> _Meaning | None:
     """The state of the subscription, from a cell and its column; None if it is unclear."""
-    word, said = plain(cell), _said(cell)
+    word, meaning = plain(cell), _meaning_of(cell)
     if part is ColumnPart.ANY_STATUS:
-        return _CLEAR_WORDS.get(word) or (None if MAY_REFUSE.search(word) else _Said.AGREED)
+        return _CLEAR_WORDS.get(word) or (None if MAY_REFUSE.search(word) else _Meaning.AGREED)
     if part not in _YES_MEANS:
-        return _Said.AGREED if said is _Said.YES else _Said.NEVER_AGREED if said is _Said.NO else said
-    if said is _Said.NO or says_subscribed(cell):
-        return _Said.AGREED
-    if said is _Said.YES or part is ColumnPart.BOUNCE_REASON:
+        return _AS_ANSWER.get(meaning, meaning)
+    if meaning is _Meaning.NO or says_subscribed(cell):
+        return _Meaning.AGREED
+    if meaning is _Meaning.YES or part is ColumnPart.BOUNCE_REASON:
         return _YES_MEANS[part]
-    if said is _Said.REFUSED:
-        return _Said.NEVER_AGREED if part is ColumnPart.NO_MARKETING else said
+    if meaning is _Meaning.REFUSED:
+        return _Meaning.NEVER_AGREED if part is ColumnPart.NO_MARKETING else meaning
     # `active` below `unsubscribed` can describe the subscription or the opt-out.
-    return said if said in {_Said.BOUNCED, _Said.COMPLAINED} else None
+    return meaning if meaning in {_Meaning.BOUNCED, _Meaning.COMPLAINED} else None

@@ -119,14 +119,14 @@ def _at_fault(line: int, faults: Sequence[FieldFault]) -> Row:
     return Row(line, None, faults)
 
 
-def _of_object(line: int, said: object, *, options: Options, report: Report, warned: set[str]) -> Row:
-    if not isinstance(said, dict):
-        return _row(line, said, phones=options.phones)
-    if type(said.get("external_id")) is int:
-        said["external_id"] = str(said["external_id"])
+def _of_object(line: int, given: object, *, options: Options, report: Report, warned: set[str]) -> Row:
+    if not isinstance(given, dict):
+        return _row(line, given, phones=options.phones)
+    if type(given.get("external_id")) is int:
+        given["external_id"] = str(given["external_id"])
     if options.others is OtherColumns.REFUSE:
-        return _row(line, said, phones=options.phones)
-    others = {key: said.pop(key) for key in list(said) if plain(key) not in _FIELDS}
+        return _row(line, given, phones=options.phones)
+    others = {key: given.pop(key) for key in list(given) if plain(key) not in _FIELDS}
     choices = []
     for key, value in list(others.items()):
         if (name := field_of(key)) in CONSENT:
@@ -136,12 +136,12 @@ def _of_object(line: int, said: object, *, options: Options, report: Report, war
             return _at_fault(line, [FieldFault(field="$", message=message)])
     _warn_about_keys(line, others, report, warned)
     try:
-        consent = consent_in(choices, has_phone=bool(said.get("phone")))
+        consent = consent_in(choices, has_phone=bool(given.get("phone")))
     except ValueError as error:
         return _at_fault(line, [FieldFault(field="$", message=str(error))])
-    if options.others is OtherColumns.ATTRIBUTES and isinstance(own := said.get("attributes") or {}, dict):
-        said["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
-    return _row(line, said, consent, phones=options.phones)
+    if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
+        given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
+    return _row(line, given, consent, phones=options.phones)
 
 
 def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, warned: set[str]) -> None:
@@ -156,35 +156,37 @@ def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, wa
 
 def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, table: Table) -> Row:
     faults, keeps_others = list[FieldFault](), options.others is not OtherColumns.REFUSE
-    said = {name: cell for name, cell in cells if name not in CONSENT}
-    if "external_id" in said and is_surely_nothing(said["external_id"]):
+    given = {name: cell for name, cell in cells if name not in CONSENT}
+    if "external_id" in given and is_surely_nothing(given["external_id"]):
         # As an id, it would make one user of all such lines.
-        message = f"{said['external_id']!r} is not an id. If this user has none, empty the cell"
+        message = f"{given['external_id']!r} is not an id. If this user has none, empty the cell"
         faults.append(FieldFault(field="$.external_id", message=message))
-    if "name" in said and is_surely_nothing(said["name"]) and not faults:
-        table.warn(f"{said['name']!r} is stored as a name. If it means no value, empty those cells", "$.name")
-    if _LOST_DIGITS.fullmatch(said.get("external_id", "")):
+    if "name" in given and is_surely_nothing(given["name"]) and not faults:
+        table.warn(
+            f"{given['name']!r} is stored as a name. If it means no value, empty those cells", "$.name"
+        )
+    if _LOST_DIGITS.fullmatch(given.get("external_id", "")):
         message = (
-            f"A spreadsheet has changed this id to the number {said['external_id']}. Format the "
+            f"A spreadsheet has changed this id to the number {given['external_id']}. Format the "
             "column as text, enter the ids again, and save the file"
         )
         faults.append(FieldFault(field="$.external_id", message=message))
     consent, unclear, notes = Consent(), "", list[FieldFault]()
     try:
         choices = [one for one in cells if one[0] in CONSENT]
-        consent, unclear = _consent_of(choices, has_phone="phone" in said, keeps_others=keeps_others)
+        consent, unclear = _consent_of(choices, has_phone="phone" in given, keeps_others=keeps_others)
     except ValueError as error:
         faults.append(FieldFault(field="$", message=str(error)))
-    if unclear and said.pop("phone", ""):
+    if unclear and given.pop("phone", ""):
         message = f"{unclear}. The user was stored without the phone number"
         notes.append(FieldFault(field="$.phone", message=message))
-    if not faults and not said.keys() & _IDENTIFYING:
+    if not faults and not given.keys() & _IDENTIFYING:
         message = "This line needs an external_id, an email address, a phone number or a name"
         faults.append(FieldFault(field="$", message=message))
     if faults:
         return _at_fault(line, faults)
-    texts = {name.removeprefix(ATTRIBUTE): cell for name, cell in said.items() if name.startswith(ATTRIBUTE)}
-    row = _row(line, _fields(said), consent, phones=options.phones, needs_phone=not keeps_others)
+    texts = {name.removeprefix(ATTRIBUTE): cell for name, cell in given.items() if name.startswith(ATTRIBUTE)}
+    row = _row(line, _fields(given), consent, phones=options.phones, needs_phone=not keeps_others)
     return replace(row, notes=[*row.notes, *notes], readings=readings_of(table.readers, texts))
 
 
@@ -205,37 +207,37 @@ def _consent_of(
         return consent_in(others, has_phone=False), str(error)
 
 
-def _fields(said: dict[str, str]) -> dict[str, object]:
+def _fields(given: dict[str, str]) -> dict[str, object]:
     """The fields of a user, from a row without errors."""
-    names = [said.pop(part) for part in (ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME) if part in said]
+    names = [given.pop(part) for part in (ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME) if part in given]
     attributes: dict[str, object] = {}
-    if ColumnPart.ATTRIBUTES in said:
-        attributes |= msgspec.json.decode(said.pop(ColumnPart.ATTRIBUTES), type=dict[str, object])
-    for name in [name for name in said if name.startswith(ATTRIBUTE)]:
-        attributes[name.removeprefix(ATTRIBUTE)] = said.pop(name)
-    if "email" in said:
-        said["email"] = bare_address(said["email"])
-    if "phone" in said:
-        said["phone"] = said["phone"].partition(" ::: ")[0][
+    if ColumnPart.ATTRIBUTES in given:
+        attributes |= msgspec.json.decode(given.pop(ColumnPart.ATTRIBUTES), type=dict[str, object])
+    for name in [name for name in given if name.startswith(ATTRIBUTE)]:
+        attributes[name.removeprefix(ATTRIBUTE)] = given.pop(name)
+    if "email" in given:
+        given["email"] = bare_address(given["email"])
+    if "phone" in given:
+        given["phone"] = given["phone"].partition(" ::: ")[0][
             :LONGEST
         ]  # the first in a list of Google Contacts
-    if "locale" in said:
-        said["locale"] = language_tag(said["locale"])
-    if "external_id" in said:
+    if "locale" in given:
+        given["locale"] = language_tag(given["locale"])
+    if "external_id" in given:
         # Shopify writes an apostrophe before numbers, so that spreadsheets treat them as text.
-        said["external_id"] = said["external_id"].removeprefix("'")
-    return {**({"name": " ".join(names)} if names else {}), **said, "attributes": attributes}
+        given["external_id"] = given["external_id"].removeprefix("'")
+    return {**({"name": " ".join(names)} if names else {}), **given, "attributes": attributes}
 
 
 def _row(
     line: int,
-    said: object,
+    given: object,
     consent: Consent = Consent(),  # noqa: B008 - it cannot be changed
     *,
     phones: ImportedPhones,
     needs_phone: bool = True,
 ) -> Row:
-    written = msgspec.convert(respelled(said, NewUser), NewUser)
+    written = msgspec.convert(respelled(given, NewUser), NewUser)
     fitted, faults = fit_user(written, phones)
     # Such files may contain landlines, and the caller may not know that Tidings reads this column.
     if not needs_phone and [fault.field for fault in faults] == ["$.phone"]:

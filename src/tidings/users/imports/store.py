@@ -22,8 +22,8 @@ from tidings.users.audiences.store import AUDIENCE
 from tidings.users.audiences.walk import BY_KEY
 from tidings.users.imports.batches import Stored
 from tidings.users.imports.consent import Consent
+from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Row
-from tidings.users.imports.rehearsals import Rehearsal
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import Forget
 from tidings.users.recipients.rules import key_of, updated
@@ -142,16 +142,16 @@ class ImportStore:
         # If a user is in the batch twice, the second line counts as an update.
         return Stored(created=created, updated=len(rows) - created)
 
-    async def rehearse(self, rows: Sequence[Row], _import_id: UUID, *, rehearsal: Rehearsal) -> Stored:
+    async def dry_run(self, rows: Sequence[Row], _import_id: UUID, *, forecast: ImportForecast) -> Stored:
         """The result that `store` would have."""
         people = [one.person for one in _one_each(rows).values()]
         people.sort(key=lambda one: (one.external_id is None, one.email is None))  # as they are stored
         async with self._transaction() as connection:
             found = await find_ids(connection, people)
-        created = sum(rehearsal.creates(one, found.get(place)) for place, one in enumerate(people))
+        created = sum(forecast.creates(one, found.get(place)) for place, one in enumerate(people))
         return Stored(created=created, updated=len(rows) - created)
 
-    async def rehearse_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
+    async def count_new_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
         """The number of entries that would be new. `seen` collects those of earlier batches."""
         by_key = {
             " ".join(kind.key(getattr(one, kind.name) or "") for kind in ADDRESS_KINDS): one
@@ -167,10 +167,10 @@ class ImportStore:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
             if undone:
-                await connection.execute("savepoint rehearsal")
+                await connection.execute("savepoint forecast")
             yield connection
             if undone:
-                await connection.execute("rollback to rehearsal")
+                await connection.execute("rollback to forecast")
 
     async def _store(
         self,

@@ -148,18 +148,18 @@ def _at_fault(line: int, faults: Sequence[FieldFault]) -> SuppressionRow:
 def _of_cells(
     line: int, cells: list[tuple[str, str]], *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
-    said = dict(cells)
-    if "email" in said:
-        address = bare_address(said.pop("email"))
-        said["phone" if is_phone(address) else "email"] = address
+    given = dict(cells)
+    if "email" in given:
+        address = bare_address(given.pop("email"))
+        given["phone" if is_phone(address) else "email"] = address
     # Providers also write the mail server's response, or the kind of email, in such columns.
     words = [plain(cell) for field, cell in cells if field == "reason"]
     if known := next((_REASON_OF[word] for word in words if word in _REASON_OF), reason):
-        said["reason"] = known
-    if not {"email", "phone"} <= said.keys():
-        return _row(line, said, phones=phones, reason=None)
+        given["reason"] = known
+    if not {"email", "phone"} <= given.keys():
+        return _row(line, given, phones=phones, reason=None)
     email, phone = (
-        _row(line, {key: said[key] for key in said if key != other}, phones=phones, reason=None)
+        _row(line, {key: given[key] for key in given if key != other}, phones=phones, reason=None)
         for other in ("phone", "email")
     )
     if known is SuppressionReason.STOPPED:
@@ -174,13 +174,13 @@ def _of_cells(
 
 
 def _row(
-    line: int, said: object, *, phones: ImportedPhones, reason: SuppressionReason | None
+    line: int, given: object, *, phones: ImportedPhones, reason: SuppressionReason | None
 ) -> SuppressionRow:
-    if reason is not None and isinstance(said, dict):
-        said = {"reason": reason, **said}
-    if isinstance(said, dict):
-        said = {"source": "import", **said}
-    written = msgspec.convert(respelled(said, NewSuppression), NewSuppression)
+    if reason is not None and isinstance(given, dict):
+        given = {"reason": reason, **given}
+    if isinstance(given, dict):
+        given = {"source": "import", **given}
+    written = msgspec.convert(respelled(given, NewSuppression), NewSuppression)
     try:
         entry = checked_suppression(written, phones)
     except Unprocessable as error:

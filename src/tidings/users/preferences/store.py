@@ -79,7 +79,7 @@ class PreferencesStore:
     async def choose(
         self,
         user_id: UUID,
-        said: Callable[[Preferences], Sequence[Choice]],
+        choices_for: Callable[[Preferences], Sequence[Choice]],
         *,
         actor: str,
         edit: Callable[[Preferences], NewPreferences] | None = None,
@@ -96,7 +96,7 @@ class PreferencesStore:
             refused = await self._opt_outs.read(connection, user_id)
             held = chosen(_preferences(row), refused)
             require_tag(if_match, tag_of(held))
-            choices = said(held)
+            choices = choices_for(held)
             # Recipients can only make valid choices. An opt-out is stored even if its category or sender is
             # deleted at the same time.
             new = await _checked(connection, edit(held), held) if edit else chosen(held, choices)

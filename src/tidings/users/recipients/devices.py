@@ -9,15 +9,15 @@ from tidings.users.recipients.rules import Key, Named
 
 # The devices of a user with an external id only change in requests with that id, like all other details.
 FIND_MISSING = """
-    select said.place
+    select given.place
     from unnest($1::uuid[], $2::text[], $3::bytea[], $4::bool[]) with ordinality
-        as said (user_id, provider, token_sha256, by_external_id, place)
-    join users on users.id = said.user_id and (said.by_external_id or users.external_id is null)
+        as given (user_id, provider, token_sha256, by_external_id, place)
+    join users on users.id = given.user_id and (given.by_external_id or users.external_id is null)
     where not exists (
         select from push_tokens
-        where user_id = said.user_id and provider = said.provider and token_sha256 = said.token_sha256
+        where user_id = given.user_id and provider = given.provider and token_sha256 = given.token_sha256
     )
-    order by said.token_sha256
+    order by given.token_sha256
 """
 
 

@@ -161,12 +161,14 @@ class PreferenceCentre:
     async def _choose(self, visit: RecipientVisit, *, wanted: bool) -> Preferences:
         """Turn the messages that the link is about on or off."""
 
-        def said(held: Preferences) -> list[Choice]:
+        def choices_for(held: Preferences) -> list[Choice]:
             if visit.category is None:
                 return visit.sender.everything(held, visit.channel, wanted=wanted)
             return [Choice(channel=visit.channel, category=visit.category.id, wanted=wanted)]
 
-        return await self._preferences.choose(visit.user.id, said, actor=RECIPIENT, address=visit.address)
+        return await self._preferences.choose(
+            visit.user.id, choices_for, actor=RECIPIENT, address=visit.address
+        )
 
     async def save(self, visit: RecipientVisit, sent: Submitted) -> RecipientVisit:
         """Store the choices from the preference centre."""

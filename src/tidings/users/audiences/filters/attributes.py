@@ -46,7 +46,7 @@ class Attribute:
         return f"{self._call('time_in')} {sign} {self._add(value.replace(tzinfo=None), 'timestamp')}"
 
     def unreadable(self, condition: Condition) -> tuple[str, str] | None:
-        """What a condition expects, in words, and whether the attribute has a value that is not like that."""
+        """The kind of value that a condition expects, in words, and whether the attribute has another."""
         value = condition.value
         if condition.operator is Operator.EXISTS:
             return None

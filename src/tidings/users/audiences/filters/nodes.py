@@ -34,12 +34,12 @@ class Field(StrEnum):
 class Condition:
     """A comparison, with its value in the form that the database compares.
 
-    `path` is its place in the filter (a JSONPath), and `said` the original condition. `attribute` is the name
+    `path` is its place in the filter (a JSONPath), and `written` the original. `attribute` is the name
     of the attribute, if the condition compares one.
     """
 
     path: str
-    said: Mapping[str, Any]
+    written: Mapping[str, Any]
     field: Field
     attribute: str = ""
     operator: Operator

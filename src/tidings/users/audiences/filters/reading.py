@@ -40,14 +40,14 @@ _OTHER_FIELDS = {
 }
 
 
-def read_filter(said: object, *, at: str = "$.filter") -> Node:
+def read_filter(written: object, *, at: str = "$.filter") -> Node:
     """Read a filter from a request.
 
     Raises:
         Unprocessable: the filter has errors, which are all listed.
     """
     reader = _Reader()
-    node = reader.read(said, at, depth=1)
+    node = reader.read(written, at, depth=1)
     if reader.faults or node is None:
         raise invalid_fields(reader.faults)
     return node
@@ -60,7 +60,7 @@ class _Reader:
         self.faults: list[FieldFault] = []
         self._parts = 0
 
-    def read(self, said: object, at: str, *, depth: int) -> Node | None:
+    def read(self, written: object, at: str, *, depth: int) -> Node | None:
         self._parts += 1
         if depth > MAX_DEPTH:
             return self._refuse(at, f"A filter can have up to {MAX_DEPTH} levels. Save a part as an audience")
@@ -68,44 +68,46 @@ class _Reader:
             if self._parts == MAX_PARTS + 1:
                 self._refuse(at, f'A filter can have up to {MAX_PARTS} parts. Use "in" for lists of values')
             return None
-        if not isinstance(said, dict):
+        if not isinstance(written, dict):
             return self._refuse(at, f"Write a condition here, such as {EXAMPLE}")
-        group = next((name for name in _GROUPS if name in said), None)
+        group = next((name for name in _GROUPS if name in written), None)
         if group is None:
-            return self._condition(said, at)
-        if len(said) > 1:
-            others = ", ".join(f'"{name}"' for name in said if name != group)
+            return self._condition(written, at)
+        if len(written) > 1:
+            others = ", ".join(f'"{name}"' for name in written if name != group)
             return self._refuse(at, f'"{group}" must be alone. Move {others} into a separate filter')
-        return self._group(group, said[group], f"{at}.{group}", depth)
+        return self._group(group, written[group], f"{at}.{group}", depth)
 
-    def _group(self, group: str, said: object, at: str, depth: int) -> Node | None:
+    def _group(self, group: str, written: object, at: str, depth: int) -> Node | None:
         if group == "not":
-            part = self.read(said, at, depth=depth + 1)
+            part = self.read(written, at, depth=depth + 1)
             return None if part is None else Not(part)
-        if not isinstance(said, list):
+        if not isinstance(written, list):
             return self._refuse(at, f'"{group}" needs a list, such as [{EXAMPLE}]')
-        if group == "any" and not said:
+        if group == "any" and not written:
             return self._refuse(at, 'An empty "any" matches no users. Add a condition')
-        parts = [self.read(part, f"{at}[{place}]", depth=depth + 1) for place, part in enumerate(said)]
+        parts = [self.read(part, f"{at}[{place}]", depth=depth + 1) for place, part in enumerate(written)]
         return Group(group == "all", tuple(part for part in parts if part is not None))
 
-    def _condition(self, said: Mapping[str, Any], at: str) -> Node | None:
-        if "field" not in said:
-            return self._refuse(at, _without_field(said))
-        found = _field_of(said["field"])
+    def _condition(self, written: Mapping[str, Any], at: str) -> Node | None:
+        if "field" not in written:
+            return self._refuse(at, _without_field(written))
+        found = _field_of(written["field"])
         if isinstance(found, str):
             return self._refuse(f"{at}.field", found)
         field, attribute = found
-        operators = [name for name in said if name != "field"]
+        operators = [name for name in written if name != "field"]
         known = [name for name in operators if name in OPERATORS[field]]
         if len(operators) != 1 or not known:
-            return self._refuse(at, _wrong_operators(str(said["field"]), field, operators))
+            return self._refuse(at, _wrong_operators(str(written["field"]), field, operators))
         operator = Operator(known[0])
         try:
-            value = value_of(field, operator, said[operator])
+            value = value_of(field, operator, written[operator])
         except ValueError as error:
             return self._refuse(f"{at}.{operator}", str(error))
-        return Condition(path=at, said=said, field=field, attribute=attribute, operator=operator, value=value)
+        return Condition(
+            path=at, written=written, field=field, attribute=attribute, operator=operator, value=value
+        )
 
     def _refuse(self, at: str, message: str) -> Node | None:
         """Record an error, and return None instead of a node."""
@@ -113,9 +115,9 @@ class _Reader:
         return None
 
 
-def _without_field(said: Mapping[str, Any]) -> str:
-    if len(said) == 1:
-        ((name, value),) = said.items()
+def _without_field(written: Mapping[str, Any]) -> str:
+    if len(written) == 1:
+        ((name, value),) = written.items()
         if name in _OTHER_GROUPS:
             return f'Write "{_OTHER_GROUPS[name]}" instead of "{name}"'
         if isinstance(value, str | int | float) and not isinstance(_field_of(name), str):
@@ -144,13 +146,13 @@ def _field_of(name: object) -> tuple[Field, str] | str:
     )
 
 
-def _wrong_operators(name: str, field: Field, said: Sequence[str]) -> str:
+def _wrong_operators(name: str, field: Field, written: Sequence[str]) -> str:
     choices = ", ".join(f'"{operator}"' for operator in OPERATORS[field])
-    if not said:
+    if not written:
         return f'Add a comparison for "{name}": one of {choices}'
-    if len(said) > 1:
+    if len(written) > 1:
         return 'A condition can only have one comparison. Write a separate condition for each, inside "all"'
-    (operator,) = said
+    (operator,) = written
     if operator in _NEGATIONS:
         return f'Write {{"not": {{"field": "{name}", …}}}} instead of "{operator}"'
     meant = _OTHER_OPERATORS.get(operator.lower())

@@ -55,7 +55,7 @@ class Wanted:
     days: frozenset[str]
 
 
-def value_of(field: Field, operator: Operator, said: Json) -> Json:
+def value_of(field: Field, operator: Operator, written: Json) -> Json:
     """The value in the form that the database compares: for `is` and `in`, a list or `Wanted`.
 
     Raises:
@@ -63,20 +63,20 @@ def value_of(field: Field, operator: Operator, said: Json) -> Json:
     """
     match operator:
         case Operator.EXISTS:
-            _require(isinstance(said, bool), "Write true or false")
-            return said
+            _require(isinstance(written, bool), "Write true or false")
+            return written
         case Operator.BEFORE_DAYS | Operator.AFTER_DAYS:
             message = f"Write a whole number of days, such as 30, up to {MAX_DAYS:,}"
-            _require(type(said) is int and abs(said) <= MAX_DAYS, message)
-            return timedelta(days=said)
+            _require(type(written) is int and abs(written) <= MAX_DAYS, message)
+            return timedelta(days=written)
         case Operator.LESS | Operator.MORE:
-            return _bound(said, operator) if field is Field.ATTRIBUTES else _moment(said, operator)
+            return _bound(written, operator) if field is Field.ATTRIBUTES else _moment(written, operator)
         case Operator.IS:
-            _require(not isinstance(said, list), 'Write "in" instead of "is" for a list of values')
-            return _equal(field, [said])
-    fits = isinstance(said, list) and 1 <= len(said) <= MAX_VALUES
+            _require(not isinstance(written, list), 'Write "in" instead of "is" for a list of values')
+            return _equal(field, [written])
+    fits = isinstance(written, list) and 1 <= len(written) <= MAX_VALUES
     _require(fits, f'"in" needs a list of 1 to {MAX_VALUES:,} values')
-    return _equal(field, said)
+    return _equal(field, written)
 
 
 def _require(holds: object, message: str) -> None:
@@ -84,20 +84,20 @@ def _require(holds: object, message: str) -> None:
         raise ValueError(message)
 
 
-def _equal(field: Field, said: Sequence[Json]) -> list[str] | Wanted:
-    _require(None not in said, 'null is not a value. For users without one, write "exists": false')
+def _equal(field: Field, written: Sequence[Json]) -> list[str] | Wanted:
+    _require(None not in written, 'null is not a value. For users without one, write "exists": false')
     if field is Field.ATTRIBUTES:
-        return _wanted(said)
-    values = [_FORMS[field](_text(value)) for value in said]
+        return _wanted(written)
+    values = [_FORMS[field](_text(value)) for value in written]
     if field in _ALIASES:
         return sorted({alias for value in values for alias in _ALIASES[field](value)})
     return values
 
 
-def _wanted(said: Sequence[Json]) -> Wanted:
+def _wanted(written: Sequence[Json]) -> Wanted:
     texts = frozenset(
         msgspec.json.encode(value).decode() if isinstance(value, bool | int | float) else _text(value)
-        for value in said
+        for value in written
     )
     return Wanted(
         texts=texts,
@@ -150,23 +150,23 @@ _FORMS: Mapping[Field, Callable[[str], str]] = {
 _ALIASES: Mapping[Field, Callable[[str], set[str]]] = {Field.LOCALE: same_tags, Field.TIME_ZONE: _same_zones}
 
 
-def _bound(said: object, operator: Operator) -> Decimal | datetime:
-    if isinstance(said, int | float) and not isinstance(said, bool):
-        return Decimal(repr(said))
-    if isinstance(said, str) and _DATE.match(said):
-        return _moment(said, operator)
+def _bound(written: object, operator: Operator) -> Decimal | datetime:
+    if isinstance(written, int | float) and not isinstance(written, bool):
+        return Decimal(repr(written))
+    if isinstance(written, str) and _DATE.match(written):
+        return _moment(written, operator)
     raise ValueError("Write a number, or a date such as 2026-11-20")
 
 
-def _moment(said: Json, operator: Operator) -> datetime:
+def _moment(written: Json, operator: Operator) -> datetime:
     """The time in a condition, in UTC. `more` than a date means from the next day on."""
     message = "Write a date such as 2026-11-20, or a time such as 2026-11-20T09:30:00Z"
-    _require(isinstance(said, str) and _DATE.match(said), message)
+    _require(isinstance(written, str) and _DATE.match(written), message)
     try:
-        if _DATE.fullmatch(said):
-            day = datetime.combine(date.fromisoformat(said), time(), UTC)
+        if _DATE.fullmatch(written):
+            day = datetime.combine(date.fromisoformat(written), time(), UTC)
             return day + timedelta(days=1, microseconds=-1) if operator is Operator.MORE else day
-        moment = datetime.fromisoformat(said)
+        moment = datetime.fromisoformat(written)
         _require(moment.tzinfo, message)
         return moment.astimezone(UTC)
     except (ValueError, OverflowError) as error:

@@ -118,8 +118,8 @@ def named(category: Category, language: Language, locale: str | None) -> Categor
     for wanted in (locale, language.tag):
         found = nearest_locale(wanted, tuple(category.translations)) if wanted else None
         if found is not None:
-            message = category.translations[found]
-            return msgspec.structs.replace(category, name=message.name, description=message.description)
+            words = category.translations[found]
+            return msgspec.structs.replace(category, name=words.name, description=words.description)
     before, after = (each.words.built_in.get(category.id) for each in (_languages()[DEFAULT], language))
     if before is None or after is None:
         return category

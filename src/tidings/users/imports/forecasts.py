@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from tidings.contracts.users import NewUser
 
 
-class Rehearsal:
+class ImportForecast:
     """Remembers the lines of a dry run, because later lines can mean the same users.
 
     Writing and rolling back would leave a large table that PostgreSQL plans for as if it were empty.
