@@ -5,7 +5,7 @@ import os
 import signal
 import tempfile
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, suppress
 from pathlib import Path
 from typing import Protocol
 
@@ -36,7 +36,18 @@ SERVICE_PROCESSES = Forks()
 
 
 class _Server(uvicorn.Server):
-    """A server that leaves signals to pytest."""
+    """A server that leaves signals to pytest, and only wakes once a second until it has to stop."""
+
+    def __init__(self, config: uvicorn.Config) -> None:
+        super().__init__(config)
+        self.stopping = asyncio.Event()
+
+    async def main_loop(self) -> None:
+        while not self.stopping.is_set():
+            await self.on_tick(0)  # sets the header Date
+            with suppress(TimeoutError):
+                async with asyncio.timeout(1):
+                    await self.stopping.wait()
 
     @contextmanager
     def capture_signals(self) -> Iterator[None]:
@@ -66,7 +77,7 @@ async def serving(app: ASGIApp, port: int, *, with_shortcut: bool = True) -> Asy
         await eventually(lambda: server.started or task.done(), within=START_SECONDS)
         yield f"http://127.0.0.1:{port}"
     finally:
-        server.should_exit = True
+        server.stopping.set()
         await task
 
 

@@ -42,7 +42,6 @@ Large objects are collected immediately (`slow_clients`, `email/channel`)."""
 LAST_REQUEST_SECONDS = 0.1
 """How long new connections can still send their first request after the server has stopped listening."""
 START_AGAIN_SECONDS = 1.0
-_TICKS_PER_SECOND = 10  # uvicorn's
 
 S = TypeVar("S", bound=HttpSettings)
 log = structlog.get_logger(__name__)
@@ -217,6 +216,7 @@ class _Server(uvicorn.Server):
         self._on_stop = on_stop
         self._slow_heads = slow_heads
         self._shared = shared_server.get()
+        self._stopping = asyncio.Event()
 
     async def startup(self, sockets: list[socket.socket] | None = None) -> None:
         try:
@@ -252,16 +252,17 @@ class _Server(uvicorn.Server):
         return new(config=self.config, server_state=self.server_state, app_state=self.lifespan.state)
 
     async def main_loop(self) -> None:
+        """Wake once a second. Uvicorn would wake ten times, only to see whether it has to stop."""
         with nullcontext() if self._shared else watching_loop():
-            await super().main_loop()
-
-    async def on_tick(self, counter: int) -> bool:
-        if counter % _TICKS_PER_SECOND == 0:
-            self._slow_heads.cut_off(self.server_state.connections, monotonic())
-        return await super().on_tick(counter)
+            while not await self.on_tick(0):  # this also sets the header Date
+                self._slow_heads.cut_off(self.server_state.connections, monotonic())
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(1):
+                        await self._stopping.wait()
 
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
         super().handle_exit(sig, frame)
+        self._stopping.set()
         for end in self._on_stop:
             end()
 
