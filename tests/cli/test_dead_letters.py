@@ -69,6 +69,10 @@ class Operator:
         )
         assert answer.is_success, answer.text
 
+    async def arrived(self) -> int:
+        """The number of emails with the corrected template."""
+        return [email["subject"] for email in await self.stack.inbox()].count("many new")
+
     async def replays(self) -> list[dict[str, Any]]:
         """The replays of the dead letters, after they have finished."""
         ids = [key for letter in await self.listed() for key in letter["replayed_as"]]
@@ -100,8 +104,7 @@ async def test_replaying_after_fixing_a_template(operator: Operator) -> None:
     replays = await operator.replays()
     assert Counter(one["status"] for one in replays) == {"sent": 5}
     assert {one["replay_of"] for one in replays} == set(ids)
-    subjects = Counter(email["subject"] for email in await operator.stack.inbox())
-    assert subjects["many new"] == 5
+    assert await operator.arrived() == 5
     shown = await operator.run("show", group["example_id"])
     assert "replayed as" in shown
     shown = await operator.run("replay", *name)
@@ -115,7 +118,7 @@ async def test_gateway_killed_during_a_replay(operator: Operator) -> None:
     job = await operator.read("replay", "--template", operator.template_id, "--rate", "10", "--no-wait")
 
     async def some_sent() -> bool:
-        return len(await operator.stack.inbox()) >= 3
+        return await operator.arrived() >= 3
 
     await eventually(some_sent)
     await operator.stack.restart("gateway")
@@ -127,7 +130,7 @@ async def test_gateway_killed_during_a_replay(operator: Operator) -> None:
     replays = await operator.replays()
     assert Counter(one["status"] for one in replays) == {"sent": 24}
     assert Counter(one["replay_of"] for one in replays) == Counter(ids)
-    assert len(await operator.stack.inbox()) == 24
+    assert await operator.arrived() == 24
 
 
 async def test_editing_and_replaying_one(operator: Operator) -> None:
