@@ -65,12 +65,12 @@ async def trying(gateway_url: str) -> AsyncIterator[httpx.AsyncClient]:
 
 @pytest.fixture(scope="session")
 def open_gateway(settings: GatewaySettings) -> OpenGateway:
-    """Opens another gateway, optionally with other settings; yields a client with the API key."""
+    """Opens another gateway, by default without `background` work; yields a client with the API key."""
 
     @asynccontextmanager
-    async def open_it(**changed: object) -> AsyncIterator[httpx.AsyncClient]:
+    async def open_it(*, background: bool = False, **changed: object) -> AsyncIterator[httpx.AsyncClient]:
         async with (
-            open_app(msgspec.structs.replace(settings, **changed)) as app,
+            open_app(msgspec.structs.replace(settings, **changed), background=background) as app,
             serving(app, free_port()) as url,
             _client(url) as client,
         ):

@@ -66,7 +66,7 @@ async def test_files_passed_until_the_commit(
     listed = re.findall(r"^\d+\. `(\w+/\S+\.py)`", PAGE.read_text(), re.MULTILINE)
     changed = msgspec.structs.replace(settings, cache_url=world.cache_url, limit_patience=PATIENCE)
     key = {"Authorization": f"Bearer {API_KEY}"}
-    async with open_app(changed) as app:
+    async with open_app(changed, background=False) as app:
         of_the_request.set(True)  # the connections of the server inherit it
         async with (
             serving(app, free_port()) as url,

@@ -13,6 +13,7 @@ import pytest
 from gateway.conftest import NewBody, OpenGateway
 from support.ports import free_port
 from support.world import World, fresh_address
+from tidings.contracts.recipients import MOST_RECIPIENTS
 
 PATH = "/v1/notifications"
 
@@ -267,18 +268,18 @@ async def test_recipients_in_a_batch(gateway: httpx.AsyncClient, to_body: NewBod
     assert await people([{}, {"to": own}, {"to": {"phone": phone}}], to=phone) == [phone, own, phone]
 
 
-async def test_batch_stores_five_hundred_new_recipients(
+async def test_batch_stores_many_new_recipients(
     gateway: httpx.AsyncClient, world: World, to_body: NewBody
 ) -> None:
     """A repeated batch stores no more users."""
-    domain = f"{uuid4().hex}.example"
-    items = [to_body(to=f"person{number}@{domain}") for number in range(500)]
+    domain, count = f"{uuid4().hex}.example", MOST_RECIPIENTS + 50  # more than one look-up
+    items = [to_body(to=f"person{number}@{domain}") for number in range(count)]
     first, again = [
         (await gateway.post(f"{PATH}/batch", json={"notifications": items})).json() for _ in range(2)
     ]
-    assert (first["accepted"], again["accepted"]) == (500, 500)
+    assert (first["accepted"], again["accepted"]) == (count, count)
     assert [one["id"] for one in first["items"]] == [one["id"] for one in again["items"]]
-    assert len(await people_at(world, f"person499@{domain}")) == 1
+    assert len(await people_at(world, f"person{count - 1}@{domain}")) == 1
 
 
 @pytest.mark.parametrize(("field", "fresh"), [("email", fresh_address), ("phone", fresh_phone)])

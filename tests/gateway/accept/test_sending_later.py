@@ -1,5 +1,6 @@
 """Scheduled notifications, which are accepted now and sent later."""
 
+from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 from typing import Any
 from uuid import UUID
@@ -20,8 +21,16 @@ from support.world import World, fresh_address
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.queues import work_queue
+from tidings.gateway.outbox.dispatcher import BURST
 
 DAY = timedelta(days=1)
+
+
+@pytest.fixture(scope="module")
+async def second_sweeper(open_gateway: OpenGateway) -> AsyncIterator[None]:
+    """Another gateway, which also publishes notifications that are due."""
+    async with open_gateway(background=True):
+        yield
 
 
 async def accepted(gateway: httpx.AsyncClient, body: dict[str, Any]) -> dict[str, Any]:
@@ -57,7 +66,7 @@ async def test_scheduled_notification_waits(gateway: httpx.AsyncClient, new_body
     assert page["notifications"][0]["send_at"] == found["send_at"]
 
 
-@pytest.mark.usefixtures("second_gateway")
+@pytest.mark.usefixtures("second_sweeper")
 async def test_scheduled_notification_is_queued_when_due(
     gateway: httpx.AsyncClient, world: World, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
@@ -175,7 +184,7 @@ async def test_scheduled_batch(gateway: httpx.AsyncClient, new_body: NewBody) ->
     ]
 
 
-@pytest.mark.usefixtures("second_gateway")
+@pytest.mark.usefixtures("second_sweeper")
 async def test_many_notifications_due_at_one_time(
     world: World,
     gateway: httpx.AsyncClient,
@@ -185,13 +194,10 @@ async def test_many_notifications_due_at_one_time(
     """Two gateways share the work: each notification is queued once, whatever its priority."""
     send_at = in_a_while(hours=1)
     queues = [work_queue(Channel.EMAIL, priority) for priority in Priority]
-    items = [new_body(send_at=send_at, priority=priority) for priority in Priority for _ in range(400)]
-    answers = [
-        (await gateway.post("/v1/notifications/batch", json={"notifications": items[start : start + 600]}))
-        for start in (0, 600)
-    ]
-    ids = {item["id"] for answer in answers for item in answer.json()["items"]}
-    assert len(ids) == 1_200
+    items = [new_body(send_at=send_at, priority=priority) for priority in Priority for _ in range(200)]
+    answer = await gateway.post("/v1/notifications/batch", json={"notifications": items})
+    ids = {item["id"] for item in answer.json()["items"]}
+    assert len(ids) == len(items) > BURST
     async with (
         taking(world.broker_url, queues[0]) as critical,
         taking(world.broker_url, queues[1]) as normal,
@@ -212,12 +218,17 @@ async def test_notifications_due_while_the_broker_is_down(
     """They stay scheduled, and are queued when the broker is back."""
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
-    async with open_gateway(database_url=url, broker_url=f"amqp://127.0.0.1:{free_port()}/") as gateway:
+    async with open_gateway(
+        background=True, database_url=url, broker_url=f"amqp://127.0.0.1:{free_port()}/"
+    ) as gateway:
         answer = await accepted(gateway, new_body(send_at=in_a_while(hours=1)))
         async with schema_of(own) as admin:
             await bring_forward(admin, answer["id"])
             await eventually(lambda: was_put_off(admin, answer["id"]))
-    async with open_gateway(database_url=url), taking(world.broker_url, "email.queue") as taken:
+    async with (
+        open_gateway(background=True, database_url=url),
+        taking(world.broker_url, "email.queue") as taken,
+    ):
         await eventually(lambda: answer["id"] in taken.ids, within=60)
 
 
