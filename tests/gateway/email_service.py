@@ -17,11 +17,13 @@ from support.ports import free_port
 from support.servers import ASKED_AGAIN, PATIENCE, SERVICE_SECRET, ValkeyNode, provision
 from support.serving import serving
 from support.world import World, fresh_address
-from tidings.delivery.worker import channel_app, consuming
-from tidings.email.app import API, open_email
+from tidings.delivery.worker import channel_api, channel_app, consuming
+from tidings.email.api import list_sending_domains
+from tidings.email.app import open_email
 from tidings.email.settings import EmailSettings
 
 ON_THE_WAY = {"accepted", "queued"}
+API = channel_api("email", [list_sending_domains])
 
 
 @dataclass(frozen=True)
