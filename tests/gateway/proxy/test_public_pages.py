@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from uuid import UUID
 
 import httpx
+import msgspec
 import pytest
 from structlog.testing import capture_logs
 
@@ -12,6 +13,9 @@ from support.ports import free_port
 from support.servers import SERVICE_SECRET
 from support.world import World, fresh_address
 from tidings.client.internal.links import preferences_path, unsubscribe_path
+from tidings.contracts.codes import Channel
+from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.users import Preferences
 
 ONE_CLICK = {"List-Unsubscribe": "One-Click"}
 
@@ -50,9 +54,11 @@ async def test_saving_preferences_through_the_gateway(
     path = preferences_path(SERVICE_SECRET, person)
     assert "<form" in (await recipient.get(path)).text
     saved = await recipient.post(path, data={"channel": "push"})
-    preferences = (await world.users.http.get(f"/users/{person}")).json()["preferences"]
+    stored = (await world.users.http.get(f"/users/{person}")).json()["preferences"]
     assert "Deine Einstellungen sind gespeichert" in saved.text
-    assert (preferences["email"], preferences["push"]) == (False, True)
+    # If other tests have added senders, the switch is stored for this sender alone.
+    preferences = msgspec.convert(stored, Preferences)
+    assert [preferences.allow(DEFAULT_SENDER, one) for one in (Channel.EMAIL, Channel.PUSH)] == [False, True]
 
 
 async def test_security_headers_of_the_pages(
