@@ -9,7 +9,7 @@ from tidings.contracts.notifications import NewRepeat, Repeated
 from tidings.gateway.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.limits.middleware import usage_of
 from tidings.gateway.resend import examples
-from tidings.gateway.resend.repeater import Repeater
+from tidings.gateway.resend.resender import Resender
 from tidings.gateway.search.store import NOTIFICATION
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
@@ -38,10 +38,10 @@ routes = Routes(
     },
 )
 async def read_notification_content(
-    notification_id: FromPath[str], request: AuthenticatedRequest, repeater: NamedDependency[Repeater]
+    notification_id: FromPath[str], request: AuthenticatedRequest, resender: NamedDependency[Resender]
 ) -> NotificationContent:
     """Renders the content again from the variables and the template version, as the worker does."""
-    return await repeater.content(notification_id, request.user)
+    return await resender.content(notification_id, request.user)
 
 
 @routes.post(
@@ -61,7 +61,7 @@ async def read_notification_content(
 async def repeat_notification(
     notification_id: FromPath[str],
     request: AuthenticatedRequest,
-    repeater: NamedDependency[Repeater],
+    resender: NamedDependency[Resender],
     data: JSONBody[NewRepeat | None] = None,
 ) -> Response[Repeated]:
     """Creates a new notification, which is checked and counted as such.
@@ -69,7 +69,7 @@ async def repeat_notification(
     With an `Idempotency-Key`, it is safe to send the request again.
     """
     wanted = data or NewRepeat()
-    made = await repeater.repeat(notification_id, wanted, request.user, usage_of(request))
+    made = await resender.repeat(notification_id, wanted, request.user, usage_of(request))
     return Response(
         Repeated(id=made, replay_of=NOTIFICATION.id_of(notification_id)),
         status_code=202,

@@ -31,7 +31,7 @@ class StoredNotification:
     address: str | None
 
 
-class RepeatStore:
+class ResendStore:
     """Reads whole notifications, and stores those that are sent again."""
 
     def __init__(self, database: Database) -> None:

@@ -28,7 +28,7 @@ from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.store import NewRow
 from tidings.gateway.resend.addresses import readdressed
-from tidings.gateway.resend.store import RepeatStore, StoredNotification
+from tidings.gateway.resend.store import ResendStore, StoredNotification
 from tidings.gateway.search.store import NOTIFICATION
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Gone, invalid_field
@@ -39,11 +39,11 @@ _LOCAL_PART = re.compile(r"[^\s<>@]{1,64}(?=@)")
 FAILED = {Status.FAILED, Status.DEAD_LETTERED}
 
 
-class Repeater:
+class Resender:
     """Rebuilds notifications, to show their content or to send them again."""
 
     def __init__(
-        self, store: RepeatStore, resolver: RequestResolver, dispatcher: Dispatcher, channels: ChannelServices
+        self, store: ResendStore, resolver: RequestResolver, dispatcher: Dispatcher, channels: ChannelServices
     ) -> None:
         self._store = store
         self._resolver = resolver
