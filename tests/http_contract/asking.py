@@ -2,19 +2,35 @@
 
 import json
 import re
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable, Collection, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
+from urllib.parse import quote, unquote, urlencode
 
-import httpx
+import aiohttp
 import jsonschema_rs
+from yarl import URL
 
 from http_contract.descriptions import Operation, operations_in
 
 EVERYTHING = frozenset({"*"})
 NOBODYS = "01990c3e-0000-7000-8000-000000000000"
 """A valid id that does not exist."""
+
+
+@dataclass(frozen=True)
+class Response:
+    """The response to a request for `path`."""
+
+    path: str
+    status_code: int
+    headers: Mapping[str, str]
+    text: str
+
+    def json(self):
+        """The decoded body."""
+        return json.loads(self.text)
 
 
 @dataclass(frozen=True)
@@ -25,7 +41,9 @@ class Api:
     path.
     """
 
-    http: httpx.AsyncClient
+    http: aiohttp.ClientSession
+    """Not httpx, which would need as much CPU time for the thousands of requests as the services."""
+    url: str
     document: dict[str, Any]
     grant: Callable[[Collection[str]], Awaitable[str]]
     ids: dict[str, str]
@@ -71,11 +89,8 @@ class Api:
         if body or operation.bodies():
             headers["Content-Type"], shown = body or operation.bodies()[0]
             content = shown if isinstance(shown, str) else json.dumps(shown)
-        async with self.http.stream(
-            operation.method, path, params=query or None, headers=headers, content=content
-        ) as answer:
-            if operation.method == "HEAD" or not answer.headers.get("Content-Type", "").startswith(
-                "text/event-stream"
-            ):
-                await answer.aread()
-        return answer
+        url = URL(f"{self.url}{quote(path, safe='/%')}?{urlencode(query)}", encoded=True)
+        async with self.http.request(operation.method, url, headers=headers, data=content) as answer:
+            is_endless = operation.method != "HEAD" and answer.content_type == "text/event-stream"
+            text = "" if is_endless else (await answer.read()).decode(errors="replace")
+        return Response(unquote(path), answer.status, answer.headers, text)

@@ -1,8 +1,9 @@
 """The services with test data, reached directly and through the gateway."""
 
-from contextlib import AsyncExitStack, contextmanager
+from contextlib import contextmanager
 from itertools import count
 
+import aiohttp
 import httpx
 import pytest
 
@@ -58,14 +59,14 @@ def subtests():
         raise ExceptionGroup("some cases failed", cases.failures)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def world(postgres_admin_url, service_token):
     """Broker, cache, users and templates."""
     async with open_world(postgres_admin_url, service_token) as world:
         yield world
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def email_url():
     """The part of the email service that lists its domains."""
     tokens = ServiceTokens("email", SERVICE_SECRET)
@@ -79,7 +80,7 @@ async def email_url():
         yield url
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def inbox_url(world):
     """The inbox service."""
     settings = InboxSettings(
@@ -93,7 +94,7 @@ async def inbox_url(world):
         yield url
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def gateway_app(world, email_url, inbox_url):
     """A gateway that may post callbacks to the user service, which refuses them."""
     settings = GatewaySettings(
@@ -114,40 +115,40 @@ async def gateway_app(world, email_url, inbox_url):
         yield app
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def gateway_url(gateway_app):
     """The address of the gateway, as callers use it."""
     async with serving(gateway_app, free_port()) as url:
         yield url
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def framework_url(gateway_app):
     """An address at which the gateway responds to plain requests through the framework as well."""
     async with serving(gateway_app, free_port(), with_shortcut=False) as url:
         yield url
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def stock(world):
     """Existing data to ask for."""
     return Stock(f"{world.users.url}/callbacks")
 
 
-@pytest.fixture(scope="session")
-def places(world, inbox_url, stock, service_token):
+@pytest.fixture(scope="module")
+def places(world, inbox_url, stock):
     """The services behind the gateway: the address, the path of the description, and a source of tokens."""
+    ours, gateways = ServiceTokens("tests", SERVICE_SECRET), ServiceTokens("gateway", SERVICE_SECRET)
 
     def tokens_for(service):
         async def grant(scopes):
-            return service_token(service, *scopes)
+            return ours.sign(service, sorted(scopes) or ["*"])
 
         return grant
 
     async def tokens_of_a_recipient(scopes):
         granted = {*scopes, RECIPIENT_SCOPE} if "*" in scopes else scopes
-        tokens = ServiceTokens("gateway", SERVICE_SECRET)
-        return tokens.sign("inbox", granted, on_behalf_of=stock.ids["user_id"])
+        return gateways.sign("inbox", sorted(granted), on_behalf_of=stock.ids["user_id"])
 
     return {
         "users": (world.users.url, DESCRIPTION, tokens_for("users")),
@@ -156,7 +157,7 @@ def places(world, inbox_url, stock, service_token):
     }
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def apis(world, gateway_url, framework_url, places, stock):
     """By name: the gateway, the services behind it, and the same services through the gateway."""
     keys = keys_of(gateway_url)
@@ -167,14 +168,14 @@ async def apis(world, gateway_url, framework_url, places, stock):
         SHORTENED: (framework_url, DESCRIPTION, keys),
         **places,
     }
-    async with AsyncExitStack() as stack:
+    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=PATIENCE)) as http:
         apis = {}
         for name, (url, description, grant) in places.items():
-            http = await stack.enter_async_context(httpx.AsyncClient(base_url=url, timeout=PATIENCE))
-            document = (await http.get(description)).json()
+            async with http.get(url + description) as response:
+                document = await response.json(content_type=None)
             if name == SHORTENED:
                 document["paths"] = {SENDING: document["paths"][SENDING]}
-            apis[name] = Api(http, document, grant, stock.ids)
+            apis[name] = Api(http, url, document, grant, stock.ids)
             if url == gateway_url:
                 await stock.fill(apis[name])
         stock.ids["job_id"] = await let_some_die(gateway_url, world, stock.ids["user_id"])

@@ -38,7 +38,7 @@ class Stock:
         body = shown and (shown[0], self._own(shown[1], ids))
         answer = await api.ask(operation, EVERYTHING, ids=ids, body=body)
         name = api.made_by(operation)
-        if name and answer.is_success:
+        if name and answer.status_code < 300:
             self.ids[name] = ids[name] if operation.creates_what_it_names else answer.json()["id"]
             if name == "user_id":
                 self._users.append(self.ids[name])
@@ -46,7 +46,7 @@ class Stock:
             self.refused.append(f"{operation}: {answer.text}")
 
     def _own(self, example, ids, name=""):
-        """An example that is about what there is, and differs from the time before where it has to."""
+        """An example with existing ids, and with new values where they must be unique."""
         known = {"variables": VARIABLES, "add": self._users}.get(name)  # users are added to an audience
         if known and example:
             return known

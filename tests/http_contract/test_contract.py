@@ -51,7 +51,7 @@ def assert_refused(api, operation, answer, status, code, *fields):
     assert code in operation.codes(status)
     assert answer.headers["Content-Type"] == "application/problem+json"
     api.validate({"$ref": "#/components/schemas/Problem"}, problem)
-    assert (problem["status"], problem["instance"]) == (status, answer.request.url.path)
+    assert (problem["status"], problem["instance"]) == (status, answer.path)
     assert problem["correlation_id"] == answer.headers["X-Correlation-ID"]
     assert [fault["field"] for fault in problem.get("errors", [])] == list(fields)
     assert problem["detail"]
@@ -254,7 +254,7 @@ async def test_head_requests(api, subtests):
         reading = next((one for one in every if one.path == path and one.method == "GET"), None)
         with subtests.test(path):
             head = await api.ask(replace(operation, method="HEAD", spec={}), EVERYTHING, ids=api.ids)
-            assert head.content == b""
+            assert head.text == ""
             if reading is None:
                 assert head.status_code == httpx.codes.METHOD_NOT_ALLOWED
             else:
@@ -296,7 +296,8 @@ async def test_pages_contain_everything_once(api, subtests):
                 assert following is None
                 assert len(whole) >= TIMES, "nothing that the descriptions show creates enough of these"
                 assert whole == sorted(set(whole), reverse=operation.newest_first)
-                for size in (1, 2):
+                # Pages of one entry use every cursor that the list can have.
+                for size in (1, max(2, len(whole) // 3)):
                     found, following = [], {}
                     while following is not None:
                         entries, following = await page(api, operation, limit=size, **following)

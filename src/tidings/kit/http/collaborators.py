@@ -12,6 +12,7 @@ from litestar import Litestar, Request
 from litestar.di import Dependency, Provide
 from litestar.exceptions import ImproperlyConfiguredException
 from litestar.handlers import HTTPRouteHandler
+from litestar.params import SkipValidation
 from litestar.types import Scope
 
 Collaborator = TypeVar("Collaborator")
@@ -79,7 +80,7 @@ def _collaborators_of(handler: HTTPRouteHandler) -> Iterator[_Parameter]:
 def _provider(_name: str, kind: type) -> Provide:
     """Litestar does not accept one provider under two names, so each name has its own."""
 
-    def provide(request: Request[Any, Any, Any]) -> object:
+    def provide(request: SkipValidation[Request[Any, Any, Any]]) -> object:
         return request.app.state["collaborators"].get(kind)
 
     return Provide(provide, sync_to_thread=False)
