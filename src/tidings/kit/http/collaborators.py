@@ -12,7 +12,7 @@ from litestar import Litestar, Request
 from litestar.di import Dependency, Provide
 from litestar.exceptions import ImproperlyConfiguredException
 from litestar.handlers import HTTPRouteHandler
-from litestar.params import SkipValidation
+from litestar.routes import HTTPRoute
 from litestar.types import Scope
 
 Collaborator = TypeVar("Collaborator")
@@ -55,6 +55,17 @@ def link_collaborators(handlers: Iterable[HTTPRouteHandler]) -> dict[type, str]:
     return required
 
 
+def resolve_in_turn(app: Litestar) -> None:
+    """Let the handlers get their dependencies one after the other.
+
+    Litestar would start a task for each, which takes longer than the rest of a small request.
+    """
+    for route in app.routes:
+        if isinstance(route, HTTPRoute):
+            for _, model in route.route_handler_map.values():
+                model.dependency_batches = [{one} for batch in model.dependency_batches for one in batch]
+
+
 def check_collaborators(required: Mapping[type, str], provided: Mapping[type, object]) -> None:
     """Refuse to start without a collaborator that a handler needs."""
     for kind, user in required.items():
@@ -80,7 +91,7 @@ def _collaborators_of(handler: HTTPRouteHandler) -> Iterator[_Parameter]:
 def _provider(_name: str, kind: type) -> Provide:
     """Litestar does not accept one provider under two names, so each name has its own."""
 
-    def provide(request: SkipValidation[Request[Any, Any, Any]]) -> object:
+    def provide(request: Request[Any, Any, Any]) -> object:
         return request.app.state["collaborators"].get(kind)
 
     return Provide(provide, sync_to_thread=False)

@@ -17,7 +17,7 @@ from tidings.kit.auth import Authenticator
 from tidings.kit.diagnosis.examination import Examination
 from tidings.kit.gauges import GaugeReading
 from tidings.kit.http import monitoring
-from tidings.kit.http.collaborators import check_collaborators, link_collaborators
+from tidings.kit.http.collaborators import check_collaborators, link_collaborators, resolve_in_turn
 from tidings.kit.http.description import (
     complete_descriptions,
     openapi_config,
@@ -83,6 +83,7 @@ class HttpApi:
             request_max_body_size=self.max_body_bytes,
             logging_config=None,
         )
+        resolve_in_turn(app)
         complete_descriptions(app)
         return BuiltRoutes(app, required)
 
