@@ -2,7 +2,7 @@
 
 import asyncio
 import json
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
@@ -106,10 +106,10 @@ async def test_concurrent_posts_create_one_template(
 
 
 async def test_stored_version_cannot_be_changed(
-    service_database: Callable[[str], Awaitable[str]], template_id: str
+    templates_settings: TemplatesSettings, template_id: str
 ) -> None:
     """Not even the service's database role can do it, because versions are cached permanently."""
-    connection = await asyncpg.connect(await service_database("templates"))
+    connection = await asyncpg.connect(templates_settings.database_url)
     try:
         with pytest.raises(asyncpg.InsufficientPrivilegeError):
             await connection.execute(
