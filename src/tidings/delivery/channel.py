@@ -8,6 +8,7 @@ from datetime import datetime
 from typing import ClassVar, Final, Generic, Protocol, TypeVar
 
 from tidings.contracts.allowances import NewForecast
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel as ChannelName
 from tidings.contracts.codes import Priority, Reason, WhenAmbiguous
 from tidings.contracts.contents import NotificationContent
@@ -142,14 +143,18 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
     """
 
     name: ClassVar[ChannelName]
-    no_target: ClassVar[Reason]
-    """The reason for a failure if the user has no address or device."""
 
     def __init__(
         self, providers: Sequence[Provider[Content, Target]], sandbox: Provider[Content, Target]
     ) -> None:
         self.providers = providers
         self.sandbox = sandbox
+
+    @property
+    def no_target(self) -> Reason:
+        """The reason for a failure if the user has no address or device."""
+        kind = CHANNELS[self.name].address
+        return Reason.UNKNOWN_USER if kind is None else kind.missing
 
     @abstractmethod
     def targets(self, contact: Contact) -> Sequence[tuple[str, Target]]:

@@ -7,7 +7,7 @@ import msgspec
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.codes import Channel
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
@@ -31,7 +31,6 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
     """Sends to one address per user."""
 
     name = Channel.EMAIL
-    no_target = Reason.NO_EMAIL_ADDRESS
 
     def __init__(
         self,

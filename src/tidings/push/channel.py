@@ -30,7 +30,6 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
     """
 
     name = Channel.PUSH
-    no_target = Reason.NO_PUSH_TOKEN
 
     def __init__(
         self,

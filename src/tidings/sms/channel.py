@@ -8,7 +8,7 @@ from msgspec import structs
 from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.allowances import NewForecast
-from tidings.contracts.codes import Channel, Reason, WhenAmbiguous
+from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import HIDDEN, secret_texts, without_secret_characters
@@ -32,7 +32,6 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
     """Sends text messages to the phone numbers of users."""
 
     name = Channel.SMS
-    no_target = Reason.NO_PHONE_NUMBER
 
     def __init__(
         self,

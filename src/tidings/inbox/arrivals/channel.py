@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from uuid import UUID
 
-from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.codes import Channel
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.inbox import RenderedInbox
 from tidings.contracts.messages import DeliveryMessage
@@ -20,7 +20,6 @@ class InboxChannel(DeliveryChannel[FiledMessage, UUID]):
     """Reaches every user by their id, so no address can be missing or wrong."""
 
     name = Channel.INBOX
-    no_target = Reason.UNKNOWN_USER
 
     def __init__(self, renderer: BoundedRenderer, provider: InboxProvider) -> None:
         # Messages of test keys are stored as well, in inboxes that only test keys can open.
