@@ -20,11 +20,11 @@ from tidings.gateway.credentials import token_api as tokens
 from tidings.gateway.credentials.sessions import api as sessions
 from tidings.gateway.dead_letters import api as dead_letters
 from tidings.gateway.dead_letters.replays import api as replays
+from tidings.gateway.description import describe
 from tidings.gateway.diagnosis import api as diagnosis
 from tidings.gateway.diagnosis import buffering
 from tidings.gateway.events import api as events
 from tidings.gateway.explain import api as explain
-from tidings.gateway.http.description import describe
 from tidings.gateway.idempotency.middleware import IdempotencyMiddleware, keep_responses
 from tidings.gateway.inbox.api import INBOX_ROUTES
 from tidings.gateway.limits import api as limits

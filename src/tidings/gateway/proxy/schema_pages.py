@@ -13,7 +13,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.response import Redirect
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
-from tidings.gateway.http.description import described_by
+from tidings.gateway.description import described_by
 from tidings.gateway.proxy.forwarding import without_service
 from tidings.gateway.proxy.services import FORWARDED, INBOX, service_of
 from tidings.kit.auth import from_this_machine

@@ -1,1 +1,0 @@
-"""Checks around every route of the public API: limits, known parameters, idempotency keys."""
