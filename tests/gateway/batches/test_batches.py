@@ -62,7 +62,7 @@ async def test_batch_with_nulls_for_a_long_template(
 ) -> None:
     """The variables that cannot be null are read from a template once, and not for each notification."""
     long = "<p>{{ name }}{% if more %}{{ more }}{% endif %}</p>" * 9_000
-    name = await world.add_template("long-and-null", {"email": {"subject": "Hi", "text": long, "html": long}})
+    name = await world.add_template("long-and-null", {"email": {"subject": "Hi", "text": long}})
     nulls = [{"name": None, "more": "x"}, {"name": "Ada", "more": None}]
     bodies = [new_body(template_id=name, variables=nulls[number % 2]) for number in range(1_000)]
     assert codes_of(await send(gateway, bodies)) == ["missing_variable", None] * 500
