@@ -29,7 +29,7 @@ from tidings.gateway.callbacks.delivery_store import DeliveryStore
 from tidings.gateway.dead_letters.replays.store import ReplayStore
 from tidings.gateway.dead_letters.store import DeadLetterStore
 from tidings.gateway.outbox.dispatch_store import DispatchStore
-from tidings.gateway.schedules.worker_store import WorkingStore
+from tidings.gateway.schedules.worker_store import DueScheduleStore
 from tidings.gateway.search.filters import NotificationFilter
 from tidings.gateway.search.store import ReadingStore
 from tidings.kit.audit.entries import AuditFilter
@@ -47,7 +47,7 @@ def runtime(database: Any) -> dict[str, Work]:  # noqa: ANN401 - a database, or 
     """What is measured, by name."""
     reading, letters = ReadingStore(database), DeadLetterStore(database, None)  # type: ignore[arg-type]
     replays, outbox = ReplayStore(database), DispatchStore(database)
-    deliveries, schedules = DeliveryStore(database, None), WorkingStore(database)  # type: ignore[arg-type]
+    deliveries, schedules = DeliveryStore(database, None), DueScheduleStore(database)  # type: ignore[arg-type]
     person = str(BUSY_PERSON)
 
     def search(**wanted: object) -> Work:

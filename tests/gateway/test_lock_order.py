@@ -244,6 +244,6 @@ async def test_concurrent_changes_do_not_deadlock(database_url: str) -> None:
                 broadcasts = [await add_broadcast(connection, user_id) for _ in range(PAIRS)]
                 rows = [row for one in random.sample(broadcasts, k=PAIRS) for row in pair(user_id, one)]
                 await add_notifications(connection, rows)
-            await stores.erasing.hear([Erasure(number=number, user_id=user_id, erased_at=now())])
+            await stores.erasing.add([Erasure(number=number, user_id=user_id, erased_at=now())])
             await all_at_once(stores, [one.message.notification_id for one in rows], user_id)
     assert await deadlocks(database_url) == 0

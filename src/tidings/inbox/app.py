@@ -90,7 +90,7 @@ def _jobs(
     old = partial(delete_old, store, days=settings.retention_days)
     erasures = partial(follow_erasures, store, users)
     jobs = [
-        listening(url, NEWS, changes.hear, name="tidings-inbox-changes"),
+        listening(url, NEWS, changes.receive, name="tidings-inbox-changes"),
         Job("reports", reports, due=NEXT_REPORT, wakeup=due, retry=2, waits="reports_wait"),
         Job("trim", trimmer.trim, wakeup=trimmer.wakeup, waits="inboxes_not_trimmed"),
         Job("expired_messages", store.hide_expired, due=NEXT_EXPIRY, pause=1, waits="expired_messages_stay"),

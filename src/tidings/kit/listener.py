@@ -27,13 +27,13 @@ _LOST: Final = (
 def listening(
     url: str,
     channel: str,
-    hear: Callable[[str | None], None],
+    receive: Callable[[str | None], None],
     *,
     name: str,
     wakeup: Wakeup | None = None,
     check_seconds: float = CHECK_SECONDS,
 ) -> Job:
-    """A job that calls `hear` with each notification's payload, and with None if some may have been missed.
+    """A job that calls `receive` with each payload, and with None if notifications may have been missed.
 
     `name` identifies the connection in PostgreSQL. With a `wakeup`, it only connects once it is woken.
     """
@@ -41,21 +41,21 @@ def listening(
         (wakeup := Wakeup()).wake()
 
     async def listen() -> None:
-        await _listen(url, channel, hear, name, check_seconds)
+        await _listen(url, channel, receive, name, check_seconds)
         wakeup.wake_in(RECONNECT_SECONDS)
 
     return Job("listen", listen, wakeup=wakeup, endless=True, waits="events_not_heard", outages=_LOST)
 
 
 async def _listen(
-    url: str, channel: str, hear: Callable[[str | None], None], name: str, check_seconds: float
+    url: str, channel: str, receive: Callable[[str | None], None], name: str, check_seconds: float
 ) -> None:
     lost = asyncio.Event()
     connection = await connect(url, timeout=5, server_settings={"application_name": name})
     try:
         connection.add_termination_listener(lambda _connection: lost.set())
-        await connection.add_listener(channel, lambda *heard: hear(str(heard[-1])))
-        hear(None)
+        await connection.add_listener(channel, lambda *arguments: receive(str(arguments[-1])))
+        receive(None)
         while not await _is_set(lost, within=check_seconds):
             await connection.execute("select 1", timeout=check_seconds)
     finally:

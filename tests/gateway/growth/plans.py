@@ -45,7 +45,7 @@ class Work:
     pages: int
 
 
-class Watched:
+class Watched(Database):
     """A database that records all statements."""
 
     def __init__(self, database: Database) -> None:
@@ -59,12 +59,6 @@ class Watched:
         async with self._database.connection(limit=limit) as connection:
             with connection.query_logger(self._remember):
                 yield connection
-
-    @asynccontextmanager
-    async def transaction(self, *, limit: float = 0) -> AsyncIterator[Connection]:
-        """The same as for the database."""
-        async with self.connection(limit=limit) as connection, connection.transaction():
-            yield connection
 
     def forget(self) -> list[Sent]:
         """The statements sent since the last call."""

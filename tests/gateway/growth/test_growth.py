@@ -7,19 +7,25 @@ from itertools import product
 from gateway.growth.grown import BUSY_BROADCAST, BUSY_PERSON, BUSY_SCHEDULE
 from gateway.growth.plans import plan_of, work_of
 from tidings.contracts.broadcasts import BroadcastOutcome, BroadcastStatus
-from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.dead_letters import DeadLetterFilter, NewReplayJob
 from tidings.contracts.schedules import ScheduleStatus
 from tidings.gateway.broadcasts.recipients import RecipientStore, forget_recipient
 from tidings.gateway.broadcasts.watching import RefusalWatch
+from tidings.gateway.broadcasts.worker import NEXT_HALTING, NEXT_LISTING, NEXT_SENDING, WHILE_RUNNING
+from tidings.gateway.callbacks.delivery_store import NEXT_CALLBACK
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.callbacks.store import EndpointStore
 from tidings.gateway.callbacks.subscriptions import Subscriptions
-from tidings.gateway.dead_letters.replays.store import ReplayStore
+from tidings.gateway.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.dead_letters.store import DeadLetterStore
 from tidings.gateway.explain.store import ExplainingStore
 from tidings.gateway.monitoring.store import MonitoringStore
+from tidings.gateway.outbox.dispatch_store import next_dispatch
+from tidings.gateway.retention.erasures import NEXT_ERASURE
+from tidings.gateway.retention.secrets import NEXT_SECRET
 from tidings.gateway.schedules.store import ScheduleStore
+from tidings.gateway.schedules.worker_store import NEXT_SCHEDULE
 from tidings.gateway.search.filters import NotificationFilter
 from tidings.gateway.search.store import ReadingStore
 from tidings.gateway.statistics.backlog import BacklogStore
@@ -179,4 +185,14 @@ async def test_metrics(watched):
     await BacklogStore(watched).read(sandbox=False)
     newest = await ReadingStore(watched).page(NotificationFilter(), before=None, limit=1, only_tests=False)
     await ExplainingStore(watched).ahead(newest[0])
+    assert await watched.whole_scans() == []
+
+
+async def test_due_times_of_jobs(watched):
+    """The queries that a gateway repeats twice a second read no large table."""
+    broadcasts = (NEXT_LISTING, NEXT_SENDING, NEXT_HALTING, WHILE_RUNNING)
+    others = (NEXT_CALLBACK, NEXT_REPLAY, NEXT_ERASURE, NEXT_SECRET, NEXT_SCHEDULE)
+    watched.forget()
+    for query in (*map(next_dispatch, Priority), *broadcasts, *others):
+        await watched.fetch(query)
     assert await watched.whole_scans() == []

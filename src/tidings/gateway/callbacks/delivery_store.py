@@ -97,15 +97,17 @@ class DeliveryStore:
 
     async def release(self, orders: Sequence[Order], *, after: timedelta) -> None:
         """Return leases of attempts that could not be published. They are due again soon."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            await connection.execute(_RELEASE, [one.delivery_id for one in orders], now() + after)
+        await self._database.execute(
+            _RELEASE, [one.delivery_id for one in orders], now() + after, limit=BATCH_TIMEOUT
+        )
 
     async def parcels(self, orders: Sequence[Order]) -> list[CallbackRequest | None]:
         """The requests to post. None if another worker did it, or the endpoint is stopped or deleted."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_PARCELS, [order.delivery_id for order in orders])
+        rows = await self._database.fetch(
+            _REQUESTS, [order.delivery_id for order in orders], limit=BATCH_TIMEOUT
+        )
         found = {Order(row["id"], row["attempts"] + 1): row for row in rows}
-        return [_parcel(order, found[order]) if order in found else None for order in orders]
+        return [_request_of(order, found[order]) if order in found else None for order in orders]
 
     async def settle(self, verdicts: Sequence[AttemptOutcome]) -> None:
         """Store the results of attempts, and update their endpoints. Repeating it is harmless."""
@@ -154,22 +156,19 @@ class DeliveryStore:
         self, endpoint_id: UUID, *, status: DeliveryStatus | None, before: UUID | None, limit: int
     ) -> list[CallbackDelivery]:
         """Deliveries of an endpoint, newest first, from the one that follows `before`."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, endpoint_id, status, before, limit)
+        rows = await self._database.fetch(_PAGE, endpoint_id, status, before, limit)
         return [msgspec.convert(dict(row), CallbackDelivery) for row in rows]
 
     async def find(self, endpoint_id: UUID, delivery_id: UUID) -> CallbackDeliveryDetail | None:
         """One delivery, with its body."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ, endpoint_id, delivery_id)
+        row = await self._database.fetchrow(_READ, endpoint_id, delivery_id)
         if row is None:
             return None
         return msgspec.convert({**row, "body": msgspec.json.decode(row["body"])}, CallbackDeliveryDetail)
 
     async def backlog(self, endpoint_id: UUID, since: datetime | None, *, most: int) -> CallbackBacklog:
         """Count the undelivered events since a time, up to `most` in each state."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_BACKLOG, endpoint_id, since, most)
+        row = await self._database.fetchrow(_BACKLOG, endpoint_id, since, most)
         return msgspec.convert(dict(row or {}), CallbackBacklog)
 
     async def resend(self, endpoint_id: UUID, delivery_id: UUID, *, actor: str) -> CallbackDelivery | None:
@@ -208,7 +207,7 @@ async def _stop(connection: Connection, endpoint_id: UUID, status: EndpointStatu
         await tell_others(connection, row, news)
 
 
-def _parcel(order: Order, row: asyncpg.Record) -> CallbackRequest:
+def _request_of(order: Order, row: asyncpg.Record) -> CallbackRequest:
     return CallbackRequest(
         order, row["endpoint_id"], row["event_id"], row["url"], secrets_of(row), row["body"]
     )
@@ -246,7 +245,7 @@ _RELEASE = """
 update callback_deliveries set queued_at = null, due_at = $2
 where id = any($1::uuid[]) and status = 'pending'
 """
-_PARCELS = """
+_REQUESTS = """
 select d.id, d.attempts, d.endpoint_id, d.event_id, d.body, e.url, e.secret, e.old_secret, e.old_secret_until
 from callback_deliveries d join callback_endpoints e on e.id = d.endpoint_id
 where d.id = any($1::uuid[]) and d.status = 'pending' and e.status = 'active'

@@ -53,7 +53,7 @@ class Posting:
     body: bytes
 
 
-class _Told(NamedTuple):
+class _Change(NamedTuple):
     type: EventType
     event: StatusEvent
     is_remark: bool
@@ -87,12 +87,16 @@ class CallbackOutbox:
         """
         if not self._subscriptions.owners:
             return
-        told: list[_Told] = [
-            *(_Told(_STATES[one.status], one, is_remark=False) for one in moves if one.status in _STATES),
-            *(_Told(_REMARKS[one.reason], one, is_remark=True) for one in remarks if one.reason in _REMARKS),
+        changes: list[_Change] = [
+            *(_Change(_STATES[one.status], one, is_remark=False) for one in moves if one.status in _STATES),
+            *(
+                _Change(_REMARKS[one.reason], one, is_remark=True)
+                for one in remarks
+                if one.reason in _REMARKS
+            ),
         ]
-        if told:
-            await self._write(connection, told)
+        if changes:
+            await self._write(connection, changes)
 
     async def record_broadcast(self, connection: Connection, owner: str, news: BroadcastNews) -> None:
         """Store the event that a broadcast was paused or has ended, in the caller's transaction."""
@@ -120,12 +124,12 @@ class CallbackOutbox:
             self._written = False
             self._wake()
 
-    async def _write(self, connection: Connection, told: Sequence[_Told]) -> None:
-        ids = {one.event.notification_id for one in told}
+    async def _write(self, connection: Connection, changes: Sequence[_Change]) -> None:
+        ids = {one.event.notification_id for one in changes}
         rows = await _read_notifications(connection, list(ids), self._subscriptions.owners)
         chosen = [
             (one, row, endpoints)
-            for one in told
+            for one in changes
             if (row := rows.get(one.event.notification_id))
             and (endpoints := self._subscriptions.wanted(row["owner"], one.type, row["channel"]))
         ]
@@ -165,12 +169,12 @@ def endpoint_body(event: EventType, news: EndpointNews) -> bytes:
     return msgspec.json.encode(EndpointCallback(type=event, timestamp=now(), data=news))
 
 
-def _body(told: _Told, row: asyncpg.Record, number: int) -> bytes:
+def _body(change: _Change, row: asyncpg.Record, number: int) -> bytes:
     """The body of a callback. Remarks contain the notification's current state instead of their own.
 
     They are numbered last, so the callback with the greatest number always contains the current state.
     """
-    event = told.event
+    event = change.event
     news = NotificationNews(
         id=row["id"],
         request_id=row["request_id"],
@@ -181,8 +185,8 @@ def _body(told: _Told, row: asyncpg.Record, number: int) -> bytes:
         template_version=row["template_version"],
         metadata=row["metadata"],
         sandbox=row["sandbox"],
-        status=Status(row["status"]) if told.is_remark else event.status,
-        reason=row["reason"] if told.is_remark else event.reason,
+        status=Status(row["status"]) if change.is_remark else event.status,
+        reason=row["reason"] if change.is_remark else event.reason,
         detail=event.detail,
         attempt=event.attempt,
         provider=event.provider,
@@ -191,7 +195,7 @@ def _body(told: _Told, row: asyncpg.Record, number: int) -> bytes:
         accepted_at=row["accepted_at"],
         sequence=number,
     )
-    return msgspec.json.encode(NotificationCallback(type=told.type, timestamp=event.at, data=news))
+    return msgspec.json.encode(NotificationCallback(type=change.type, timestamp=event.at, data=news))
 
 
 async def _read_notifications(

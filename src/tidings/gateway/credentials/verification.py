@@ -60,11 +60,7 @@ class KeyChecks:
         )
 
     async def holder_of_secret(self, digest: bytes) -> Holder | None:
-        """The key with this secret; None if the secret is unknown or was replaced, or if the key has ended.
-
-        Raises:
-            Unavailable: as for `check`.
-        """
+        """The key with this secret; None if the secret is unknown or replaced, or the key has ended."""
         holder = self._by_digest.get(digest)
         if holder is None:
             holder = await self._digests.submit(digest)
@@ -74,11 +70,7 @@ class KeyChecks:
         return self._used(holder)
 
     async def holder(self, key_id: UUID) -> Holder | None:
-        """The key with this id; None if it is unknown, revoked or expired.
-
-        Raises:
-            Unavailable: as for `check`.
-        """
+        """The key with this id; None if it is unknown, revoked or expired."""
         holder = self._by_id.get(key_id)
         if holder is None:
             holder = await self._ids.submit(key_id)

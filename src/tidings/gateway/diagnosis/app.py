@@ -83,7 +83,7 @@ def _unseen_rabbitmq() -> DiagnosticCheck:
     subject = Subject(Area.BROKER, "rabbitmq")
 
     async def examine() -> Iterable[Finding]:
-        message = "Its policies, free disk and copies of queues were not checked"
-        return [subject.unknown(message, "Set TIDINGS_GATEWAY_RABBITMQ_API_URL")]
+        detail = "Its policies, free disk and copies of queues were not checked"
+        return [subject.unknown(detail, "Set TIDINGS_GATEWAY_RABBITMQ_API_URL")]
 
     return DiagnosticCheck(subject, examine)

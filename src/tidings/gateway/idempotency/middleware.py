@@ -80,9 +80,6 @@ class IdempotencyMiddleware:
         """Extend the claims of running requests. Call it several times within each lease.
 
         A request whose claim cannot be extended continues anyway.
-
-        Raises:
-            Unavailable: the database is not responding.
         """
         if self._held:
             await self._store.renew(tuple(self._held))
@@ -193,11 +190,11 @@ def read_key(header: str) -> str:
     # In the draft standard, the key is a quoted string, but most clients send it without quotes.
     key = header.strip('"')
     if not (1 <= len(key) <= MAX_KEY_LENGTH and key.isprintable()):
-        message = (
+        detail = (
             f"An Idempotency-Key must have 1 to {MAX_KEY_LENGTH} printable characters. Use a UUID, "
             "for example"
         )
-        raise Unprocessable(message, code="invalid_request")
+        raise Unprocessable(detail, code="invalid_request")
     return key
 
 

@@ -52,8 +52,7 @@ class DispatchStore:
     async def mark_queued(self, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
         """Mark notifications that the broker got `at` these times or soon after."""
         _, first, last = span_of(ids)
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            await connection.execute(_MARK_QUEUED, ids, first, last, at)
+        await self._database.execute(_MARK_QUEUED, ids, first, last, at, limit=BATCH_TIMEOUT)
 
     async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
         """Committed notifications that should have been published. No other gateway gets them for `lease`.
@@ -61,16 +60,16 @@ class DispatchStore:
         Those on channels of a newer release are left to its gateways.
         """
         until = now() + lease
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_LEASE_DUE, now(), until, limit, priority, list(Channel))
+        rows = await self._database.fetch(
+            _LEASE_DUE, now(), until, limit, priority, list(Channel), limit=BATCH_TIMEOUT
+        )
         return [
             Dispatch(row["id"], _queue_of(row), row["body"].encode(), row["headers"], until) for row in rows
         ]
 
     async def release(self, ids: Sequence[UUID], *, after: timedelta) -> None:
         """Return the lease of notifications that could not be published. They are due again soon."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            await connection.execute(_RELEASE, *span_of(ids), now() + after)
+        await self._database.execute(_RELEASE, *span_of(ids), now() + after, limit=BATCH_TIMEOUT)
 
     async def requeue(self, *, after: UUID, limit: int) -> list[UUID]:
         """Make notifications due again that the broker had; returns their ids, which all come after `after`.
@@ -78,8 +77,8 @@ class DispatchStore:
         This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
         long as the delivery ledger contains them.
         """
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            return [row["id"] for row in await connection.fetch(_REQUEUE, after, limit, now(), _WITH_BROKER)]
+        rows = await self._database.fetch(_REQUEUE, after, limit, now(), _WITH_BROKER, limit=BATCH_TIMEOUT)
+        return [row["id"] for row in rows]
 
     async def drop_expired_keys(self, *, limit: int) -> int:
         """Delete expired idempotency keys and business keys; returns how many of each."""

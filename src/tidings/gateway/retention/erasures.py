@@ -59,18 +59,17 @@ class HistoryErasures:
         self._database = database
         self._outbox = outbox
 
-    async def heard_up_to(self) -> int:
+    async def last_received(self) -> int:
         """The number of the last erasure that was received."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            number: int = await connection.fetchval("select heard_up_to from data_life")
+        number: int = await self._database.fetchval("select heard_up_to from data_life", limit=BATCH_TIMEOUT)
         return number
 
-    async def hear(self, erasures: Sequence[Erasure]) -> None:
+    async def add(self, erasures: Sequence[Erasure]) -> None:
         """Store erasures until they are applied. Storing one twice changes nothing."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             ids, moments = [one.user_id for one in erasures], [one.erased_at for one in erasures]
-            await connection.execute(_HEAR, ids, moments, now())
-            await connection.execute(_HEARD, erasures[-1].number)
+            await connection.execute(_ADD_ERASURES, ids, moments, now())
+            await connection.execute(_NOTE_RECEIVED, erasures[-1].number)
 
     async def apply_next(self, *, unsettled_after: timedelta) -> Applied | None:
         """Do the next step of an erasure; None if there is nothing to do now.
@@ -174,12 +173,12 @@ async def _stored_forms(connection: Connection, user_id: UUID) -> list[str]:
     return [str(user_id), *(row["name"] for row in rows)]
 
 
-_HEAR = """
+_ADD_ERASURES = """
 insert into erasures (user_id, erased_at, look_again_at)
 select user_id, erased_at, $3 from unnest($1::uuid[], $2::timestamptz[]) as heard (user_id, erased_at)
 on conflict do nothing
 """
-_HEARD = "update data_life set heard_up_to = greatest(heard_up_to, $1)"
+_NOTE_RECEIVED = "update data_life set heard_up_to = greatest(heard_up_to, $1)"
 _NEXT = """
 select user_id, erased_at, applied_at, cancelled, redacted from erasures where look_again_at <= $1
 order by look_again_at limit 1 for update skip locked
@@ -276,9 +275,9 @@ class ErasureFollower:
 
     async def receive(self) -> bool:
         """Store the next page of erasures; returns whether there were any."""
-        page = await self._users.erasures(after=await self._store.heard_up_to())
+        page = await self._users.erasures(after=await self._store.last_received())
         if page.erasures:
-            await self._store.hear(page.erasures)
+            await self._store.add(page.erasures)
             self.received.wake()
         return bool(page.erasures)
 

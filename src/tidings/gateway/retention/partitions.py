@@ -84,8 +84,7 @@ class PartitionStore:
 
     async def rows_outside(self, most: int) -> int:
         """The number of notifications in the default partition, counted up to `most`."""
-        async with self._database.connection(limit=CREATE_TIMEOUT) as connection:
-            count: int = await connection.fetchval(_COUNT_OUTSIDE, most)
+        count: int = await self._database.fetchval(_COUNT_OUTSIDE, most, limit=CREATE_TIMEOUT)
         return count
 
     async def drop(self, partition: Partition, *, unchanged_since: datetime) -> int | None:

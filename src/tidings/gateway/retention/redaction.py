@@ -37,11 +37,11 @@ def redacted_message(body: bytes, *, erased: bool) -> bytes:
 
 def redacted_callback(body: bytes, *, erased: bool) -> bytes:
     """A callback that only contains the notification's id and outcome."""
-    told = msgspec.json.decode(body)  # as plain values, because it may name a channel of a newer release
-    told["data"] |= {"metadata": {}, "detail": None, "recipient": None}
+    callback = msgspec.json.decode(body)  # as plain values, because it may name a channel of a newer release
+    callback["data"] |= {"metadata": {}, "detail": None, "recipient": None}
     if erased:
-        told["data"] |= {"user_id": ERASED, "provider_ref": None, "target": None}
-    return msgspec.json.encode(told)
+        callback["data"] |= {"user_id": ERASED, "provider_ref": None, "target": None}
+    return msgspec.json.encode(callback)
 
 
 def redacted_log(log: list[dict[str, Any]]) -> str:

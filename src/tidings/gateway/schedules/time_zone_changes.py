@@ -9,16 +9,17 @@ from tidings.kit.database import Database
 from tidings.kit.ids import now, spellings_of
 
 
-class MovingStore:
+class MoveStore:
     """SQL for the schedules of users who have moved."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def heard_up_to(self) -> int:
+    async def last_received(self) -> int:
         """The number of the last move that was processed."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            number: int = await connection.fetchval("select heard_up_to from followed_moves")
+        number: int = await self._database.fetchval(
+            "select heard_up_to from followed_moves", limit=BATCH_TIMEOUT
+        )
         return number
 
     async def look_again(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
@@ -26,7 +27,7 @@ class MovingStore:
         names = [name for user_id in user_ids for name in spellings_of(user_id)]
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(_LOOK_AGAIN, names, now())
-            await connection.execute(_HEARD, up_to)
+            await connection.execute(_NOTE_RECEIVED, up_to)
 
 
 class MoveFollower:
@@ -36,15 +37,15 @@ class MoveFollower:
     then be late, but is not lost.
     """
 
-    def __init__(self, store: MovingStore, users: UsersClient) -> None:
+    def __init__(self, store: MoveStore, users: UsersClient) -> None:
         self._store = store
         self._users = users
 
     async def follow(self) -> None:
-        heard = await self._store.heard_up_to()
-        while (page := await self._users.moves(after=heard)).user_ids:
-            heard = page.up_to
-            await self._store.look_again(page.user_ids, up_to=heard)
+        received = await self._store.last_received()
+        while (page := await self._users.moves(after=received)).user_ids:
+            received = page.up_to
+            await self._store.look_again(page.user_ids, up_to=received)
 
 
 # The same order as for due schedules, so that the two cannot deadlock.
@@ -56,4 +57,4 @@ with chosen as materialized (
 )
 update schedules set due_at = least(due_at, $2) from chosen where schedules.id = chosen.id
 """
-_HEARD = "update followed_moves set heard_up_to = greatest(heard_up_to, $1)"
+_NOTE_RECEIVED = "update followed_moves set heard_up_to = greatest(heard_up_to, $1)"

@@ -19,7 +19,7 @@ from tidings.gateway.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.schedules.due import due_occurrence
 from tidings.gateway.schedules.occurrences import Occurrence, Recurrence, beginning
 from tidings.gateway.schedules.rule import parse_rule
-from tidings.gateway.schedules.worker_store import DueSchedule, ScheduleStep, WorkingStore
+from tidings.gateway.schedules.worker_store import DueSchedule, DueScheduleStore, ScheduleStep
 from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     ContentTooLarge,
@@ -124,7 +124,7 @@ log = structlog.get_logger(__name__)
 class ScheduleWorker:
     """Creates the notifications of due schedules. If a worker is killed, another one continues its work."""
 
-    def __init__(self, store: WorkingStore, builder: OccurrenceBuilder, acceptance: Acceptance) -> None:
+    def __init__(self, store: DueScheduleStore, builder: OccurrenceBuilder, acceptance: Acceptance) -> None:
         self._store = store
         self._builder = builder
         self._acceptance = acceptance

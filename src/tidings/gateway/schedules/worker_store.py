@@ -90,7 +90,7 @@ class ScheduleStep:
         return ScheduleStatus.PAUSED if self.refusals >= MOST_REFUSALS else ScheduleStatus.ACTIVE
 
 
-class WorkingStore:
+class DueScheduleStore:
     """Due schedules, and their notifications."""
 
     def __init__(self, database: Database) -> None:
@@ -98,8 +98,7 @@ class WorkingStore:
 
     async def lease_due(self, *, limit: int, lease: timedelta) -> list[DueSchedule]:
         """Schedules that are due. No other gateway gets them for the time of the `lease`."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_LEASE_DUE, now(), now() + lease, limit)
+        rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, limit=BATCH_TIMEOUT)
         return [DueSchedule(**row) for row in rows]
 
     async def commit(self, steps: Sequence[ScheduleStep]) -> list[ScheduleStep]:

@@ -55,8 +55,7 @@ class OutcomeStore:
             where=" and ".join(["hour >= ($1::timestamptz[])[1]", "hour < $2", *texts]),
         )
         beginnings = [since for since, _ in periods]
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(statement, beginnings, periods[-1][1], limit, *given.values())
+        rows = await self._database.fetch(statement, beginnings, periods[-1][1], limit, *given.values())
         return [OutcomeCount(row["period"] - 1, row["name"], row["count"]) for row in rows]
 
     async def add_up(self) -> None:

@@ -50,10 +50,9 @@ class RemovalStore:
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
                 await _change(connection, everyone[start : start + MOST_TOLD], _TRIM, most)
 
-    async def heard_up_to(self) -> int:
+    async def last_received(self) -> int:
         """The number of the last erasure that was received."""
-        async with self._database.connection() as connection:
-            number: int = await connection.fetchval("select number from erasures_read")
+        number: int = await self._database.fetchval("select number from erasures_read")
         return number
 
     async def erase(self, erasures: Sequence[Erasure]) -> None:
@@ -62,8 +61,8 @@ class RemovalStore:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             ids = [one.user_id for one in erasures]
             await _delete_all(connection, ids)
-            await connection.execute(_HEAR, ids, moment + LOOK_AGAIN, moment + STRAGGLERS)
-            await connection.execute(_HEARD, erasures[-1].number)
+            await connection.execute(_ADD_ERASURES, ids, moment + LOOK_AGAIN, moment + STRAGGLERS)
+            await connection.execute(_NOTE_RECEIVED, erasures[-1].number)
 
     async def erase_stragglers(self) -> None:
         """Delete messages that arrived after their user was erased, and the inboxes themselves.
@@ -154,11 +153,11 @@ with removed as (
 )
 {_REMOVED}
 """  # noqa: S608 - constants of ours
-_HEAR = """
+_ADD_ERASURES = """
 insert into erased (user_id, look_again_at, until) select user_id, $2, $3 from unnest($1::uuid[]) as user_id
 on conflict do nothing
 """
-_HEARD = "update erasures_read set number = greatest(number, $1)"
+_NOTE_RECEIVED = "update erasures_read set number = greatest(number, $1)"
 _LOOK_AGAIN = """
 update erased set look_again_at = look_again_at + $2
 where user_id = any(array(

@@ -48,7 +48,7 @@ async def delete_old(store: RemovalStore, *, days: int) -> bool:
 
 async def follow_erasures(store: RemovalStore, users: UsersClient) -> bool:
     """Delete the messages of the next erased users; returns whether there were any."""
-    page = await users.erasures(after=await store.heard_up_to())
+    page = await users.erasures(after=await store.last_received())
     if page.erasures:
         await store.erase(page.erasures)
     return bool(page.erasures)

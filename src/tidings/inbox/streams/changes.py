@@ -66,7 +66,7 @@ class InboxChanges:
         self._feeds: set[GatewayFeed] = set()
         self._stopped = False
 
-    def hear(self, payload: str | None) -> None:
+    def receive(self, payload: str | None) -> None:
         """Process a notification. None means that some may have been missed."""
         if not self._feeds:
             return

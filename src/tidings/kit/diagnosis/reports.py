@@ -91,8 +91,8 @@ async def report_failed_start(service: str, settings: Settings, error: Exception
     if url is None:
         return
     # The first line only says that the service cannot start.
-    message = mask_address(str(error).partition("\n")[2].strip() or str(error))[:MOST_CHARS]
-    report = ProcessReport(service=service, process=_process(), at=now(), failed_start=message)
+    reason = mask_address(str(error).partition("\n")[2].strip() or str(error))[:MOST_CHARS]
+    report = ProcessReport(service=service, process=_process(), at=now(), failed_start=reason)
     with suppress(*UNREACHABLE, ValueError):
         async with open_redis(url) as redis:
             await process_reports(redis).put(_failure(service), report, seconds=FAILURE_KEPT_SECONDS)

@@ -99,17 +99,17 @@ class _SharedProcess:
         self._members = members
         self._metrics_of = metrics_of
         self._seconds = max(one.seconds for one in members)
-        self._told = asyncio.Event()
+        self._signalled = asyncio.Event()
 
     async def run(self) -> None:
         loop = asyncio.get_running_loop()
         for number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(number, self._told.set)
+            loop.add_signal_handler(number, self._signalled.set)
         for one in self._members:
             one.start(self._metrics_of)
         tasks = [one.task for one in self._members]
         async with background(self._watch_loop()):
-            signalled = asyncio.create_task(self._told.wait())
+            signalled = asyncio.create_task(self._signalled.wait())
             ended, _ = await asyncio.wait([signalled, *tasks], return_when=asyncio.FIRST_COMPLETED)
             signalled.cancel()
             await self._stop()

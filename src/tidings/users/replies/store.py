@@ -69,8 +69,7 @@ class ReplyStore:
 
     async def page(self, phone: str | None, *, before: UUID | None, limit: int) -> list[Reply]:
         """Replies, newest first, from the one that follows `before`."""
-        async with self._database.connection() as connection:
-            return _replies(await connection.fetch(_PAGE, phone, before, limit))
+        return _replies(await self._database.fetch(_PAGE, phone, before, limit))
 
     async def delete(self, reply_id: UUID, *, actor: str) -> None:
         """Delete a reply. Deleting it twice is not an error."""
@@ -80,8 +79,7 @@ class ReplyStore:
 
     async def changes(self) -> ReplyChanges:
         """The oldest changes that no gateway has applied yet."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PENDING, CHANGES)
+        rows = await self._database.fetch(_PENDING, CHANGES)
         return ReplyChanges(
             received=_replies([row for row in rows if not row["deleted_at"]]),
             deleted=[row["id"] for row in rows if row["deleted_at"]],

@@ -150,8 +150,9 @@ class ReplayStore:
         self, job_id: UUID, *, outcome: str | None, after: UUID | None, limit: int, only_tests: bool
     ) -> list[ReplayItem]:
         """The outcomes of a job's dead letters, oldest first, from the one that follows `after`."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_ITEMS, job_id, only_tests, outcome, after, limit)
+        rows = await self._database.fetch(
+            _ITEMS, job_id, only_tests, outcome, after, limit, limit=BATCH_TIMEOUT
+        )
         return [msgspec.convert(dict(row), ReplayItem) for row in rows]
 
     async def cancel(self, job_id: UUID, *, actor: str) -> bool:
