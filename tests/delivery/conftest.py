@@ -7,7 +7,7 @@ from uuid import uuid4
 import msgspec
 import pytest
 
-from delivery.desk import Desk, open_desk
+from delivery.handler import EmailHandler, open_handler
 from delivery.situations import add_templates
 from simulator.running import Simulator, running, settings_in
 from support.ports import free_port
@@ -104,10 +104,10 @@ async def reports(broker: Broker) -> AsyncIterator[Reports]:
 
 
 @pytest.fixture
-async def desk(settings: EmailSettings) -> AsyncIterator[Desk]:
+async def handler(settings: EmailSettings) -> AsyncIterator[EmailHandler]:
     """A pipeline whose providers have not failed yet."""
-    async with open_desk(settings) as desk:
-        yield desk
+    async with open_handler(settings) as handler:
+        yield handler
 
 
 @pytest.fixture
@@ -139,10 +139,12 @@ def lasting_valkey() -> Iterator[ValkeyNode]:
 
 
 @pytest.fixture
-async def desk_on_own_valkey(settings: EmailSettings, own_valkey: ValkeyNode) -> AsyncIterator[Desk]:
+async def handler_on_own_valkey(
+    settings: EmailSettings, own_valkey: ValkeyNode
+) -> AsyncIterator[EmailHandler]:
     """A pipeline with a ledger that this test may stop."""
-    async with open_desk(msgspec.structs.replace(settings, cache_url=own_valkey.url)) as desk:
-        yield desk
+    async with open_handler(msgspec.structs.replace(settings, cache_url=own_valkey.url)) as handler:
+        yield handler
 
 
 @pytest.fixture

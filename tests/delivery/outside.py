@@ -58,9 +58,9 @@ def sendgrid(name: str, url: str) -> str:
     return _provider(name, kind="sendgrid", url=url, api_key="simulator-key")
 
 
-def _provider(name: str, **said: object) -> str:
+def _provider(name: str, **fields: object) -> str:
     return "\n".join(
-        [f"[providers.{name}]", *(f"{key} = {json.dumps(value)}" for key, value in said.items())]
+        [f"[providers.{name}]", *(f"{key} = {json.dumps(value)}" for key, value in fields.items())]
     )
 
 

@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 
 from delivery.conftest import MAX_ATTEMPTS
-from delivery.desk import open_desk
+from delivery.handler import open_handler
 from delivery.outside import emails_to, smtp
 from tidings.contracts.allowances import RANKED, NewForecast, share_of
 from tidings.contracts.codes import Priority, Reason, Status
@@ -40,16 +40,16 @@ def test_shares_of_an_allowance(allowance, shares):
 async def test_broadcast_leaves_budget_for_higher_priorities(ways, simulator, reports, new_message, address):
     """Each priority waits at its share without using an attempt, and higher ones are still sent."""
     name, reserved = relay(), []
-    async with open_desk(ways(smtp(name, simulator, per_day=5))) as desk:
+    async with open_handler(ways(smtp(name, simulator, per_day=5))) as handler:
         for priority, places in ((Priority.BULK, 3), (Priority.NORMAL, 1), (Priority.CRITICAL, 1)):
             for _ in range(places):
-                assert await desk.deliver(new_message(priority=priority)) == Acknowledge()
+                assert await handler.deliver(new_message(priority=priority)) == Acknowledge()
             beyond = new_message(priority=priority)
-            settlement = await desk.deliver(beyond, attempt=MAX_ATTEMPTS)
+            settlement = await handler.deliver(beyond, attempt=MAX_ATTEMPTS)
             event = await reports.next_of(beyond.notification_id)
             assert (event.status, event.reason) == (Status.PARKED, Reason.BUDGET_SPENT)
             assert not settlement.counted
-            (state,) = [one for one in (await desk.runtime.providers.read()).providers if one.name == name]
+            (state,) = [one for one in (await handler.runtime.providers.read()).providers if one.name == name]
             assert state.reason is Reason.BUDGET_SPENT
             reserved.append(set(state.reserved_for))
     assert reserved == [{Priority.CRITICAL, Priority.NORMAL}, {Priority.CRITICAL}, set()]
@@ -58,27 +58,27 @@ async def test_broadcast_leaves_budget_for_higher_priorities(ways, simulator, re
 
 async def test_only_the_queue_of_a_used_up_share_stops(ways, simulator, new_message):
     """The rest of a broadcast stays in its queue, while a code passes."""
-    async with open_desk(ways(smtp(relay(), simulator, per_day=2))) as desk:
+    async with open_handler(ways(smtp(relay(), simulator, per_day=2))) as handler:
         for _ in range(2):
-            await desk.deliver(new_message(priority=Priority.BULK))
-        async with desk.runtime.backpressure.entered(Priority.BULK, 0.01) as entry:
+            await handler.deliver(new_message(priority=Priority.BULK))
+        async with handler.runtime.backpressure.entered(Priority.BULK, 0.01) as entry:
             assert entry is Entry.HELD
-        waiting = asyncio.create_task(desk.deliver(new_message(priority=Priority.BULK)))
-        assert await desk.deliver(new_message(priority=Priority.CRITICAL)) == Acknowledge()
-        await desk.runtime.backpressure.stop()
+        waiting = asyncio.create_task(handler.deliver(new_message(priority=Priority.BULK)))
+        assert await handler.deliver(new_message(priority=Priority.CRITICAL)) == Acknowledge()
+        await handler.runtime.backpressure.stop()
         assert await waiting == Requeue()
 
 
 async def test_forecast_adds_up_the_budgets_of_a_lane(ways, simulator, new_message):
     """The forecast warns if the rest of the day is too small, and a later day has its whole share."""
     providers = (smtp(relay(), simulator, per_day=10), smtp(relay(), simulator, per_day=20))
-    async with open_desk(ways(*providers)) as desk:
-        await desk.deliver(new_message())
+    async with open_handler(ways(*providers)) as handler:
+        await handler.deliver(new_message())
 
         async def warnings(recipients, days=0):
             at = now() + timedelta(days=days)
             wanted = NewForecast(priority=Priority.BULK, recipients=recipients, at=at)
-            return (await desk.runtime.forecasts.of(wanted)).warnings
+            return (await handler.runtime.forecasts.of(wanted)).warnings
 
         assert await warnings(20) == await warnings(21, days=1) == []
         (warning,) = await warnings(60)
@@ -91,8 +91,10 @@ async def test_provider_of_one_lane_keeps_no_reserve(ways, simulator, new_messag
     """A provider that only sends broadcasts gives them its whole budget."""
     news, other = relay(), relay()
     lanes = f'critical = ["{other}"]\nnormal = ["{other}"]\nbulk = ["{news}"]'
-    async with open_desk(ways(smtp(news, simulator, per_day=3), smtp(other, simulator), lanes=lanes)) as desk:
+    async with open_handler(
+        ways(smtp(news, simulator, per_day=3), smtp(other, simulator), lanes=lanes)
+    ) as handler:
         for _ in range(3):
-            assert await desk.deliver(new_message(priority=Priority.BULK)) == Acknowledge()
+            assert await handler.deliver(new_message(priority=Priority.BULK)) == Acknowledge()
         wanted = NewForecast(priority=Priority.NORMAL, recipients=1_000, at=now())
-        assert (await desk.runtime.forecasts.of(wanted)).warnings == []
+        assert (await handler.runtime.forecasts.of(wanted)).warnings == []

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from delivery.conftest import NewMessage, Ways
-from delivery.desk import open_desk
+from delivery.handler import open_handler
 from delivery.outside import emails_to, misbehave, resend, sendgrid, smtp, times_fired
 from simulator.running import Simulator
 from support.answering import answering, http
@@ -47,12 +47,12 @@ async def test_ambiguous_send_is_retried_later_with_same_ids(
     """No other provider is tried. With `wait`, the next attempt comes after the time for a receipt."""
     message = await message_with(world, new_message, policy)
     await misbehave(simulator, {"drop_response": True, "times": 1})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlement = await desk.deliver(message)
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlement = await handler.deliver(message)
         assert isinstance(settlement, Delay)
         assert settlement.counted
         assert (settlement.seconds >= RECEIPT_SECONDS) is (policy is WhenAmbiguous.WAIT)
-        assert await desk.deliver(message, attempt=2) == Acknowledge()
+        assert await handler.deliver(message, attempt=2) == Acknowledge()
     emails = await emails_to(simulator, address)
     assert len(emails) == 2
     assert len({email["message_id"] for email in emails}) == 1
@@ -72,8 +72,8 @@ async def test_fail_over_policy_tries_next_provider_immediately(
     """`fail_over` prefers duplicates to delays: the next provider sends in the same attempt."""
     message = await message_with(world, new_message, WhenAmbiguous.FAIL_OVER)
     await misbehave(simulator, {"drop_response": True})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        assert await desk.deliver(message) == Acknowledge()
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        assert await handler.deliver(message) == Acknowledge()
     assert (await reports.settled(message.notification_id)).provider == "two"
     assert len(await emails_to(second, address)) == 1
 
@@ -91,8 +91,8 @@ async def test_give_up_policy_never_sends_twice(
     """With `give_up`, the notification fails, and its detail says that the outcome is unknown."""
     message = await message_with(world, new_message, WhenAmbiguous.GIVE_UP)
     await misbehave(simulator, {"drop_response": True})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlement = await desk.deliver(message)
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlement = await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     assert isinstance(settlement, Reject)
     assert (event.status, event.reason, event.provider) == (Status.FAILED, Reason.OUTCOME_UNKNOWN, "one")
@@ -115,12 +115,12 @@ async def test_policy_applies_to_repeated_message(
     """If the report of an unknown outcome was lost, the attempt is repeated, but not the email."""
     message = await message_with(world, new_message, policy)
     await misbehave(simulator, {"drop_response": True, "times": 1})
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        first = await desk.deliver(message)
-        second = await desk.deliver(message, redelivered=redelivered)
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        first = await handler.deliver(message)
+        second = await handler.deliver(message, redelivered=redelivered)
         assert type(second) is type(first) is (Delay if policy is WhenAmbiguous.WAIT else Reject)
         assert len(await emails_to(simulator, address)) == 1
-        assert (await desk.deliver(message, attempt=2) == Acknowledge()) is (policy is WhenAmbiguous.WAIT)
+        assert (await handler.deliver(message, attempt=2) == Acknowledge()) is (policy is WhenAmbiguous.WAIT)
 
 
 async def test_receipt_prevents_retry_of_ambiguous_send(
@@ -129,11 +129,11 @@ async def test_receipt_prevents_retry_of_ambiguous_send(
     """If a receipt has confirmed the email in the ledger, the next attempt sends nothing."""
     message = await message_with(world, new_message, WhenAmbiguous.WAIT)
     await misbehave(simulator, {"drop_response": True})
-    async with open_desk(ways(smtp("one", simulator))) as desk, open_redis(settings.cache_url) as redis:
-        assert isinstance(await desk.deliver(message), Delay)
+    async with open_handler(ways(smtp("one", simulator))) as handler, open_redis(settings.cache_url) as redis:
+        assert isinstance(await handler.deliver(message), Delay)
         taken = ProviderAccepted(provider="one", detail="a receipt said so", at=now())
         await Ledger(redis).record(message.notification_id, "email", taken)
-        assert await desk.deliver(message, attempt=2) == Acknowledge()
+        assert await handler.deliver(message, attempt=2) == Acknowledge()
     assert await times_fired(simulator) == 1
 
 
@@ -144,11 +144,11 @@ async def test_receipt_during_send_proves_it(
     message = await message_with(world, new_message, WhenAmbiguous.GIVE_UP)
     async with (
         answering(http(504)) as server,
-        open_desk(ways(sendgrid("one", server.url))) as desk,
+        open_handler(ways(sendgrid("one", server.url))) as handler,
         open_redis(settings.cache_url) as redis,
     ):
         server.speak.clear()
-        delivery = asyncio.create_task(desk.deliver(message))
+        delivery = asyncio.create_task(handler.deliver(message))
         await eventually(lambda: bool(server.requests))
         proven = ProviderAccepted(provider="one", provider_ref="their-id", at=now())
         await Ledger(redis).record(message.notification_id, "email", proven)
@@ -171,14 +171,14 @@ async def test_unknown_outcome_stays_unknown_if_nothing_more_is_sent(
     """The message may have arrived before. Receipts could not correct the states expired and suppressed."""
     message = await message_with(world, new_message, WhenAmbiguous.RETRY)
     await misbehave(simulator, {"drop_response": True})
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        assert isinstance(await desk.deliver(message), Delay)
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        assert isinstance(await handler.deliver(message), Delay)
         if change == "expired":
             message = msgspec.structs.replace(message, expires_at=now())
         else:
             wishes = f"/users/{message.user_id}/preferences"
             (await world.users.http.put(wishes, json={"email": False})).raise_for_status()
-        assert isinstance(await desk.deliver(message, attempt=2), Reject)
+        assert isinstance(await handler.deliver(message, attempt=2), Reject)
     event = await reports.settled(message.notification_id)
     assert (event.status, event.reason, event.provider) == (Status.FAILED, Reason.OUTCOME_UNKNOWN, "one")
     assert await times_fired(simulator) == 1
@@ -196,8 +196,8 @@ async def test_idempotent_provider_gets_lost_request_again(
     """If the response is lost, an idempotent provider gets the same request again, and sends one email."""
     message = await message_with(world, new_message, WhenAmbiguous.GIVE_UP)
     await misbehave(simulator, {"provider": "resend", "drop_response": True, "times": 1})
-    async with open_desk(ways(resend("resend", simulator))) as desk:
-        assert await desk.deliver(message) == Acknowledge()
+    async with open_handler(ways(resend("resend", simulator))) as handler:
+        assert await handler.deliver(message) == Acknowledge()
     assert (await reports.settled(message.notification_id)).provider == "resend"
     assert len(await emails_to(simulator, address)) == 1
 
@@ -215,13 +215,13 @@ async def test_idempotent_provider_with_unknown_outcome_is_tried_alone(
     message = await message_with(world, new_message, WhenAmbiguous.RETRY)
     providers = resend("resend", simulator), smtp("two", second)
     await misbehave(simulator, {"provider": "resend", "drop_response": True, "times": 2})
-    async with open_desk(ways(*providers)) as desk:
-        assert isinstance(await desk.deliver(message), Delay)
+    async with open_handler(ways(*providers)) as handler:
+        assert isinstance(await handler.deliver(message), Delay)
         await misbehave(simulator, {"provider": "resend", "status": 500})
-        assert isinstance(await desk.deliver(message, attempt=2), Delay)
+        assert isinstance(await handler.deliver(message, attempt=2), Delay)
     await misbehave(simulator)
-    async with open_desk(ways(*providers, lanes='normal = ["two", "resend"]')) as desk:
-        assert await desk.deliver(message, attempt=3) == Acknowledge()
+    async with open_handler(ways(*providers, lanes='normal = ["two", "resend"]')) as handler:
+        assert await handler.deliver(message, attempt=3) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 1
     assert await emails_to(second, address) == []
 
@@ -241,8 +241,8 @@ async def test_policy_applies_after_worker_died_while_sending(
     """If a worker died during the body, `wait` waits for a receipt, and `give_up` does not send again."""
     message = await message_with(world, new_message, policy)
     await die_while_sending(settings, message, "one")
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        settlement = await desk.deliver(message, redelivered=True)
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        settlement = await handler.deliver(message, redelivered=True)
     event = await reports.next_of(message.notification_id)
     assert isinstance(settlement, Delay if policy is WhenAmbiguous.WAIT else Reject)
     assert (event.reason, event.provider) == (Reason.OUTCOME_UNKNOWN, "one")
@@ -263,8 +263,8 @@ async def test_idempotent_provider_resends_after_worker_died(
     """An idempotent provider ignores repetitions, so it simply gets the message again."""
     message = await message_with(world, new_message, WhenAmbiguous.GIVE_UP)
     await die_while_sending(settings, message, "resend")
-    async with open_desk(ways(smtp("two", second), resend("resend", simulator))) as desk:
-        assert await desk.deliver(message, redelivered=True) == Acknowledge()
+    async with open_handler(ways(smtp("two", second), resend("resend", simulator))) as handler:
+        assert await handler.deliver(message, redelivered=True) == Acknowledge()
     event = await reports.settled(message.notification_id)
     assert event.provider == "resend"
     assert "sent again" not in (event.detail or "")

@@ -126,10 +126,10 @@ async def test_expiring_key_is_renewed(aws, source, kind, caplog):
     """Only the named source is asked, once for all messages. No secret is logged, even for debugging."""
     caplog.set_level(logging.DEBUG)
     aws.lifetime = timedelta(seconds=59)
-    async with sending(aws, source, kind) as desk:
-        assert isinstance(await desk.provider.prove(), Proven)
+    async with sending(aws, source, kind) as client:
+        assert isinstance(await client.provider.prove(), Proven)
         aws.lifetime = timedelta(hours=6)
-        answers = [*await asyncio.gather(*(desk.send() for _ in range(3))), await desk.send()]
+        answers = [*await asyncio.gather(*(client.send() for _ in range(3))), await client.send()]
     assert all(isinstance(answer, ProviderAccepted) for answer in answers)
     first, *later = aws.signed
     assert later == [(f"ASIA{len(aws.issued)}", f"secret-token-{len(aws.issued)}")] * 4
@@ -142,8 +142,8 @@ async def test_expiring_key_is_renewed(aws, source, kind, caplog):
 async def test_auto_uses_the_first_source(aws, monkeypatch):
     """The order is that of AWS's SDKs."""
     for name in ("ACCESS_KEY_ID", "WEB_IDENTITY_TOKEN_FILE", "CONTAINER_CREDENTIALS_FULL_URI", "ROLE_ARN"):
-        async with sending(aws, "auto") as desk:
-            await desk.send()
+        async with sending(aws, "auto") as client:
+            await client.send()
         monkeypatch.delenv(f"AWS_{name}")
     assert aws.signed[0] == ("AKIAENVIRONMENT", None)
     assert tuple(aws.issued) == RENEWED
@@ -152,16 +152,16 @@ async def test_auto_uses_the_first_source(aws, monkeypatch):
 async def test_slow_renewal_delays_no_message(aws):
     """While the source does not respond, messages use the key that is still valid."""
     aws.lifetime = timedelta(minutes=4)
-    async with sending(aws, "instance_profile") as desk:
-        await desk.send()
+    async with sending(aws, "instance_profile") as client:
+        await client.send()
         aws.responds.clear()
         aws.lifetime = timedelta(hours=6)
-        await desk.send()
+        await client.send()
         assert aws.signed[0] == aws.signed[1]
         aws.responds.set()
 
         async def uses_new_key():
-            await desk.send()
+            await client.send()
             return aws.signed[-1] != aws.signed[0]
 
         await eventually(uses_new_key)
@@ -170,20 +170,20 @@ async def test_slow_renewal_delays_no_message(aws):
 async def test_source_without_a_key(aws):
     """Nothing is claimed or sent, and the error says what to do. A role that is added later is used."""
     aws.has_role = False
-    async with sending(aws, "instance_profile") as desk:
-        refused = await desk.refused()
-        assert (refused.owner, desk.claims, aws.signed) == (ErrorOwner.CREDENTIAL, 0, [])
+    async with sending(aws, "instance_profile") as client:
+        refused = await client.refused()
+        assert (refused.owner, client.claims, aws.signed) == (ErrorOwner.CREDENTIAL, 0, [])
         with pytest.raises(ConnectionError, match="Give the instance a role"):
-            await desk.provider.ping()
+            await client.provider.ping()
         aws.has_role = True
-        assert isinstance(await desk.send(), ProviderAccepted)
+        assert isinstance(await client.send(), ProviderAccepted)
 
 
 async def test_missing_token_file(aws, tmp_path):
     """The error names the cause, and no other source is tried."""
     (tmp_path / "token").unlink()
-    async with sending(aws, "web_identity", "ses") as desk:
-        refused = await desk.provider.prove()
+    async with sending(aws, "web_identity", "ses") as client:
+        refused = await client.provider.prove()
     assert (refused.owner, aws.issued) == (ErrorOwner.CREDENTIAL, [])
     assert "FileNotFoundError" in refused.detail
 
@@ -191,8 +191,8 @@ async def test_missing_token_file(aws, tmp_path):
 async def test_errors_hide_the_token(aws):
     """AWS quotes the session token if a signature is wrong."""
     aws.quotes_token = True
-    async with sending(aws, "container") as desk:
-        assert (await desk.refused()).detail.endswith("Wrong signature for ***")
+    async with sending(aws, "container") as client:
+        assert (await client.refused()).detail.endswith("Wrong signature for ***")
 
 
 async def test_missing_extra(aws, monkeypatch):

@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from delivery.conftest import RETRY_DELAYS, NewMessage, Ways
-from delivery.desk import open_desk
+from delivery.handler import open_handler
 from delivery.outside import publish, sendgrid
 from support.answering import answering, http
 from support.polling import eventually
@@ -37,13 +37,13 @@ async def test_lost_report_of_unknown_outcome(
     message, url = new_message(), await provision(node.admin_dsn, "broker")
     async with (
         answering(http(504)) as provider,
-        open_desk(replace(ways(sendgrid("one", provider.url)), broker_url=url)) as desk,
+        open_handler(replace(ways(sendgrid("one", provider.url)), broker_url=url)) as handler,
         open_broker(url, topology(RETRY_DELAYS)) as broker,
     ):
         provider.speak.clear()
         await publish(broker, message)
-        consumer = await desk.runtime.collaborators.broker.consume(
-            work_queue(message.channel, message.priority), desk.runtime.handler, concurrency=1
+        consumer = await handler.runtime.collaborators.broker.consume(
+            work_queue(message.channel, message.priority), handler.runtime.handler, concurrency=1
         )
         await eventually(lambda: bool(provider.requests))
         await asyncio.to_thread(node.kill)

@@ -73,7 +73,7 @@ async def reports(broker: Broker) -> AsyncIterator[Reports]:
 
 @pytest.fixture
 async def warm_up(broker: Broker, world: World, reports: Reports, new_message: NewMessage) -> WarmUp:
-    """Shows a worker that the mail server replies quickly. It then delivers bundles as groups."""
+    """Shows a worker that the mail server replies quickly. It then sends the emails of a bundle together."""
 
     async def send_some() -> None:
         user_id = await world.add_user(email=fresh_address())

@@ -9,7 +9,7 @@ import pytest
 from redis.asyncio import Redis
 
 from delivery.conftest import NewMessage
-from delivery.desk import Desk
+from delivery.handler import EmailHandler
 from delivery.outside import emails_to, misbehave
 from simulator.running import Simulator
 from support.polling import eventually
@@ -51,10 +51,10 @@ def gateway(redis: Redis) -> CancelLedger:
 
 async def decided(ledger: CancelLedger, notification_id: UUID) -> bool:
     """The ledger's decision. If Redis is too busy to respond, the call is repeated."""
-    told: dict[UUID, bool] = {}
-    while not told:
-        told = await ledger.bar([notification_id])
-    return told[notification_id]
+    decisions: dict[UUID, bool] = {}
+    while not decisions:
+        decisions = await ledger.bar([notification_id])
+    return decisions[notification_id]
 
 
 async def test_cancel_and_claim_exclude_each_other(redis: Redis) -> None:
@@ -70,10 +70,12 @@ async def test_cancel_and_claim_exclude_each_other(redis: Redis) -> None:
             # win some.
             return {each: await ledger.claim(each, "email", "smtp") for each in reversed(ids)}
 
-        mine, theirs, told, told_too = await asyncio.gather(claims(one), claims(other), cancels(), cancels())
-    assert told == told_too
-    assert set(told.values()) == {True, False}
-    for each, cancelled in told.items():
+        mine, theirs, decisions, other_decisions = await asyncio.gather(
+            claims(one), claims(other), cancels(), cancels()
+        )
+    assert decisions == other_decisions
+    assert set(decisions.values()) == {True, False}
+    for each, cancelled in decisions.items():
         expected = {Claim.CANCELLED} if cancelled else {Claim.GRANTED, Claim.BUSY}
         assert {mine[each], theirs[each]} == expected
 
@@ -133,7 +135,7 @@ async def test_cancel_fails_without_ledger_of_workers(
 @pytest.mark.parametrize("attempt", [1, 2])
 async def test_cancelled_message_is_not_sent(
     *,
-    desk: Desk,
+    handler: EmailHandler,
     gateway: CancelLedger,
     simulator: Simulator,
     reports: Reports,
@@ -144,7 +146,7 @@ async def test_cancelled_message_is_not_sent(
     """Its message, new or repeated, is acknowledged and reported as cancelled, but never sent."""
     message = new_message()
     await gateway.bar([message.notification_id])
-    assert await desk.deliver(message, attempt=attempt) == Acknowledge()
+    assert await handler.deliver(message, attempt=attempt) == Acknowledge()
     event = await reports.settled(message.notification_id)
     assert (event.status, event.attempt, event.reason) == (Status.CANCELLED, 0, None)
     assert await emails_to(simulator, address) == []
@@ -152,7 +154,7 @@ async def test_cancelled_message_is_not_sent(
 
 async def test_retry_of_cancelled_notification_is_dropped(
     *,
-    desk: Desk,
+    handler: EmailHandler,
     gateway: CancelLedger,
     simulator: Simulator,
     reports: Reports,
@@ -162,10 +164,10 @@ async def test_retry_of_cancelled_notification_is_dropped(
     """After a cancel between two attempts, not even the contact is looked up any more."""
     message = new_message()
     await misbehave(simulator, {"smtp_code": 451, "times": 1})
-    assert isinstance(await desk.deliver(message), Delay)
+    assert isinstance(await handler.deliver(message), Delay)
     assert await gateway.bar([message.notification_id]) == {message.notification_id: True}
     lost = msgspec.structs.replace(message, user_id=str(uuid4()))
-    assert await desk.deliver(lost, attempt=2) == Acknowledge()
+    assert await handler.deliver(lost, attempt=2) == Acknowledge()
     assert (await reports.settled(message.notification_id)).status is Status.CANCELLED
     assert str(message.notification_id) not in reports.dead_letters
     assert await emails_to(simulator, address) == []
@@ -174,22 +176,22 @@ async def test_retry_of_cancelled_notification_is_dropped(
 async def test_unclaimed_send_cannot_be_cancelled(
     *,
     own_valkey: ValkeyNode,
-    desk_on_own_valkey: Desk,
+    handler_on_own_valkey: EmailHandler,
     reports: Reports,
     new_message: NewMessage,
 ) -> None:
     """A send while Redis was down is recorded before any cancel can succeed there."""
     message = new_message()
     own_valkey.stop()
-    assert await desk_on_own_valkey.deliver(message) == Acknowledge()
+    assert await handler_on_own_valkey.deliver(message) == Acknowledge()
     assert (await reports.settled(message.notification_id)).status is Status.SENT
     own_valkey.start()
-    told: dict[UUID, bool] = {}
+    decisions: dict[UUID, bool] = {}
     async with open_redis(own_valkey.url) as redis:
 
         async def decided() -> bool:
-            told.update(await CancelLedger(redis).bar([message.notification_id]))
-            return bool(told)
+            decisions.update(await CancelLedger(redis).bar([message.notification_id]))
+            return bool(decisions)
 
         await eventually(decided)
-    assert told == {message.notification_id: False}
+    assert decisions == {message.notification_id: False}

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from redis.asyncio import Redis
 
 from delivery.conftest import NewMessage, Ways
-from delivery.desk import Desk, open_desk, resting
+from delivery.handler import EmailHandler, open_handler, resting
 from delivery.outside import emails_to, misbehave, smtp
 from delivery.situations import SITUATIONS, Situation
 from simulator.running import Simulator
@@ -53,7 +53,7 @@ def before_the_door(decisions: list[Decision]) -> list[Decision]:
 @pytest.mark.parametrize("situation", SITUATIONS.values(), ids=SITUATIONS)
 async def test_dry_run_predicts_delivery(
     *,
-    desk: Desk,
+    handler: EmailHandler,
     world: World,
     redis: Redis,
     simulator: Simulator,
@@ -67,11 +67,11 @@ async def test_dry_run_predicts_delivery(
     if situation.arrange is not None:
         await situation.arrange(world, message.user_id)
     before = await kept_by_workers(redis)
-    prediction = await desk.runtime.dry_runs.predict(message, now())
+    prediction = await handler.runtime.dry_runs.predict(message, now())
     assert await kept_by_workers(redis) == before
     assert await emails_to(simulator, address) == []
 
-    await desk.deliver(message)
+    await handler.deliver(message)
     event = await reports.next_of(message.notification_id)
 
     assert (event.status, event.reason) == situation.ends
@@ -95,12 +95,12 @@ async def test_dry_run_names_selected_and_skipped_providers(
     """A paused provider is skipped as in the delivery, but its response is not shown."""
     message = new_message()
     await misbehave(simulator, {"smtp_code": 451, "text": "4.3.0 said of somebody@example.com"})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        with resting(desk, "one"):
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        with resting(handler, "one"):
             for _ in range(FAILURES):
-                await desk.deliver(new_message())
-        prediction = await desk.runtime.dry_runs.predict(message, now())
-        await desk.deliver(message)
+                await handler.deliver(new_message())
+        prediction = await handler.runtime.dry_runs.predict(message, now())
+        await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     *_, skipped, tried = prediction.decisions
     *_, skipped_too, claimed, took = event.trace
@@ -121,12 +121,12 @@ async def test_dry_run_waits_for_paused_provider(
 ) -> None:
     """If the only provider is paused, the message would wait until the pause ends."""
     await misbehave(simulator, {"smtp_code": 451})
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        with resting(desk, "one"):
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        with resting(handler, "one"):
             for _ in range(FAILURES):
-                await desk.deliver(new_message())
+                await handler.deliver(new_message())
         at = now()
-        prediction = await desk.runtime.dry_runs.predict(new_message(), at)
+        prediction = await handler.runtime.dry_runs.predict(new_message(), at)
     assert (prediction.would, prediction.reason) == (Would.WAIT, Reason.PROVIDER_UNAVAILABLE)
     assert prediction.until is not None
     assert prediction.until > at
@@ -137,27 +137,27 @@ async def test_dry_run_uses_up_no_budget(
 ) -> None:
     """Dry runs do not use the last place of a day. After it is used, they say so."""
     settings = ways(smtp("scarce", simulator, per_day=1))
-    async with open_desk(settings) as desk, open_desk(settings) as other:
+    async with open_handler(settings) as handler, open_handler(settings) as other:
         for _ in range(3):
-            assert (await desk.runtime.dry_runs.predict(new_message(), now())).would is Would.SEND
+            assert (await handler.runtime.dry_runs.predict(new_message(), now())).would is Would.SEND
         assert await redis.keys("budget:email:scarce") == []
         await other.deliver(new_message())
-        prediction = await desk.runtime.dry_runs.predict(new_message(), now())
+        prediction = await handler.runtime.dry_runs.predict(new_message(), now())
     await redis.delete("budget:email:scarce")
     assert (prediction.would, prediction.reason) == (Would.WAIT, Reason.BUDGET_SPENT)
     assert (prediction.decisions[-1].detail or "").startswith("scarce: budget_spent until ")
 
 
-async def test_dry_run_at_later_time(desk: Desk, new_message: NewMessage) -> None:
+async def test_dry_run_at_later_time(handler: EmailHandler, new_message: NewMessage) -> None:
     """For a later time, the dry run uses that time, so the message expires before it."""
     message = new_message(expires_at=now() + timedelta(hours=1))
-    prediction = await desk.runtime.dry_runs.predict(message, now() + timedelta(hours=2))
+    prediction = await handler.runtime.dry_runs.predict(message, now() + timedelta(hours=2))
     assert (prediction.would, prediction.reason) == (Would.NOT_SEND, Reason.EXPIRED)
 
 
 async def test_dry_run_without_user_service(settings: EmailSettings, new_message: NewMessage) -> None:
     """If the user service is down, the message would wait for it, as in a delivery."""
-    async with open_desk(replace(settings, users_url=f"http://127.0.0.1:{free_port()}")) as cut_off:
+    async with open_handler(replace(settings, users_url=f"http://127.0.0.1:{free_port()}")) as cut_off:
         prediction = await cut_off.runtime.dry_runs.predict(new_message(), now())
     assert (prediction.would, prediction.reason) == (Would.WAIT, Reason.SERVICE_UNAVAILABLE)
     assert prediction.decisions[-1] == Decision(Step.CONTACT, Verdict.WAITS, Reason.SERVICE_UNAVAILABLE)

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from delivery.conftest import MAX_ATTEMPTS, NewMessage, Ways
-from delivery.desk import open_desk
+from delivery.handler import open_handler
 from delivery.outside import emails_to, misbehave, smtp, times_fired
 from simulator.running import Simulator
 from support.ports import free_port
@@ -51,9 +51,9 @@ async def test_failover_after_provider_error(
     """After an outage, a throttle or rejected credentials, the next provider sends."""
     message = new_message()
     await misbehave(simulator, fault)
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        assert await desk.deliver(message) == Acknowledge()
-        assert await desk.deliver(message, redelivered=True) == Acknowledge()
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        assert await handler.deliver(message) == Acknowledge()
+        assert await handler.deliver(message, redelivered=True) == Acknowledge()
     event = await reports.settled(message.notification_id)
     assert (event.status, event.attempt, event.provider) == (Status.SENT, 1, "two")
     assert "[after one: " in (event.detail or "")
@@ -65,8 +65,8 @@ async def test_failover_if_server_is_down(
     ways: Ways, second: Simulator, new_message: NewMessage, address: str
 ) -> None:
     """If no server listens on the first provider's port, the second provider sends."""
-    async with open_desk(ways(smtp("one", free_port()), smtp("two", second))) as desk:
-        assert await desk.deliver(new_message()) == Acknowledge()
+    async with open_handler(ways(smtp("one", free_port()), smtp("two", second))) as handler:
+        assert await handler.deliver(new_message()) == Acknowledge()
     assert len(await emails_to(second, address)) == 1
 
 
@@ -91,8 +91,8 @@ async def test_no_failover_after_recipient_or_content_error(
 ) -> None:
     """An invalid address or email would fail everywhere, so no second provider is tried."""
     await misbehave(simulator, fault)
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlement = await desk.deliver(new_message())
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlement = await handler.deliver(new_message())
     assert isinstance(settlement, Reject)
     assert settlement.reason == reason
     assert await emails_to(second, address) == []
@@ -106,12 +106,12 @@ async def test_email_waits_until_setup_is_fixed(
 ) -> None:
     """Without another provider, a rejected sender or account, or a used-up quota, costs no attempt."""
     await misbehave(simulator, {"smtp_code": 550, "text": text, "times": 1})
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        settlement = await desk.deliver(new_message())
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        settlement = await handler.deliver(new_message())
     assert isinstance(settlement, Delay)
     assert not settlement.counted
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        assert await desk.deliver(new_message()) == Acknowledge()
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        assert await handler.deliver(new_message()) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 1
 
 
@@ -121,8 +121,8 @@ async def test_message_waits_for_provider_that_accepts_its_size(
     """An email that is too large for one provider waits while another one, which may accept it, is paused."""
     await misbehave(simulator, {"smtp_code": 552, "text": "5.3.4 Too big", "stage": "mail"})
     await misbehave(second, {"smtp_code": 452, "text": "4.3.1 Try again in 60 seconds", "stage": "mail"})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlements = [await desk.deliver(new_message()) for _ in range(2)]
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlements = [await handler.deliver(new_message()) for _ in range(2)]
     first, then = settlements
     assert isinstance(first, Delay)
     assert isinstance(then, Delay)
@@ -137,8 +137,8 @@ async def test_message_too_large_for_all_providers_fails(
     """If no provider accepts the email, the notification fails, and the detail contains all responses."""
     for outside in (simulator, second):
         await misbehave(outside, {"smtp_code": 552, "text": "5.3.4 Too big", "stage": "mail"})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlement = await desk.deliver(new_message())
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlement = await handler.deliver(new_message())
     assert isinstance(settlement, Reject)
     assert settlement.reason == Reason.CONTENT_REFUSED
     assert "one: 552" in settlement.detail
@@ -150,9 +150,9 @@ async def test_busy_mailbox_does_not_pause_provider(
 ) -> None:
     """After a 450 about one mailbox, the same provider retries later, and serves all others."""
     await misbehave(simulator, {"smtp_code": 450, "text": "4.2.1 Mailbox busy", "times": 1})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlement = await desk.deliver(new_message())
-        assert await desk.deliver(new_message()) == Acknowledge()
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlement = await handler.deliver(new_message())
+        assert await handler.deliver(new_message()) == Acknowledge()
     assert isinstance(settlement, Delay)
     assert settlement.counted
     assert len(await emails_to(simulator, address)) == 1
@@ -165,9 +165,9 @@ async def test_failover_during_requested_pause(
     """A provider that asked for a minute is not called in that time, and the next one takes over."""
     busy = {"smtp_code": 452, "text": "4.3.1 Try again in 60 seconds", "stage": "mail"}
     await misbehave(simulator, busy)
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
         for _ in range(5):
-            assert await desk.deliver(new_message()) == Acknowledge()
+            assert await handler.deliver(new_message()) == Acknowledge()
     assert await times_fired(simulator) == 1
     assert len(await emails_to(second, address)) == 5
 
@@ -179,8 +179,8 @@ async def test_detail_contains_errors_of_all_providers(
     message = new_message()
     await misbehave(simulator, {"smtp_code": 451, "text": "4.3.0 Disk trouble"})
     await misbehave(second, {"smtp_code": 535, "text": "5.7.8 Wrong password", "stage": "mail"})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlement = await desk.deliver(message)
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlement = await handler.deliver(message)
     event = await reports.next_of(message.notification_id)
     assert isinstance(settlement, Delay)
     assert settlement.counted
@@ -196,8 +196,8 @@ async def test_no_failover_after_message_seconds(
     """After `message_seconds`, no other provider is tried, and the message waits for its next attempt."""
     await misbehave(simulator, {"smtp_code": 451, "latency_s": 0.3})
     settings = ways(smtp("one", simulator), smtp("two", second), lanes="message_seconds = 0.1")
-    async with open_desk(settings) as desk:
-        settlement = await desk.deliver(new_message())
+    async with open_handler(settings) as handler:
+        settlement = await handler.deliver(new_message())
     assert isinstance(settlement, Delay)
     assert await emails_to(second, address) == []
 
@@ -210,9 +210,9 @@ async def test_lanes_have_separate_orders(
         smtp("one", simulator), smtp("two", second), lanes='normal = ["two"]\ncritical = ["one", "two"]'
     )
     messages = [new_message(priority=priority) for priority in Priority]
-    async with open_desk(settings) as desk:
+    async with open_handler(settings) as handler:
         for message in messages:
-            assert await desk.deliver(message) == Acknowledge()
+            assert await handler.deliver(message) == Acknowledge()
     providers = [(await reports.settled(message.notification_id)).provider for message in messages]
     assert dict(zip(Priority, providers, strict=True)) == {
         Priority.CRITICAL: "one",
@@ -252,8 +252,8 @@ async def test_dead_letter_contains_errors_of_all_providers(
     """If both providers fail on the last attempt, the dead letter quotes both."""
     for outside in (simulator, second):
         await misbehave(outside, {"smtp_code": 451, "text": "4.3.0 Disk trouble"})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        settlement = await desk.deliver(new_message(), attempt=MAX_ATTEMPTS)
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        settlement = await handler.deliver(new_message(), attempt=MAX_ATTEMPTS)
     assert isinstance(settlement, Reject)
     assert settlement.reason == Reason.ATTEMPTS_EXHAUSTED
     assert "one: 451" in settlement.detail

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from delivery.conftest import NewMessage
-from delivery.desk import Desk
+from delivery.handler import EmailHandler
 from delivery.outside import emails_to
 from simulator.running import Simulator
 from tidings.contracts.contents import INLINE_ID, INLINE_VERSION, MessageContent
@@ -12,22 +12,24 @@ from tidings.contracts.email import RenderedEmail
 from tidings.kit.broker.port import Delay
 
 
-async def test_earlier_worker_leaves_inline_content_to_others(desk: Desk, new_message: NewMessage) -> None:
+async def test_earlier_worker_leaves_inline_content_to_others(
+    handler: EmailHandler, new_message: NewMessage
+) -> None:
     """An earlier worker does not see the content, so the message waits, and uses up no attempt."""
     message = msgspec.structs.replace(new_message(), template_id=INLINE_ID, template_version=INLINE_VERSION)
-    settlement = await desk.deliver(message)
+    settlement = await handler.deliver(message)
     assert isinstance(settlement, Delay)
     assert not settlement.counted
 
 
 @pytest.mark.parametrize("asked", [True, False])
 async def test_unsubscribe_tag_is_filled_in_on_request(
-    desk: Desk, simulator: Simulator, new_message: NewMessage, address: str, *, asked: bool
+    handler: EmailHandler, simulator: Simulator, new_message: NewMessage, address: str, *, asked: bool
 ) -> None:
     """The recipient's link replaces the tag in the HTML and in the generated text. Other tags stay."""
     email = RenderedEmail(subject="News", html='{{ name }} <a href="{{ unsubscribe_url }}">Stop</a>')
     content = MessageContent(category="marketing", email=email, fill_unsubscribe_url=asked)
-    await desk.deliver(new_message(content=content))
+    await handler.deliver(new_message(content=content))
     (arrived,) = await emails_to(simulator, address)
     link = arrived["html"].split('"')[1]
     assert "/unsubscribe/" in link if asked else link == "{{ unsubscribe_url }}"

@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from delivery.conftest import MAX_ATTEMPTS, RETRY_DELAYS, NewMessage, Ways
-from delivery.desk import Desk, open_desk
+from delivery.handler import EmailHandler, open_handler
 from delivery.outside import emails_to, misbehave, sendgrid, smtp
 from simulator.running import Simulator
 from support.answering import answering, http
@@ -25,11 +25,11 @@ from tidings.kit.ids import now
 
 
 async def test_sent_email_is_reported(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
     """The email is in the inbox, the message is acknowledged, and the report contains the server's reply."""
     message = new_message()
-    assert await desk.deliver(message) == Acknowledge()
+    assert await handler.deliver(message) == Acknowledge()
     event = await reports.settled(message.notification_id)
     (email,) = await emails_to(simulator, address)
 
@@ -42,12 +42,12 @@ async def test_sent_email_is_reported(
 
 
 async def test_rejected_recipient_fails_immediately(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage
 ) -> None:
     """A 550 is final on the first attempt. The report and the dead letter contain the server's reply."""
     message = new_message()
     await misbehave(simulator, {"smtp_code": 550, "text": "5.1.1 Nobody of this name"})
-    settlement = await desk.deliver(message)
+    settlement = await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     assert settlement == Reject(Reason.RECIPIENT_REFUSED, "550 5.1.1 Nobody of this name")
     assert (event.status, event.reason, event.attempt) == (Status.FAILED, Reason.RECIPIENT_REFUSED, 1)
@@ -55,12 +55,12 @@ async def test_rejected_recipient_fails_immediately(
 
 
 async def test_quoted_secret_is_hidden(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage
 ) -> None:
     """If a server quotes a secret code in its error, neither the report nor the dead letter contains it."""
     message = new_message(variables={"name": "482916"}, secrets=[["variables", "name"]])
     await misbehave(simulator, {"smtp_code": 550, "text": "5.7.1 482916 looks like spam"})
-    settlement = await desk.deliver(message)
+    settlement = await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     assert isinstance(settlement, Reject)
     assert (event.detail, settlement.detail) == ("550 5.7.1 •••••• looks like spam",) * 2
@@ -93,10 +93,10 @@ async def test_temporary_failure_is_retried(
     message = new_message()
     await misbehave(simulator, {**fault, "times": 1})
     # with its own connections: a reused one would not meet a fault at `connect`
-    async with open_desk(settings) as desk:
-        settlement = await desk.deliver(message)
+    async with open_handler(settings) as handler:
+        settlement = await handler.deliver(message)
         waiting = await reports.next_of(message.notification_id)
-        again = await desk.deliver(message, attempt=2)
+        again = await handler.deliver(message, attempt=2)
 
     assert isinstance(settlement, Delay)
     assert settlement.counted
@@ -109,14 +109,14 @@ async def test_temporary_failure_is_retried(
 
 
 async def test_lost_response_is_ambiguous(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
     """If the connection is lost after the body, the retry has the same Message-ID."""
     message = new_message()
     await misbehave(simulator, {"drop_response": True, "times": 1})
-    settlement = await desk.deliver(message)
+    settlement = await handler.deliver(message)
     unknown = await reports.next_of(message.notification_id)
-    again = await desk.deliver(message, attempt=2)
+    again = await handler.deliver(message, attempt=2)
     emails = await emails_to(simulator, address)
 
     assert isinstance(settlement, Delay)
@@ -127,12 +127,12 @@ async def test_lost_response_is_ambiguous(
 
 
 async def test_last_attempt_ends_in_dead_letter(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage
 ) -> None:
     """When all attempts are used up, the report and the dead letter contain the last error."""
     message = new_message()
     await misbehave(simulator, {"smtp_code": 451})
-    settlement = await desk.deliver(message, attempt=MAX_ATTEMPTS)
+    settlement = await handler.deliver(message, attempt=MAX_ATTEMPTS)
     event = await reports.settled(message.notification_id)
     assert isinstance(settlement, Reject)
     assert (settlement.reason, settlement.detail) == (Reason.ATTEMPTS_EXHAUSTED, event.detail)
@@ -142,11 +142,11 @@ async def test_last_attempt_ends_in_dead_letter(
 
 
 async def test_expired_message_is_not_sent(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
     """A message that has expired is not sent, on any attempt."""
     message = new_message(expires_at=now() - timedelta(seconds=1))
-    assert await desk.deliver(message, attempt=2) == Acknowledge()
+    assert await handler.deliver(message, attempt=2) == Acknowledge()
     event = await reports.settled(message.notification_id)
     assert (event.status, event.reason, event.attempt) == (Status.EXPIRED, Reason.EXPIRED, 2)
     assert await emails_to(simulator, address) == []
@@ -158,74 +158,86 @@ async def test_message_that_expires_before_its_turn_is_not_sent(
     """A one-time code may expire while it waits for a provider, or while another one fails."""
     async with (
         answering(http(500)) as failing,
-        open_desk(ways(sendgrid("one", failing.url), smtp("two", simulator))) as desk,
+        open_handler(ways(sendgrid("one", failing.url), smtp("two", simulator))) as handler,
     ):
         failing.speak.clear()
         late = new_message(expires_at=now() + timedelta(seconds=1))
-        delivery = asyncio.create_task(desk.deliver(late))
+        delivery = asyncio.create_task(handler.deliver(late))
         await eventually(lambda: late.expires_at <= now())
         failing.speak.set()
         assert await delivery == Acknowledge()
     await misbehave(simulator, {"stage": "connect", "latency_s": 1})
-    async with open_desk(ways(smtp("two", simulator))) as desk:
+    async with open_handler(ways(smtp("two", simulator))) as handler:
         slow = new_message(expires_at=now() + timedelta(seconds=0.5))
-        assert await desk.deliver(slow) == Acknowledge()
+        assert await handler.deliver(slow) == Acknowledge()
     for message in (late, slow):
         assert (await reports.settled(message.notification_id)).status is Status.EXPIRED
     assert await emails_to(simulator, address) == []
 
 
 async def test_opt_out_after_acceptance_suppresses_email(
-    *, desk: Desk, simulator: Simulator, reports: Reports, world: World, new_message: NewMessage, address: str
+    *,
+    handler: EmailHandler,
+    simulator: Simulator,
+    reports: Reports,
+    world: World,
+    new_message: NewMessage,
+    address: str,
 ) -> None:
     """A preference also applies if it was set after the notification was accepted."""
     message = new_message()
     (
         await world.users.http.put(f"/users/{message.user_id}/preferences", json={"email": False})
     ).raise_for_status()
-    assert await desk.deliver(message) == Acknowledge()
+    assert await handler.deliver(message) == Acknowledge()
     event = await reports.settled(message.notification_id)
     assert (event.status, event.reason) == (Status.SUPPRESSED, Reason.CHANNEL_SWITCHED_OFF)
     assert await emails_to(simulator, address) == []
 
 
 async def test_unsent_email_does_not_count_towards_cap(
-    *, desk: Desk, simulator: Simulator, world: World, new_message: NewMessage, address: str
+    *, handler: EmailHandler, simulator: Simulator, world: World, new_message: NewMessage, address: str
 ) -> None:
     """If a server has rejected emails, the user still gets as many as their frequency cap allows."""
     cap = {"frequency_caps": [{"most": 1, "per": "day"}]}
     wishes = f"/users/{new_message().user_id}/preferences"
     (await world.users.http.put(wishes, json=cap)).raise_for_status()
     await misbehave(simulator, {"smtp_code": 554, "times": 1}, {"smtp_code": 451, "times": 1})
-    settlements = [type(await desk.deliver(new_message())) for _ in range(4)]
+    settlements = [type(await handler.deliver(new_message())) for _ in range(4)]
     assert settlements == [Reject, Delay, Acknowledge, Acknowledge]
     assert len(await emails_to(simulator, address)) == 1
 
 
 async def test_email_of_a_dead_worker_does_not_count_towards_cap(
-    *, desk: Desk, simulator: Simulator, world: World, new_message: NewMessage, address: str
+    *, handler: EmailHandler, simulator: Simulator, world: World, new_message: NewMessage, address: str
 ) -> None:
     """If a worker dies before it sends an email, and the email then expires, the user gets the next one."""
     lost = new_message()
     cap = {"frequency_caps": [{"most": 1, "per": "day"}]}
     (await world.users.http.put(f"/users/{lost.user_id}/preferences", json=cap)).raise_for_status()
-    await desk.runtime.preparation.prepare(lost, Trace(), at=now())
-    await desk.deliver(msgspec.structs.replace(lost, expires_at=now()), redelivered=True)
-    await desk.deliver(new_message())
+    await handler.runtime.preparation.prepare(lost, Trace(), at=now())
+    await handler.deliver(msgspec.structs.replace(lost, expires_at=now()), redelivered=True)
+    await handler.deliver(new_message())
     assert len(await emails_to(simulator, address)) == 1
 
 
 async def test_frequency_cap_suppresses_further_notifications(
-    *, desk: Desk, simulator: Simulator, reports: Reports, world: World, new_message: NewMessage, address: str
+    *,
+    handler: EmailHandler,
+    simulator: Simulator,
+    reports: Reports,
+    world: World,
+    new_message: NewMessage,
+    address: str,
 ) -> None:
     """The cap allows a number of notifications, counts a retried one once, and suppresses the others."""
     first, second = new_message(), new_message()
     cap = {"frequency_caps": [{"most": 1, "per": "day"}]}
     (await world.users.http.put(f"/users/{first.user_id}/preferences", json=cap)).raise_for_status()
     await misbehave(simulator, {"smtp_code": 451, "times": 1})
-    assert isinstance(await desk.deliver(first), Delay)
-    assert await desk.deliver(first, attempt=2) == Acknowledge()
-    assert await desk.deliver(second) == Acknowledge()
+    assert isinstance(await handler.deliver(first), Delay)
+    assert await handler.deliver(first, attempt=2) == Acknowledge()
+    assert await handler.deliver(second) == Acknowledge()
     event = await reports.settled(second.notification_id)
     assert (event.status, event.reason) == (Status.SUPPRESSED, Reason.FREQUENCY_CAPPED)
     assert len(await emails_to(simulator, address)) == 1
@@ -244,7 +256,7 @@ async def test_frequency_cap_suppresses_further_notifications(
 )
 async def test_permanent_problem_fails_immediately(
     *,
-    desk: Desk,
+    handler: EmailHandler,
     reports: Reports,
     new_message: NewMessage,
     changed: dict[str, Any],
@@ -253,7 +265,7 @@ async def test_permanent_problem_fails_immediately(
 ) -> None:
     """If a retry cannot help, the notification fails immediately, and the detail names the problem."""
     message = new_message(**changed)
-    settlement = await desk.deliver(message)
+    settlement = await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     assert isinstance(settlement, Reject)
     assert (event.status, event.reason, settlement.reason) == (Status.FAILED, reason, reason)
@@ -268,19 +280,19 @@ async def push_only(world: World) -> None:
 
 
 async def test_user_without_address_fails(
-    desk: Desk, reports: Reports, world: World, new_message: NewMessage
+    handler: EmailHandler, reports: Reports, world: World, new_message: NewMessage
 ) -> None:
     """If the user has no email address, the notification fails with this reason."""
     message = new_message(user_id=await world.add_user())
-    assert isinstance(await desk.deliver(message), Reject)
+    assert isinstance(await handler.deliver(message), Reject)
     event = await reports.settled(message.notification_id)
     assert (event.status, event.reason) == (Status.FAILED, Reason.NO_EMAIL_ADDRESS)
 
 
 @pytest.mark.parametrize("body", [b"no JSON", b"{}", b"\xff", b'{"schema": 2}'], ids=repr)
-async def test_malformed_message_becomes_dead_letter(desk: Desk, body: bytes) -> None:
+async def test_malformed_message_becomes_dead_letter(handler: EmailHandler, body: bytes) -> None:
     """A message that cannot be decoded is dead-lettered and not retried."""
-    settlement = await desk.deliver_body(body)
+    settlement = await handler.deliver_body(body)
     assert isinstance(settlement, Reject)
     assert settlement.reason == Reason.MALFORMED_MESSAGE
 
@@ -292,8 +304,8 @@ async def test_service_outage_uses_up_no_attempt(
     """Without the user or template service, a message is parked, even on its last attempt."""
     message = new_message()
     down = msgspec.structs.replace(settings, **{f"{service}_url": f"http://127.0.0.1:{free_port()}"})
-    async with open_desk(down) as desk:
-        settlement = await desk.deliver(message, attempt=MAX_ATTEMPTS)
+    async with open_handler(down) as handler:
+        settlement = await handler.deliver(message, attempt=MAX_ATTEMPTS)
     event = await reports.next_of(message.notification_id)
     assert isinstance(settlement, Delay)
     assert not settlement.counted
@@ -313,19 +325,19 @@ async def test_parked_message_is_sent_after_outage(
     port = free_port()
     moved = msgspec.structs.replace(settings, users_url=f"http://127.0.0.1:{port}")
     message = new_message()
-    async with open_desk(moved) as desk:
-        assert isinstance(await desk.deliver(message), Delay)
+    async with open_handler(moved) as handler:
+        assert isinstance(await handler.deliver(message), Delay)
         async with serving(world.users.app, port):
-            assert await desk.deliver(message) == Acknowledge()
+            assert await handler.deliver(message) == Acknowledge()
 
 
 async def test_rejected_sender_uses_up_no_attempt(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage
 ) -> None:
     """If only an operator can fix the problem, the message is parked without using up an attempt."""
     message = new_message()
     await misbehave(simulator, {"smtp_code": 535, "stage": "mail"})
-    settlement = await desk.deliver(message, attempt=MAX_ATTEMPTS)
+    settlement = await handler.deliver(message, attempt=MAX_ATTEMPTS)
     event = await reports.next_of(message.notification_id)
     assert isinstance(settlement, Delay)
     assert not settlement.counted
@@ -338,10 +350,10 @@ async def test_message_is_not_settled_without_report(
     """While the broker is down, the message is kept. When it comes again, it is not sent again."""
     message = new_message()
     cut_off = msgspec.structs.replace(settings, broker_url=f"amqp://127.0.0.1:{free_port()}/")
-    async with open_desk(cut_off) as desk:
-        settlement = await desk.deliver(message)
+    async with open_handler(cut_off) as handler:
+        settlement = await handler.deliver(message)
     assert isinstance(settlement, Delay)
     assert not settlement.counted
-    async with open_desk(settings) as other:
+    async with open_handler(settings) as other:
         assert await other.deliver(message, redelivered=True) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 1

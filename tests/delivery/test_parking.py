@@ -11,7 +11,7 @@ import pytest
 from prometheus_client import REGISTRY
 
 from delivery.conftest import MAX_ATTEMPTS, NewMessage, Ways
-from delivery.desk import Desk, open_desk, resting
+from delivery.handler import EmailHandler, open_handler, resting
 from delivery.outside import emails_to, misbehave, smtp, times_fired
 from simulator.running import Simulator, running, settings_in
 from support.polling import eventually
@@ -34,11 +34,11 @@ def waiting() -> float:
 
 @asynccontextmanager
 async def at_the_gate(
-    desk: Desk, *messages: DeliveryMessage
+    handler: EmailHandler, *messages: DeliveryMessage
 ) -> AsyncIterator[list[asyncio.Task[Settlement]]]:
     """Deliveries that have started to wait. The remaining ones are cancelled after the test."""
     before = waiting()
-    tasks = [asyncio.create_task(desk.deliver(message, attempt=MAX_ATTEMPTS)) for message in messages]
+    tasks = [asyncio.create_task(handler.deliver(message, attempt=MAX_ATTEMPTS)) for message in messages]
     try:
         await eventually(lambda: waiting() == before + len(messages))
         yield tasks
@@ -48,11 +48,11 @@ async def at_the_gate(
         await asyncio.wait(tasks)
 
 
-async def fail(desk: Desk, new_message: NewMessage, *, rest: float = 60.0) -> None:
+async def fail(handler: EmailHandler, new_message: NewMessage, *, rest: float = 60.0) -> None:
     """Let the provider fail until its breaker opens, for so many seconds from then on."""
-    with resting(desk, "relay", seconds=rest):
+    with resting(handler, "relay", seconds=rest):
         for _ in range(FAILURES):
-            assert isinstance(await desk.deliver(new_message()), Delay)
+            assert isinstance(await handler.deliver(new_message()), Delay)
 
 
 @pytest.fixture
@@ -68,12 +68,12 @@ async def test_outage_uses_up_no_attempt(
     messages = [new_message() for _ in range(20)]
     async with (
         running(settings_in(tmp_path)) as relay,
-        open_desk(ways(smtp("relay", relay.smtp_port))) as desk,
+        open_handler(ways(smtp("relay", relay.smtp_port))) as handler,
     ):
         await misbehave(relay, {"stage": "connect", "drop_connection": True})
-        await fail(desk, new_message, rest=10)
+        await fail(handler, new_message, rest=10)
         # The provider is back before the first probe. Otherwise that probe would use up a message's attempt.
-        async with at_the_gate(desk, *messages) as tasks:
+        async with at_the_gate(handler, *messages) as tasks:
             await misbehave(relay)
             assert await asyncio.gather(*tasks) == [Acknowledge()] * len(messages)
             assert len(await emails_to(relay, address)) == len(messages)
@@ -86,10 +86,10 @@ async def test_message_expires_while_waiting(
     down: EmailSettings, reports: Reports, new_message: NewMessage
 ) -> None:
     """A message that expires at the gate is settled as expired, although no provider is back."""
-    async with open_desk(down) as desk:
-        await fail(desk, new_message)
+    async with open_handler(down) as handler:
+        await fail(handler, new_message)
         message = new_message(expires_at=now() + timedelta(seconds=0.5))
-        assert await desk.deliver(message) == Acknowledge()
+        assert await handler.deliver(message) == Acknowledge()
     assert (await reports.settled(message.notification_id)).status is Status.EXPIRED
 
 
@@ -98,19 +98,19 @@ async def test_stopping_worker_hands_back_waiting_messages(
 ) -> None:
     """A worker that stops returns the messages at the gate immediately and unchanged."""
     messages = [new_message() for _ in range(5)]
-    async with open_desk(down) as desk:
-        await fail(desk, new_message)
-        async with at_the_gate(desk, *messages) as tasks:
-            await desk.runtime.backpressure.stop()
+    async with open_handler(down) as handler:
+        await fail(handler, new_message)
+        async with at_the_gate(handler, *messages) as tasks:
+            await handler.runtime.backpressure.stop()
             assert await asyncio.gather(*tasks) == [Requeue()] * len(messages)
     assert not any(reports.of(message.notification_id) for message in messages)
 
 
 async def test_wait_for_provider_has_a_limit(down: EmailSettings, new_message: NewMessage) -> None:
     """After the time limit, a waiting handler is told that no provider is available."""
-    async with open_desk(down) as desk:
-        await fail(desk, new_message)
-        async with desk.runtime.backpressure.entered(Priority.NORMAL, 0.01) as entry:
+    async with open_handler(down) as handler:
+        await fail(handler, new_message)
+        async with handler.runtime.backpressure.entered(Priority.NORMAL, 0.01) as entry:
             assert entry is Entry.HELD
 
 
@@ -121,13 +121,13 @@ async def test_message_is_parked_if_its_lane_is_blocked(
     settings = ways(
         smtp("down", free_port()), smtp("up", simulator), lanes='normal = ["up"]\nbulk = ["down"]'
     )
-    async with open_desk(settings) as desk:
-        with resting(desk, "down"):
+    async with open_handler(settings) as handler:
+        with resting(handler, "down"):
             for _ in range(FAILURES):
-                assert isinstance(await desk.deliver(new_message(priority=Priority.BULK)), Delay)
+                assert isinstance(await handler.deliver(new_message(priority=Priority.BULK)), Delay)
         held = new_message(priority=Priority.BULK)
-        settlement = await desk.deliver(held, attempt=MAX_ATTEMPTS)
-        assert await desk.deliver(new_message()) == Acknowledge()
+        settlement = await handler.deliver(held, attempt=MAX_ATTEMPTS)
+        assert await handler.deliver(new_message()) == Acknowledge()
     event = await reports.next_of(held.notification_id)
     assert isinstance(settlement, Delay)
     assert not settlement.counted
@@ -141,10 +141,10 @@ async def test_sandbox_needs_no_provider(
     down: EmailSettings, reports: Reports, new_message: NewMessage
 ) -> None:
     """A message from a test key does not wait for a provider."""
-    async with open_desk(down) as desk:
-        await fail(desk, new_message)
+    async with open_handler(down) as handler:
+        await fail(handler, new_message)
         message = new_message(sandbox=True)
-        assert await desk.deliver(message) == Acknowledge()
+        assert await handler.deliver(message) == Acknowledge()
     assert (await reports.settled(message.notification_id)).provider == "sandbox"
 
 
@@ -153,10 +153,10 @@ async def test_probe_sends_one_message(
 ) -> None:
     """Of many waiting messages, only one is sent as a probe. If it fails, the others continue to wait."""
     messages = [new_message() for _ in range(10)]
-    async with open_desk(ways(smtp("relay", simulator))) as desk:
+    async with open_handler(ways(smtp("relay", simulator))) as handler:
         await misbehave(simulator, {"smtp_code": 451, "times": FAILURES + 1})
-        await fail(desk, new_message, rest=5)
-        async with at_the_gate(desk, *messages) as tasks:
+        await fail(handler, new_message, rest=5)
+        async with at_the_gate(handler, *messages) as tasks:
             await eventually(lambda: any(task.done() for task in tasks))
             assert sum(task.done() for task in tasks) == 1
             assert await emails_to(simulator, address) == []
@@ -170,12 +170,12 @@ async def test_pause_ends_automatically(
     first, *others = [new_message() for _ in range(6)]
     busy = {"smtp_code": 452, "text": "4.3.1 Try again in 1 second", "stage": "mail", "times": 1}
     await misbehave(simulator, busy)
-    async with open_desk(ways(smtp("relay", simulator))) as desk:
-        told = await desk.deliver(first)
-        assert await asyncio.gather(*map(desk.deliver, others)) == [Acknowledge()] * 5
+    async with open_handler(ways(smtp("relay", simulator))) as handler:
+        settlement = await handler.deliver(first)
+        assert await asyncio.gather(*map(handler.deliver, others)) == [Acknowledge()] * 5
     event = await reports.next_of(first.notification_id)
-    assert isinstance(told, Delay)
-    assert told.seconds >= 1
+    assert isinstance(settlement, Delay)
+    assert settlement.seconds >= 1
     assert (event.status, event.reason) == (Status.PARKED, Reason.PROVIDER_THROTTLED)
     assert len(await emails_to(simulator, address)) == 5
 
@@ -189,8 +189,8 @@ async def test_throttle_uses_up_no_attempt(
     await misbehave(simulator, busy)
     waits = []
     for message in (young, old):
-        async with open_desk(ways(smtp("relay", simulator))) as desk:
-            settlement = await desk.deliver(message, attempt=MAX_ATTEMPTS)
+        async with open_handler(ways(smtp("relay", simulator))) as handler:
+            settlement = await handler.deliver(message, attempt=MAX_ATTEMPTS)
         assert isinstance(settlement, Delay)
         assert not settlement.counted
         waits.append(settlement.seconds)
@@ -204,9 +204,9 @@ async def test_used_up_budget_parks_messages(
     """All workers share a daily budget. Messages beyond it wait, and none fails."""
     settings = ways(smtp(f"relay-{free_port()}", simulator, per_day=4))
     beyond = new_message()
-    async with open_desk(settings) as one, open_desk(settings) as other:
-        for desk in (one, other, one):
-            assert await desk.deliver(new_message()) == Acknowledge()
+    async with open_handler(settings) as one, open_handler(settings) as other:
+        for handler in (one, other, one):
+            assert await handler.deliver(new_message()) == Acknowledge()
         settlement = await other.deliver(beyond, attempt=MAX_ATTEMPTS)
     event = await reports.next_of(beyond.notification_id)
     assert isinstance(settlement, Delay)
@@ -222,9 +222,9 @@ async def test_used_up_budget_causes_failover(
 ) -> None:
     """If a provider's daily budget is used up, the next provider sends."""
     name = f"relay-{free_port()}"
-    async with open_desk(ways(smtp(name, simulator, per_day=1), smtp("two", second))) as desk:
+    async with open_handler(ways(smtp(name, simulator, per_day=1), smtp("two", second))) as handler:
         for _ in range(3):
-            assert await desk.deliver(new_message()) == Acknowledge()
+            assert await handler.deliver(new_message()) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 1
     assert len(await emails_to(second, address)) == 2
 
@@ -234,10 +234,10 @@ async def test_budget_does_not_delay_messages_without_redis(
 ) -> None:
     """While Redis is down, first deliveries ignore the budget, because it cannot be counted."""
     settings = msgspec.structs.replace(ways(smtp("relay", simulator, per_day=1)), cache_url=own_valkey.url)
-    async with open_desk(settings) as desk:
+    async with open_handler(settings) as handler:
         own_valkey.stop()
         for _ in range(3):
-            assert await desk.deliver(new_message()) == Acknowledge()
+            assert await handler.deliver(new_message()) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 3
 
 
@@ -246,7 +246,7 @@ async def test_budget_per_second_delays_messages(
 ) -> None:
     """If there are too many messages, each waits for its place, and all are sent."""
     settings = ways(smtp(f"relay-{free_port()}", simulator, per_second=20))
-    async with open_desk(settings) as one, open_desk(settings) as other:
-        deliveries = [desk.deliver(new_message()) for desk in (one, other) for _ in range(10)]
+    async with open_handler(settings) as one, open_handler(settings) as other:
+        deliveries = [handler.deliver(new_message()) for handler in (one, other) for _ in range(10)]
         assert await asyncio.gather(*deliveries) == [Acknowledge()] * 20
     assert len(await emails_to(simulator, address)) == 20

@@ -7,7 +7,7 @@ import httpx
 import msgspec
 import pytest
 
-from delivery.desk import open_desk
+from delivery.handler import open_handler
 from delivery.outside import misbehave, publish
 from support.polling import eventually
 from support.ports import free_port
@@ -130,10 +130,10 @@ async def test_workers_share_provider_states(settings, simulator, service_token,
 async def test_provider_states_without_redis(settings, own_valkey):
     """A single worker reports only its own state, and says that others are missing."""
     on_own_valkey = msgspec.structs.replace(settings, cache_url=own_valkey.url)
-    async with open_desk(on_own_valkey) as desk, desk.runtime.providers.telling():
-        assert (await desk.runtime.providers.read()).gap is None
+    async with open_handler(on_own_valkey) as handler, handler.runtime.providers.reporting():
+        assert (await handler.runtime.providers.read()).gap is None
         own_valkey.stop()
-        found = await desk.runtime.providers.read()
+        found = await handler.runtime.providers.read()
     assert (found.workers, "Redis" in found.gap, found.providers[0].workers) == (1, True, 1)
 
 
@@ -142,10 +142,10 @@ async def test_remaining_budget_is_reported(ways, simulator):
     relay = (
         f'[providers.relay]\nkind = "smtp"\nhost = "127.0.0.1"\nport = {simulator.smtp_port}\ntls = "none"'
     )
-    async with open_desk(ways(f"{relay}\nper_day = 5\nper_second = 10")) as desk:
-        budget = desk.runtime.routes.by_name["relay"].budget
-        before = (await desk.runtime.providers.read()).providers[0].budget
+    async with open_handler(ways(f"{relay}\nper_day = 5\nper_second = 10")) as handler:
+        budget = handler.runtime.routes.by_name["relay"].budget
+        before = (await handler.runtime.providers.read()).providers[0].budget
         await budget.reserve(1)
-        after = (await desk.runtime.providers.read()).providers[0].budget
+        after = (await handler.runtime.providers.read()).providers[0].budget
     assert (before.per_day, before.left_today - after.left_today, after.per_second) == (5, 1, 10)
     assert after.left_this_second <= 10

@@ -73,8 +73,8 @@ async def test_codes_and_links_are_hidden_without_redis(own_valkey):
         assert await shown(quotes, message, f"550-5.7.1 835112 and {LINK} fail") == "550-5.7.1 * and * fail"
 
 
-async def test_pipeline_remembers_secrets(desk, new_message):
+async def test_pipeline_remembers_secrets(handler, new_message):
     """After a send, the secrets of the message are recognised."""
     message = new_message(variables={"name": "Ada", "code": "835112"}, secrets=[["variables", "code"]])
-    await desk.deliver(message)
-    assert await shown(desk.runtime.collaborators.quotes, message, "835112 is spam") == "* is spam"
+    await handler.deliver(message)
+    assert await shown(handler.runtime.collaborators.quotes, message, "835112 is spam") == "* is spam"

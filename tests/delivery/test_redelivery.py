@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from delivery.conftest import NewMessage, Ways
-from delivery.desk import Desk, open_desk
+from delivery.handler import EmailHandler, open_handler
 from delivery.outside import emails_to, fault_fired, misbehave, resend, sendgrid, smtp
 from simulator.running import Simulator
 from support.answering import answering, http
@@ -26,7 +26,7 @@ from tidings.kit.cache import open_redis
 async def test_sent_message_is_not_sent_again(
     *,
     settings: EmailSettings,
-    desk: Desk,
+    handler: EmailHandler,
     simulator: Simulator,
     reports: Reports,
     new_message: NewMessage,
@@ -36,8 +36,8 @@ async def test_sent_message_is_not_sent_again(
 ) -> None:
     """A copy in another process is acknowledged. It reports the first send, but cannot know its address."""
     message = new_message()
-    await desk.deliver(message)
-    async with open_desk(settings) as other:
+    await handler.deliver(message)
+    async with open_handler(settings) as other:
         assert await other.deliver(message, attempt=attempt, redelivered=redelivered) == Acknowledge()
     first = await reports.next_of(message.notification_id)
     second = await reports.next_of(message.notification_id, after=1)
@@ -47,13 +47,17 @@ async def test_sent_message_is_not_sent_again(
 
 
 async def test_simultaneous_copies_send_one_email(
-    settings: EmailSettings, desk: Desk, simulator: Simulator, new_message: NewMessage, address: str
+    settings: EmailSettings,
+    handler: EmailHandler,
+    simulator: Simulator,
+    new_message: NewMessage,
+    address: str,
 ) -> None:
     """If two processes handle copies at the same time, only one of them sends the email."""
     message = new_message()
     await misbehave(simulator, {"latency_s": 0.2})
-    async with open_desk(settings) as other:
-        settlements = await asyncio.gather(*(which.deliver(message) for which in (desk, other) * 5))
+    async with open_handler(settings) as other:
+        settlements = await asyncio.gather(*(which.deliver(message) for which in (handler, other) * 5))
         assert Acknowledge() in settlements
         assert not [one for one in settlements if isinstance(one, Delay) and one.counted]
         assert await other.deliver(message, redelivered=True) == Acknowledge()
@@ -63,7 +67,7 @@ async def test_simultaneous_copies_send_one_email(
 async def test_message_of_dead_worker_is_sent_with_a_remark(
     *,
     settings: EmailSettings,
-    desk: Desk,
+    handler: EmailHandler,
     simulator: Simulator,
     reports: Reports,
     new_message: NewMessage,
@@ -73,8 +77,8 @@ async def test_message_of_dead_worker_is_sent_with_a_remark(
     message = new_message()
     async with open_redis(settings.cache_url) as redis, open_ledger(redis) as dead:
         await dead.claim(message.notification_id, "email", "smtp")
-        waiting = await desk.deliver(message, redelivered=True)
-    again = await desk.deliver(message, redelivered=True)
+        waiting = await handler.deliver(message, redelivered=True)
+    again = await handler.deliver(message, redelivered=True)
 
     parked = await reports.next_of(message.notification_id)
     sent = await reports.settled(message.notification_id)
@@ -100,27 +104,27 @@ async def test_retry_repeats_remark_about_unknown_outcome(
     """The first report may be lost with the broker, so the second one names the unknown outcome, too."""
     message = new_message()
     await misbehave(simulator, {"drop_response": True, "times": 1})
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        await desk.deliver(message)
-        assert await desk.deliver(message, redelivered=redelivered) == Acknowledge()
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        await handler.deliver(message)
+        assert await handler.deliver(message, redelivered=redelivered) == Acknowledge()
     sent = await reports.settled(message.notification_id)
     assert "sent again: one never answered an earlier attempt" in (sent.detail or "")
     assert len(await emails_to(simulator, address)) == 2
 
 
 async def test_changed_address_does_not_cause_second_send(
-    desk: Desk, simulator: Simulator, new_message: NewMessage, address: str
+    handler: EmailHandler, simulator: Simulator, new_message: NewMessage, address: str
 ) -> None:
     """A sent message is not sent again on a later attempt, even to a new address."""
     message = new_message()
-    await desk.deliver(message)
-    assert await desk.deliver(message, attempt=2) == Acknowledge()
+    await handler.deliver(message)
+    assert await handler.deliver(message, attempt=2) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 1
 
 
 async def test_first_deliveries_continue_without_redis(
     *,
-    desk_on_own_valkey: Desk,
+    handler_on_own_valkey: EmailHandler,
     own_valkey: ValkeyNode,
     simulator: Simulator,
     reports: Reports,
@@ -130,8 +134,8 @@ async def test_first_deliveries_continue_without_redis(
     """While Redis is down, a new message is sent. A repeated one waits, without using up an attempt."""
     fresh, before = new_message(), new_message()
     own_valkey.stop()
-    assert await desk_on_own_valkey.deliver(fresh) == Acknowledge()
-    waiting = await desk_on_own_valkey.deliver(before, redelivered=True)
+    assert await handler_on_own_valkey.deliver(fresh) == Acknowledge()
+    waiting = await handler_on_own_valkey.deliver(before, redelivered=True)
     parked = await reports.next_of(before.notification_id)
     assert isinstance(waiting, Delay)
     assert (waiting.counted, waiting.redelivered) == (False, True)
@@ -139,8 +143,8 @@ async def test_first_deliveries_continue_without_redis(
     assert len(await emails_to(simulator, address)) == 1
 
     own_valkey.start()
-    assert await desk_on_own_valkey.deliver(before, redelivered=True) == Acknowledge()
-    assert await desk_on_own_valkey.deliver(fresh, redelivered=True) == Acknowledge()
+    assert await handler_on_own_valkey.deliver(before, redelivered=True) == Acknowledge()
+    assert await handler_on_own_valkey.deliver(fresh, redelivered=True) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 2
 
 
@@ -152,14 +156,14 @@ async def test_send_is_remembered_if_redis_is_lost_meanwhile(
     async with answering(http(200, '{"id": "1"}')) as provider:
         provider.speak.clear()
         settings = replace(ways(resend("resend", provider.url)), cache_url=own_valkey.url)
-        async with open_desk(settings) as desk:
-            sending = asyncio.create_task(desk.deliver(message))
+        async with open_handler(settings) as handler:
+            sending = asyncio.create_task(handler.deliver(message))
             await eventually(lambda: bool(provider.requests))
             own_valkey.stop()
             provider.speak.set()
             assert await sending == Acknowledge()
             own_valkey.start()
-            assert await desk.deliver(message, redelivered=True) == Acknowledge()
+            assert await handler.deliver(message, redelivered=True) == Acknowledge()
     assert len(provider.requests) == 1
 
 
@@ -173,12 +177,12 @@ async def test_send_that_redis_lost_is_not_repeated(
 ) -> None:
     """If Redis loses the record of a send, and its worker dies later, the next worker still knows of it."""
     message, own = new_message(), replace(settings, cache_url=lasting_valkey.url)
-    async with open_desk(own) as desk:
+    async with open_handler(own) as handler:
         written = lasting_valkey.written()
-        await desk.deliver(message)
+        await handler.deliver(message)
         lasting_valkey.crash(keep=written)
         await eventually(lambda: is_in_ledger(lasting_valkey, message))
-    async with open_desk(own) as other:
+    async with open_handler(own) as other:
         assert await other.deliver(message, redelivered=True) == Acknowledge()
     assert len(await emails_to(simulator, address)) == 1
 
@@ -191,16 +195,16 @@ async def test_interrupted_send_without_claim_is_repeated_with_a_remark(
     async with answering(http(202)) as provider:
         settings = replace(ways(sendgrid("one", provider.url)), cache_url=own_valkey.url)
         provider.speak.clear()
-        async with open_desk(settings) as desk:
+        async with open_handler(settings) as handler:
             own_valkey.stop()
-            sending = asyncio.create_task(desk.deliver(message))
+            sending = asyncio.create_task(handler.deliver(message))
             await eventually(lambda: bool(provider.requests))
             own_valkey.start()
             await eventually(lambda: is_in_ledger(own_valkey, message))
             sending.cancel()
             await asyncio.wait([sending])
         provider.speak.set()
-        async with open_desk(settings) as other:
+        async with open_handler(settings) as other:
             assert await other.deliver(message, redelivered=True) == Acknowledge()
     sent = await reports.settled(message.notification_id)
     assert "sent again: an earlier worker died while sending" in (sent.detail or "")
@@ -215,7 +219,7 @@ async def is_in_ledger(valkey: ValkeyNode, message: DeliveryMessage) -> bool:
 
 async def test_interrupted_send_is_repeated_with_a_remark(
     *,
-    desk: Desk,
+    handler: EmailHandler,
     simulator: Simulator,
     reports: Reports,
     new_message: NewMessage,
@@ -224,11 +228,11 @@ async def test_interrupted_send_is_repeated_with_a_remark(
     """After a send was cancelled during the body, the next delivery sends again, and says so."""
     message = new_message()
     await misbehave(simulator, {"latency_s": 30, "match": address, "times": 1})
-    sending = asyncio.create_task(desk.deliver(message))
+    sending = asyncio.create_task(handler.deliver(message))
     await eventually(lambda: fault_fired(simulator))
     sending.cancel()
     await asyncio.wait([sending])
-    assert await desk.deliver(message, redelivered=True) == Acknowledge()
+    assert await handler.deliver(message, redelivered=True) == Acknowledge()
     sent = await reports.settled(message.notification_id)
     assert sent.detail is not None
     assert "sent again" in sent.detail

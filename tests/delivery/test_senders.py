@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric.rsa import generate_private_key
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from delivery.conftest import NewMessage, Ways
-from delivery.desk import open_desk
+from delivery.handler import open_handler
 from delivery.outside import emails_to, misbehave, resend, smtp
 from simulator.running import Simulator
 from support.polling import eventually
@@ -117,9 +117,9 @@ async def test_brands_send_with_their_own_identity(
     )
     settings = msgspec.structs.replace(settings, bounce_domain="bounces.example.com")
     messages = {"shop": news("shop"), "bank": news("bank")}
-    async with open_desk(settings) as desk:
+    async with open_handler(settings) as handler:
         for message in messages.values():
-            assert await desk.deliver(message) == Acknowledge()
+            assert await handler.deliver(message) == Acknowledge()
 
     email, raw, headers = await arrived(simulator, address)
     assert (shop.signed(raw), bank.signed(raw)) == (True, False)
@@ -160,18 +160,18 @@ async def test_rejected_sender_does_not_delay_other_brand(
     await misbehave(simulator, unverified if kind == "resend" else REFUSES_SHOP)
     provider = smtp("one", simulator) if kind == "smtp" else resend("one", simulator)
     waiting = news("shop")
-    async with open_desk(ways(provider, *(brand.table() for brand in brands))) as desk:
+    async with open_handler(ways(provider, *(brand.table() for brand in brands))) as handler:
         for _ in range(5):
-            settlement = await desk.deliver(news("shop"))
+            settlement = await handler.deliver(news("shop"))
             assert isinstance(settlement, Delay)
             assert not settlement.counted
-            assert await desk.deliver(news("bank")) == Acknowledge()
+            assert await handler.deliver(news("bank")) == Acknowledge()
         # The provider is not asked again for this sender, but for the other one.
-        attempts = desk.runtime.routes.by_name["one"].calls.counts().calls
-        assert isinstance(await desk.deliver(waiting), Delay)
-        assert desk.runtime.routes.by_name["one"].calls.counts().calls == attempts
-        assert await desk.deliver(news("bank")) == Acknowledge()
-        (state,) = (await desk.runtime.providers.read()).providers
+        attempts = handler.runtime.routes.by_name["one"].calls.counts().calls
+        assert isinstance(await handler.deliver(waiting), Delay)
+        assert handler.runtime.routes.by_name["one"].calls.counts().calls == attempts
+        assert await handler.deliver(news("bank")) == Acknowledge()
+        (state,) = (await handler.runtime.providers.read()).providers
     event = await reports.next_of(waiting.notification_id)
     assert (event.status, event.reason) == (Status.PARKED, Reason.CREDENTIAL_REFUSED)
     assert "it rejects the sender hello@shop.example" in (event.detail or "")
@@ -185,14 +185,14 @@ async def test_email_waits_for_removed_domain(
 ) -> None:
     """If a domain was removed from the settings, its emails wait until it is back, and use no attempt."""
     message = news("shop")
-    async with open_desk(ways(smtp("one", simulator))) as desk:
-        settlement = await desk.deliver(message)
+    async with open_handler(ways(smtp("one", simulator))) as handler:
+        settlement = await handler.deliver(message)
     event = await reports.next_of(message.notification_id)
     assert isinstance(settlement, Delay)
     assert (settlement.counted, event.status) == (False, Status.PARKED)
     assert '`[domains."shop.example"]`' in (event.detail or "")
-    async with open_desk(ways(smtp("one", simulator), brands[0].table())) as desk:
-        assert await desk.deliver(message) == Acknowledge()
+    async with open_handler(ways(smtp("one", simulator), brands[0].table())) as handler:
+        assert await handler.deliver(message) == Acknowledge()
 
 
 @pytest.mark.usefixtures("senders")
@@ -221,8 +221,8 @@ async def test_sender_is_chosen_when_sending(
 ) -> None:
     """The request decides, or else the category. An API key cannot use the senders of others."""
     message = news("shop", email=parts)
-    async with open_desk(ways(smtp("one", simulator), *(brand.table() for brand in brands))) as desk:
-        settlement = await desk.deliver(message)
+    async with open_handler(ways(smtp("one", simulator), *(brand.table() for brand in brands))) as handler:
+        settlement = await handler.deliver(message)
     event = await reports.next_of(message.notification_id)
     if isinstance(expected, Reason):
         assert isinstance(settlement, Reject)
@@ -252,10 +252,10 @@ async def test_hanging_provider_does_not_delay_other_brands(
         bank.table(providers='["two"]'),
     )
     await misbehave(simulator, {"hang": True})
-    async with open_desk(msgspec.structs.replace(settings, concurrency=4)) as desk:
-        hanging = [asyncio.create_task(desk.deliver(news("shop"))) for _ in range(8)]
+    async with open_handler(msgspec.structs.replace(settings, concurrency=4)) as handler:
+        hanging = [asyncio.create_task(handler.deliver(news("shop"))) for _ in range(8)]
         await asyncio.sleep(0)  # they are first
-        assert await desk.deliver(news("bank")) == Acknowledge()
+        assert await handler.deliver(news("bank")) == Acknowledge()
         await eventually(lambda: sum(task.done() for task in hanging) == 5)
         waiting = [task.result() for task in hanging if task.done()]
         assert all(isinstance(one, Delay) and not one.counted for one in waiting), waiting

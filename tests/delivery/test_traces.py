@@ -5,7 +5,7 @@ from datetime import timedelta
 from msgspec.structs import replace
 
 from delivery.conftest import NewMessage, Ways
-from delivery.desk import Desk, open_desk, resting
+from delivery.handler import EmailHandler, open_handler, resting
 from delivery.outside import misbehave, smtp
 from simulator.running import Simulator
 from support.ports import free_port
@@ -24,10 +24,12 @@ def decided(event: StatusEvent, *steps: Step) -> list[tuple[str, str, str | None
     return [(one.step, one.verdict, one.detail) for one in event.trace if one.step in steps]
 
 
-async def test_trace_contains_steps_in_order(desk: Desk, reports: Reports, new_message: NewMessage) -> None:
+async def test_trace_contains_steps_in_order(
+    handler: EmailHandler, reports: Reports, new_message: NewMessage
+) -> None:
     """The trace of a sent email contains every step once, in the order of the decisions."""
     message = new_message()
-    await desk.deliver(message)
+    await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     assert [one.step for one in event.trace] == [
         Step.CONTACT,
@@ -47,19 +49,19 @@ async def test_trace_contains_steps_in_order(desk: Desk, reports: Reports, new_m
 
 
 async def test_trace_contains_no_personal_data(
-    desk: Desk, reports: Reports, new_message: NewMessage, simulator: Simulator, address: str
+    handler: EmailHandler, reports: Reports, new_message: NewMessage, simulator: Simulator, address: str
 ) -> None:
     """Only the subject can contain an address or a variable, even if the provider quotes them."""
     message = new_message(variables={"name": "Grace Hopper"})
     await misbehave(simulator, {"smtp_code": 550, "text": f"5.1.1 <{address}> unknown"})
-    await desk.deliver(message)
+    await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     assert address in (event.detail or "")
     assert decided(event, Step.SUBJECT) == [("subject", "passed", "Welcome, Grace Hopper")]
-    said = str([one for one in event.trace if one.step != Step.SUBJECT])
-    assert "smtp: recipient" in said
-    assert address not in said
-    assert "Grace" not in said
+    text = str([one for one in event.trace if one.step != Step.SUBJECT])
+    assert "smtp: recipient" in text
+    assert address not in text
+    assert "Grace" not in text
 
 
 async def test_trace_names_both_providers_after_failover(
@@ -68,8 +70,8 @@ async def test_trace_names_both_providers_after_failover(
     """The trace names the first provider and the owner of its error, then the one that accepted the email."""
     message = new_message()
     await misbehave(simulator, {"smtp_code": 451})
-    async with open_desk(ways(smtp("one", simulator), smtp("two", second))) as desk:
-        await desk.deliver(message)
+    async with open_handler(ways(smtp("one", simulator), smtp("two", second))) as handler:
+        await handler.deliver(message)
     event = await reports.settled(message.notification_id)
     assert decided(event, Step.PROVIDER) == [
         (Step.PROVIDER, Verdict.TRIED, "one: outage"),
@@ -78,13 +80,13 @@ async def test_trace_names_both_providers_after_failover(
 
 
 async def test_each_attempt_has_its_own_trace(
-    desk: Desk, simulator: Simulator, reports: Reports, new_message: NewMessage
+    handler: EmailHandler, simulator: Simulator, reports: Reports, new_message: NewMessage
 ) -> None:
     """A retry has its own trace, which starts with the history from the ledger."""
     message = new_message()
     await misbehave(simulator, {"smtp_code": 451, "times": 1})
-    assert isinstance(await desk.deliver(message), Delay)
-    await desk.deliver(message, attempt=2)
+    assert isinstance(await handler.deliver(message), Delay)
+    await handler.deliver(message, attempt=2)
     reported = [await reports.next_of(message.notification_id, after=number) for number in (0, 1)]
     first, second = sorted(reported, key=lambda one: one.attempt)
     assert (first.status, second.status) == (Status.RETRYING, Status.SENT)
@@ -95,11 +97,13 @@ async def test_each_attempt_has_its_own_trace(
     ]
 
 
-async def test_trace_of_repeated_message(desk: Desk, reports: Reports, new_message: NewMessage) -> None:
+async def test_trace_of_repeated_message(
+    handler: EmailHandler, reports: Reports, new_message: NewMessage
+) -> None:
     """A copy of a sent message stops at the ledger, and no provider is named."""
     message = new_message()
-    await desk.deliver(message)
-    await desk.deliver(message, redelivered=True)
+    await handler.deliver(message)
+    await handler.deliver(message, redelivered=True)
     event = await reports.next_of(message.notification_id, after=1)
     assert decided(event, Step.LEDGER, Step.CLAIM, Step.PROVIDER) == [
         (Step.LEDGER, Verdict.STOPPED, "smtp has already accepted it")
@@ -109,11 +113,11 @@ async def test_trace_of_repeated_message(desk: Desk, reports: Reports, new_messa
 async def test_trace_names_paused_providers(ways: Ways, reports: Reports, new_message: NewMessage) -> None:
     """If every provider is paused, the trace only lists them as skipped, each with the end of its pause."""
     message = new_message()
-    async with open_desk(ways(smtp("one", free_port()))) as desk:
-        with resting(desk, "one"):
+    async with open_handler(ways(smtp("one", free_port()))) as handler:
+        with resting(handler, "one"):
             for _ in range(FAILURES):
-                await desk.deliver(new_message())
-        await desk.deliver(replace(message, expires_at=now() + timedelta(seconds=0.2)))
+                await handler.deliver(new_message())
+        await handler.deliver(replace(message, expires_at=now() + timedelta(seconds=0.2)))
     event = await reports.settled(message.notification_id)
     (skipped,) = event.trace
     assert event.status is Status.EXPIRED
@@ -122,11 +126,11 @@ async def test_trace_names_paused_providers(ways: Ways, reports: Reports, new_me
 
 
 async def test_trace_of_wait_for_ledger(
-    desk_on_own_valkey: Desk, own_valkey: ValkeyNode, reports: Reports, new_message: NewMessage
+    handler_on_own_valkey: EmailHandler, own_valkey: ValkeyNode, reports: Reports, new_message: NewMessage
 ) -> None:
     """Without Redis, a repeated message waits, and the trace contains the reason."""
     message = new_message()
     own_valkey.stop()
-    await desk_on_own_valkey.deliver(message, redelivered=True)
+    await handler_on_own_valkey.deliver(message, redelivered=True)
     event = await reports.next_of(message.notification_id)
     assert [(one.step, one.verdict) for one in event.trace] == [(Step.LEDGER, Verdict.WAITS)]

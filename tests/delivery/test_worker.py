@@ -40,7 +40,7 @@ async def test_published_messages_are_sent(
 
 
 @pytest.mark.usefixtures("worker")
-async def test_bad_messages_do_not_affect_their_group(
+async def test_bad_messages_do_not_affect_others(
     broker: Broker, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
     """Of messages that arrive together, each has its own outcome, though the server is slow for some."""

@@ -87,7 +87,7 @@ async def test_killed_worker_is_replaced(
     new_message: NewMessage,
     address: str,
 ) -> None:
-    """After SIGKILL during a group of sends, another worker finishes it, and reports what it sends again."""
+    """After SIGKILL during several sends, another worker finishes them, and reports what it sends again."""
     message, *others = [new_message(variables={"name": f"Ada {number}"}) for number in range(40)]
     first, second = (msgspec.structs.replace(settings, port=free_port()) for _ in range(2))
     await misbehave(simulator, {"drop_connection": True, "stage": "data", "latency_s": 600, "times": 1})

@@ -36,20 +36,20 @@ async def test_health_warns_of_paused_provider(
         await misbehave(simulator, {"smtp_code": 535, "stage": "mail", "text": "5.7.8 Wrong password"})
         await publish(broker, new_message())
 
-        told: dict[str, Any] = {}
+        health: dict[str, Any] = {}
 
         async def degraded() -> bool:
             answer = await http.get("/health/ready")
-            told.update(answer.json(), code=answer.status_code)
-            smtp = told["checks"]["smtp"].get("detail", "")
+            health.update(answer.json(), code=answer.status_code)
+            smtp = health["checks"]["smtp"].get("detail", "")
             others = {name: one for name, one in _statuses(answer).items() if name != "smtp"}
             return bool(smtp.startswith("open: smtp until ")) and set(others.values()) == {"pass"}
 
         await eventually(degraded)
         metrics = (await http.get("/metrics")).text
 
-    assert (told["code"], told["status"], told["checks"]["smtp"]["status"]) == (200, "warn", "warn")
-    assert "its credentials do not work: 535 5.7.8 Wrong password" in told["checks"]["smtp"]["detail"]
+    assert (health["code"], health["status"], health["checks"]["smtp"]["status"]) == (200, "warn", "warn")
+    assert "its credentials do not work: 535 5.7.8 Wrong password" in health["checks"]["smtp"]["detail"]
     assert 'tidings_provider_credential_refused{channel="email",provider="smtp"} 1.0' in metrics
     assert 'tidings_provider_state{channel="email",provider="smtp",state="open"} 1.0' in metrics
     assert 'tidings_provider_state{channel="email",provider="smtp",state="closed"} 0.0' in metrics

@@ -46,10 +46,10 @@ async def add_expo(world: World, user_id: str, inside: str) -> str:
 async def receipts(reports: Reports, message: DeliveryMessage, count: int = 1) -> list[StatusEvent]:
     """The steps from receipts, which have no attempt, once there are this many."""
 
-    def told() -> list[StatusEvent]:
+    def reported() -> list[StatusEvent]:
         # A receipt may be requested twice, and the timeline ignores the repeated step.
         events = [event for event in reports.of(message.notification_id) if event.attempt == 0]
         return list({(event.status, event.reason, event.target): event for event in events}.values())
 
-    await eventually(lambda: len(told()) >= count)
-    return told()
+    await eventually(lambda: len(reported()) >= count)
+    return reported()

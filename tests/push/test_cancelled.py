@@ -47,12 +47,12 @@ async def devices(world: World, user_id: str, token: str) -> list[str]:
     return [token, other]
 
 
-async def told(redis: Redis, notification_id: UUID) -> bool:
+async def is_cancelled(redis: Redis, notification_id: UUID) -> bool:
     """Whether the gateway's cancel succeeds. If Redis is too busy to respond, the call is repeated."""
-    said: dict[UUID, bool] = {}
-    while not said:
-        said = await CancelLedger(redis).bar([notification_id])
-    return said[notification_id]
+    decisions: dict[UUID, bool] = {}
+    while not decisions:
+        decisions = await CancelLedger(redis).bar([notification_id])
+    return decisions[notification_id]
 
 
 async def test_cancelled_push_reaches_no_device(
@@ -62,7 +62,7 @@ async def test_cancelled_push_reaches_no_device(
     await misbehave(simulator, {"status": 503})
     message = await publish(broker, user_id)
     await reports.next_of(message.notification_id)
-    await eventually(lambda: told(redis, message.notification_id))
+    await eventually(lambda: is_cancelled(redis, message.notification_id))
     await misbehave(simulator)
     end = await end_of(reports, message)
     assert (end.status, end.target) == (Status.CANCELLED, None)
@@ -76,7 +76,7 @@ async def test_push_that_reached_one_device_cannot_be_cancelled(
     await misbehave(simulator, {"status": 503, "match": devices[1]})
     message = await publish(broker, user_id)
     assert (await end_of(reports, message)).status is Status.SENT
-    assert not await told(redis, message.notification_id)
+    assert not await is_cancelled(redis, message.notification_id)
     await misbehave(simulator)
     await eventually(lambda: arrived(simulator, devices[1]))
     assert len(await pushes_to(simulator, devices[0])) == 1

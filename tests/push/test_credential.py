@@ -63,11 +63,11 @@ async def test_later_key_file_is_found(
 
 async def _once_answered(http: httpx.AsyncClient, check: str) -> dict[str, Any]:
     """The health of the service, as soon as it passes this check."""
-    told: dict[str, Any] = {}
+    health: dict[str, Any] = {}
 
     async def passes() -> bool:
-        told.update((await http.get("/health/ready")).json())
-        return bool(told["checks"][check]["status"] == "pass")
+        health.update((await http.get("/health/ready")).json())
+        return bool(health["checks"][check]["status"] == "pass")
 
     await eventually(passes)
-    return told
+    return health

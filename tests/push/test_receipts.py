@@ -67,10 +67,10 @@ async def test_receipt_determines_outcome(
     await add_expo(world, user_id, inside)
     message = await publish(broker, user_id)
     end = await end_of(reports, message)
-    (told,) = await receipts(reports, message)
-    assert (end.status, told.status, told.reason) == (Status.SENT, status, reason)
-    assert (told.provider, told.provider_ref, told.target) == ("expo", end.provider_ref, None)
-    assert told.detail
+    (receipt,) = await receipts(reports, message)
+    assert (end.status, receipt.status, receipt.reason) == (Status.SENT, status, reason)
+    assert (receipt.provider, receipt.provider_ref, receipt.target) == ("expo", end.provider_ref, None)
+    assert receipt.detail
     assert len(await tokens_of(world, user_id)) == devices
 
 
@@ -92,8 +92,8 @@ async def test_throttled_push_is_retried(
     user_id = await world.add_user()
     device, _ = await add_expo(world, user_id, inside), await add_expo(world, user_id, "x")
     message = await publish(broker, user_id, **fields)
-    (told,) = [one for one in await receipts(reports, message, 2) if one.target == device]
-    assert told.status is status
+    (receipt,) = [one for one in await receipts(reports, message, 2) if one.target == device]
+    assert receipt.status is status
     tokens = sorted(await tokens_of(world, user_id))
     assert [len(await pushes_to(simulator, token)) for token in tokens] == [pushes, 1]
     retries = [one for one in reports.of(message.notification_id) if one.status is Status.RETRYING]
@@ -113,9 +113,9 @@ async def test_throttled_push_is_not_retried_after_an_opt_out(
     preferences = {"push": False}
     (await world.users.http.put(f"/users/{user_id}/preferences", json=preferences)).raise_for_status()
     (await simulator.http.delete("/api/faults")).raise_for_status()
-    (told,) = await receipts(reports, message)
-    assert (told.status, told.reason) == (Status.BOUNCED, Reason.PROVIDER_THROTTLED)
-    assert "[no retry: " in told.detail
+    (receipt,) = await receipts(reports, message)
+    assert (receipt.status, receipt.reason) == (Status.BOUNCED, Reason.PROVIDER_THROTTLED)
+    assert "[no retry: " in receipt.detail
     assert len(await pushes_to(simulator, *await tokens_of(world, user_id))) == 1
 
 
@@ -138,8 +138,8 @@ async def test_bounce_on_one_of_two_devices(
     dead = await add_expo(world, user_id, "later-dead")
     message = await publish(broker, user_id)
     assert (await end_of(reports, message)).status is Status.SENT
-    (told,) = await receipts(reports, message)
-    assert (told.status, told.target) == (Status.BOUNCED, dead)
+    (receipt,) = await receipts(reports, message)
+    assert (receipt.status, receipt.target) == (Status.BOUNCED, dead)
 
 
 @pytest.mark.usefixtures("worker")
@@ -147,9 +147,9 @@ async def test_bounce_on_every_device(broker: Broker, reports: Reports, world: W
     """When no device has the notification, it bounces, even if the receipts arrive separately."""
     user_id = await world.add_user()
     devices = {await add_expo(world, user_id, inside) for inside in ("later-mismatch", "later-second-dead")}
-    told = await receipts(reports, await publish(broker, user_id), 3)
-    assert {event.target for event in told} == {*devices, None}
-    assert {event.status for event in told} == {Status.BOUNCED}
+    steps = await receipts(reports, await publish(broker, user_id), 3)
+    assert {event.target for event in steps} == {*devices, None}
+    assert {event.status for event in steps} == {Status.BOUNCED}
 
 
 @pytest.mark.usefixtures("worker")
@@ -165,8 +165,8 @@ async def test_device_registered_after_push_stays(
     await end_of(reports, message)
     await world.users.add(f"/users/{user_id}/tokens", register)
     (await simulator.http.delete("/api/faults")).raise_for_status()
-    (told,) = await receipts(reports, message)
-    assert told.status is Status.BOUNCED
+    (receipt,) = await receipts(reports, message)
+    assert receipt.status is Status.BOUNCED
     assert await tokens_of(world, user_id) == [token]
 
 

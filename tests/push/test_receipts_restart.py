@@ -37,5 +37,5 @@ async def test_tickets_survive_restart(
     assert [event for event in reports.of(message.notification_id) if event.attempt == 0] == []
     (await simulator.http.delete("/api/faults")).raise_for_status()
     async with service_process("push", asking):
-        (told,) = await receipts(reports, message)
-    assert told.status is Status.BOUNCED
+        (receipt,) = await receipts(reports, message)
+    assert receipt.status is Status.BOUNCED

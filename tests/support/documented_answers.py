@@ -16,7 +16,7 @@ QUOTA = 900
 
 
 @dataclass(frozen=True)
-class Said:
+class ApiError:
     """An error of an HTTP API."""
 
     kind: str
@@ -64,89 +64,93 @@ _INVALID = "Does not contain a valid address."
 
 # https://www.twilio.com/docs/sendgrid/api-reference/mail-send/errors
 SENDGRID = [
-    Said("sendgrid", 400, _sendgrid("personalizations.0.to.0.email", _INVALID), RECIPIENT),
-    Said("sendgrid", 400, _sendgrid("personalizations.0.cc.0.email", _INVALID), CONTENT),
-    Said("sendgrid", 400, _sendgrid("from.email", _INVALID), CREDENTIAL),
-    Said("sendgrid", 400, _sendgrid("content.0.value", "The content value must be a string."), CONTENT),
-    Said("sendgrid", 401, _sendgrid(None, "The provided authorization grant is invalid."), CREDENTIAL),
-    Said("sendgrid", 401, _sendgrid(None, "Maximum credits exceeded"), CREDENTIAL),
-    Said("sendgrid", 403, _sendgrid("from", "does not match a verified Sender Identity"), CREDENTIAL),
-    Said("sendgrid", 451, _sendgrid(None, "Not sent due to data residency restrictions"), CREDENTIAL),
-    Said("sendgrid", 413, _sendgrid(None, "Payload too large"), CONTENT),
-    Said("sendgrid", 429, _sendgrid(None, "too many requests"), THROTTLE),
-    Said("sendgrid", 200, "", AMBIGUOUS),
+    ApiError("sendgrid", 400, _sendgrid("personalizations.0.to.0.email", _INVALID), RECIPIENT),
+    ApiError("sendgrid", 400, _sendgrid("personalizations.0.cc.0.email", _INVALID), CONTENT),
+    ApiError("sendgrid", 400, _sendgrid("from.email", _INVALID), CREDENTIAL),
+    ApiError("sendgrid", 400, _sendgrid("content.0.value", "The content value must be a string."), CONTENT),
+    ApiError("sendgrid", 401, _sendgrid(None, "The provided authorization grant is invalid."), CREDENTIAL),
+    ApiError("sendgrid", 401, _sendgrid(None, "Maximum credits exceeded"), CREDENTIAL),
+    ApiError("sendgrid", 403, _sendgrid("from", "does not match a verified Sender Identity"), CREDENTIAL),
+    ApiError("sendgrid", 451, _sendgrid(None, "Not sent due to data residency restrictions"), CREDENTIAL),
+    ApiError("sendgrid", 413, _sendgrid(None, "Payload too large"), CONTENT),
+    ApiError("sendgrid", 429, _sendgrid(None, "too many requests"), THROTTLE),
+    ApiError("sendgrid", 200, "", AMBIGUOUS),
 ]
 
 # https://docs.aws.amazon.com/ses/latest/APIReference-V2/API_SendEmail.html#API_SendEmail_Errors and
 # https://docs.aws.amazon.com/ses/latest/dg/troubleshoot-error-messages.html; for those of every service
 # https://docs.aws.amazon.com/ses/latest/APIReference-V2/CommonErrors.html
 SES = [
-    Said("ses", 400, {"message": "Illegal address"}, RECIPIENT, error_type="BadRequestException"),
-    Said("ses", 400, {"message": "Duplicate header"}, CONTENT, error_type="BadRequestException:http://x/"),
-    Said("ses", 400, {"message": "Email address is not verified."}, CREDENTIAL, error_type="MessageRejected"),
-    Said("ses", 400, {"message": "Virus found"}, CONTENT, error_type="MessageRejected"),
-    Said("ses", 400, {"__type": "com.amazonaws.ses#AccountSuspendedException"}, CREDENTIAL),
-    Said("ses", 400, {}, CREDENTIAL, error_type="SendingPausedException"),
-    Said("ses", 400, {}, CREDENTIAL, error_type="MailFromDomainNotVerifiedException"),
-    Said("ses", 404, {}, CREDENTIAL, error_type="NotFoundException"),
-    Said("ses", 403, {"message": "signature"}, CREDENTIAL, error_type="SignatureDoesNotMatch"),
+    ApiError("ses", 400, {"message": "Illegal address"}, RECIPIENT, error_type="BadRequestException"),
+    ApiError(
+        "ses", 400, {"message": "Duplicate header"}, CONTENT, error_type="BadRequestException:http://x/"
+    ),
+    ApiError(
+        "ses", 400, {"message": "Email address is not verified."}, CREDENTIAL, error_type="MessageRejected"
+    ),
+    ApiError("ses", 400, {"message": "Virus found"}, CONTENT, error_type="MessageRejected"),
+    ApiError("ses", 400, {"__type": "com.amazonaws.ses#AccountSuspendedException"}, CREDENTIAL),
+    ApiError("ses", 400, {}, CREDENTIAL, error_type="SendingPausedException"),
+    ApiError("ses", 400, {}, CREDENTIAL, error_type="MailFromDomainNotVerifiedException"),
+    ApiError("ses", 404, {}, CREDENTIAL, error_type="NotFoundException"),
+    ApiError("ses", 403, {"message": "signature"}, CREDENTIAL, error_type="SignatureDoesNotMatch"),
     *(
-        Said("ses", 400, {"message": "No"}, CREDENTIAL, error_type=error)
+        ApiError("ses", 400, {"message": "No"}, CREDENTIAL, error_type=error)
         for error in ("AccessDeniedException", "IncompleteSignature", "NotAuthorized", "RequestExpired")
     ),
-    Said("ses", 429, {"message": "Maximum rate"}, THROTTLE, error_type="TooManyRequestsException"),
-    Said("ses", 429, {"message": "Daily message quota"}, THROTTLE, QUOTA, "TooManyRequestsException"),
-    Said("ses", 400, {"message": "limit"}, THROTTLE, QUOTA, "LimitExceededException"),
-    Said("ses", 500, {}, OUTAGE, error_type="InternalFailure"),
-    Said("ses", 200, {"MessageId": ""}, AMBIGUOUS),
+    ApiError("ses", 429, {"message": "Maximum rate"}, THROTTLE, error_type="TooManyRequestsException"),
+    ApiError("ses", 429, {"message": "Daily message quota"}, THROTTLE, QUOTA, "TooManyRequestsException"),
+    ApiError("ses", 400, {"message": "limit"}, THROTTLE, QUOTA, "LimitExceededException"),
+    ApiError("ses", 500, {}, OUTAGE, error_type="InternalFailure"),
+    ApiError("ses", 200, {"MessageId": ""}, AMBIGUOUS),
 ]
 
 # https://postmarkapp.com/developer/api/overview#error-codes and, for 300,
 # https://postmarkapp.com/support/article/1180-what-does-errorcode-300-mean
 POSTMARK = [
-    Said("postmark", 422, _postmark(406, "Found inactive addresses: ada@example.com."), RECIPIENT),
-    Said("postmark", 422, _postmark(300, "Invalid 'To' address: 'ada'."), RECIPIENT),
-    Said("postmark", 422, _postmark(300, "Error parsing 'To': Illegal email domain 'x_y'"), RECIPIENT),
-    Said("postmark", 422, _postmark(300, "Error parsing 'Cc': Illegal email domain 'x_y'"), CONTENT),
-    Said("postmark", 422, _postmark(300, "Invalid 'From' address: 'x'."), CREDENTIAL),
-    Said("postmark", 422, _postmark(300, "Error parsing 'From': Illegal email address 'x'"), CREDENTIAL),
-    Said("postmark", 422, _postmark(300, "Provide either email TextBody or HtmlBody."), CONTENT),
-    Said("postmark", 422, _postmark(411, "Forbidden attachment type"), CONTENT),
-    Said("postmark", 422, _postmark(400, "Sender signature not found"), CREDENTIAL),
-    Said("postmark", 422, _postmark(405, "You ran out of credits."), CREDENTIAL),
-    Said("postmark", 422, _postmark(413, "Account may not send"), CREDENTIAL),
-    Said("postmark", 422, _postmark(100, "Maintenance"), OUTAGE),
-    Said("postmark", 401, _postmark(10, "Bad token"), CREDENTIAL),
-    Said("postmark", 200, {"ErrorCode": 0, "Message": "OK"}, AMBIGUOUS),
-    Said("postmark", 200, {}, AMBIGUOUS),
+    ApiError("postmark", 422, _postmark(406, "Found inactive addresses: ada@example.com."), RECIPIENT),
+    ApiError("postmark", 422, _postmark(300, "Invalid 'To' address: 'ada'."), RECIPIENT),
+    ApiError("postmark", 422, _postmark(300, "Error parsing 'To': Illegal email domain 'x_y'"), RECIPIENT),
+    ApiError("postmark", 422, _postmark(300, "Error parsing 'Cc': Illegal email domain 'x_y'"), CONTENT),
+    ApiError("postmark", 422, _postmark(300, "Invalid 'From' address: 'x'."), CREDENTIAL),
+    ApiError("postmark", 422, _postmark(300, "Error parsing 'From': Illegal email address 'x'"), CREDENTIAL),
+    ApiError("postmark", 422, _postmark(300, "Provide either email TextBody or HtmlBody."), CONTENT),
+    ApiError("postmark", 422, _postmark(411, "Forbidden attachment type"), CONTENT),
+    ApiError("postmark", 422, _postmark(400, "Sender signature not found"), CREDENTIAL),
+    ApiError("postmark", 422, _postmark(405, "You ran out of credits."), CREDENTIAL),
+    ApiError("postmark", 422, _postmark(413, "Account may not send"), CREDENTIAL),
+    ApiError("postmark", 422, _postmark(100, "Maintenance"), OUTAGE),
+    ApiError("postmark", 401, _postmark(10, "Bad token"), CREDENTIAL),
+    ApiError("postmark", 200, {"ErrorCode": 0, "Message": "OK"}, AMBIGUOUS),
+    ApiError("postmark", 200, {}, AMBIGUOUS),
 ]
 
 # https://documentation.mailgun.com/docs/mailgun/quickstart-guide/responses
 MAILGUN = [
-    Said("mailgun", 400, {"message": "'to' parameter is not a valid address."}, RECIPIENT),
-    Said("mailgun", 400, {"message": "message is missing"}, CONTENT),
-    Said("mailgun", 401, "Forbidden", CREDENTIAL),
-    Said("mailgun", 403, {"message": "Domain x is not allowed to send: disabled"}, CREDENTIAL),
-    Said("mailgun", 403, {"message": "recipient limit exceeded. try again after"}, THROTTLE, QUOTA),
-    Said("mailgun", 404, {"message": "Domain not found"}, CREDENTIAL),
-    Said("mailgun", 429, {"message": "Too many requests"}, THROTTLE),
-    Said("mailgun", 200, {"message": "Queued. Thank you."}, AMBIGUOUS),
+    ApiError("mailgun", 400, {"message": "'to' parameter is not a valid address."}, RECIPIENT),
+    ApiError("mailgun", 400, {"message": "message is missing"}, CONTENT),
+    ApiError("mailgun", 401, "Forbidden", CREDENTIAL),
+    ApiError("mailgun", 403, {"message": "Domain x is not allowed to send: disabled"}, CREDENTIAL),
+    ApiError("mailgun", 403, {"message": "recipient limit exceeded. try again after"}, THROTTLE, QUOTA),
+    ApiError("mailgun", 404, {"message": "Domain not found"}, CREDENTIAL),
+    ApiError("mailgun", 429, {"message": "Too many requests"}, THROTTLE),
+    ApiError("mailgun", 200, {"message": "Queued. Thank you."}, AMBIGUOUS),
 ]
 
 # https://resend.com/docs/api-reference/errors
 RESEND = [
-    Said("resend", 422, _resend(422, "validation_error", "Invalid `to` field. The email"), RECIPIENT),
-    Said("resend", 422, _resend(422, "validation_error", "Invalid `cc` field. The email"), CONTENT),
-    Said("resend", 422, _resend(422, "invalid_attachment", "Attachment must"), CONTENT),
-    Said("resend", 422, _resend(422, "invalid_from_address", "Invalid from"), CREDENTIAL),
-    Said("resend", 403, _resend(403, "validation_error", "You can only send testing emails"), CREDENTIAL),
-    Said("resend", 403, _resend(403, "invalid_api_key", "API key is invalid"), CREDENTIAL),
-    Said("resend", 409, _resend(409, "concurrent_idempotent_requests", "in progress"), AMBIGUOUS),
-    Said("resend", 429, _resend(429, "rate_limit_exceeded", "Too many requests"), THROTTLE),
-    Said("resend", 429, _resend(429, "daily_quota_exceeded", "Daily quota"), THROTTLE, QUOTA),
-    Said("resend", 451, _resend(451, "security_error", "A security issue"), CONTENT),
-    Said("resend", 500, _resend(500, "application_error", "Unexpected"), OUTAGE),
-    Said("resend", 200, {"id": None}, AMBIGUOUS),
+    ApiError("resend", 422, _resend(422, "validation_error", "Invalid `to` field. The email"), RECIPIENT),
+    ApiError("resend", 422, _resend(422, "validation_error", "Invalid `cc` field. The email"), CONTENT),
+    ApiError("resend", 422, _resend(422, "invalid_attachment", "Attachment must"), CONTENT),
+    ApiError("resend", 422, _resend(422, "invalid_from_address", "Invalid from"), CREDENTIAL),
+    ApiError("resend", 403, _resend(403, "validation_error", "You can only send testing emails"), CREDENTIAL),
+    ApiError("resend", 403, _resend(403, "invalid_api_key", "API key is invalid"), CREDENTIAL),
+    ApiError("resend", 409, _resend(409, "concurrent_idempotent_requests", "in progress"), AMBIGUOUS),
+    ApiError("resend", 429, _resend(429, "rate_limit_exceeded", "Too many requests"), THROTTLE),
+    ApiError("resend", 429, _resend(429, "daily_quota_exceeded", "Daily quota"), THROTTLE, QUOTA),
+    ApiError("resend", 451, _resend(451, "security_error", "A security issue"), CONTENT),
+    ApiError("resend", 500, _resend(500, "application_error", "Unexpected"), OUTAGE),
+    ApiError("resend", 200, {"id": None}, AMBIGUOUS),
 ]
 
 # The response to an accepted email, with the provider's id for it.

@@ -12,12 +12,12 @@ from support.documented_answers import (
     QUOTA,
     RECIPIENT,
     THROTTLE,
-    Said,
+    ApiError,
 )
 
 
 @dataclass(frozen=True)
-class SmsSaid(Said):
+class SmsError(ApiError):
     """An error. `elsewhere`: another provider may send it. `opted_out`: the recipient has said STOP.
 
     `sender`: the provider rejects our number or name, and would accept others.
@@ -41,10 +41,10 @@ class Taken:
     price: str | None = None
 
 
-def _twilio(code: int, message: str, status: int = 400, **more: object) -> SmsSaid:
+def _twilio(code: int, message: str, status: int = 400, **more: object) -> SmsError:
     more_info = f"https://www.twilio.com/docs/errors/{code}"
     body = {"code": code, "message": message, "more_info": more_info, "status": status}
-    return SmsSaid("twilio", status, body, **more)
+    return SmsError("twilio", status, body, **more)
 
 
 def _aws(
@@ -55,10 +55,10 @@ def _aws(
     fields: tuple[str, ...] = (),
     resource: str | None = None,
     **more: object,
-) -> SmsSaid:
+) -> SmsError:
     listed = [{"Name": name, "Message": "is not valid"} for name in fields]
     known = {"Message": "No", "Reason": reason, "Fields": listed, "ResourceType": resource}
-    return SmsSaid("aws", status, {"__type": f"com.amazonaws.sms-voice#{error}", **known}, **more)
+    return SmsError("aws", status, {"__type": f"com.amazonaws.sms-voice#{error}", **known}, **more)
 
 
 def _vonage(*parts: tuple[str, str]) -> dict[str, object]:
@@ -69,49 +69,49 @@ def _vonage(*parts: tuple[str, str]) -> dict[str, object]:
 # https://sources.debian.org/src/kannel/1.4.5-22/doc/userguide/userguide.xml, "SMS Push reply codes".
 # The guide lists no texts for 4xx. Those here are in the source, gw/smsbox.c.
 KANNEL = [
-    SmsSaid("kannel", 403, "Authorization failed for sendsms", CREDENTIAL),
-    SmsSaid("kannel", 403, "Not routable. Do not try again.", CONTENT, elsewhere=True),
-    SmsSaid("kannel", 400, "Number(s) has/have been denied by white- and/or black-lists.", CONTENT),
-    SmsSaid("kannel", 503, "Temporal failure, try again later.", OUTAGE),
-    SmsSaid("kannel", 200, "0: Accepted for delivery", AMBIGUOUS),
+    SmsError("kannel", 403, "Authorization failed for sendsms", CREDENTIAL),
+    SmsError("kannel", 403, "Not routable. Do not try again.", CONTENT, elsewhere=True),
+    SmsError("kannel", 400, "Number(s) has/have been denied by white- and/or black-lists.", CONTENT),
+    SmsError("kannel", 503, "Temporal failure, try again later.", OUTAGE),
+    SmsError("kannel", 200, "0: Accepted for delivery", AMBIGUOUS),
 ]
 
 # https://github.com/jookies/jasmin/blob/master/misc/doc/sources/apis/http/index.rst, "HTTP response". The
 # throughput is in the source, jasmin/protocols/http/endpoints/send.py.
 JASMIN = [
-    SmsSaid("jasmin", 400, 'Error "Argument to has an invalid value: abc."', CONTENT),
-    SmsSaid("jasmin", 403, 'Error "Authentication failure for username:tidings"', CREDENTIAL),
-    SmsSaid("jasmin", 403, 'Error "Authorization failed for username:tidings"', CREDENTIAL),
-    SmsSaid(
+    SmsError("jasmin", 400, 'Error "Argument to has an invalid value: abc."', CONTENT),
+    SmsError("jasmin", 403, 'Error "Authentication failure for username:tidings"', CREDENTIAL),
+    SmsError("jasmin", 403, 'Error "Authorization failed for username:tidings"', CREDENTIAL),
+    SmsError(
         "jasmin", 403, 'Error "Cannot charge submit_sm, check RouterPB log file for details"', CREDENTIAL
     ),
-    SmsSaid("jasmin", 403, 'Error "User throughput exceeded"', THROTTLE),
-    SmsSaid("jasmin", 412, 'Error "No route found"', CONTENT, elsewhere=True),
-    SmsSaid("jasmin", 412, 'Error "Failover route has no bound connectors"', OUTAGE),
-    SmsSaid("jasmin", 500, 'Error "Cannot send submit_sm, check SMPPClientManagerPB log file"', OUTAGE),
-    SmsSaid("jasmin", 200, 'Error "modem"', AMBIGUOUS),
+    SmsError("jasmin", 403, 'Error "User throughput exceeded"', THROTTLE),
+    SmsError("jasmin", 412, 'Error "No route found"', CONTENT, elsewhere=True),
+    SmsError("jasmin", 412, 'Error "Failover route has no bound connectors"', OUTAGE),
+    SmsError("jasmin", 500, 'Error "Cannot send submit_sm, check SMPPClientManagerPB log file"', OUTAGE),
+    SmsError("jasmin", 200, 'Error "modem"', AMBIGUOUS),
 ]
 
 # https://developer.vonage.com/messaging/sms/guides/troubleshooting-sms. All of them have the status 200.
 VONAGE = [
-    SmsSaid("vonage", 200, _vonage(("1", "Throttled")), THROTTLE),
-    SmsSaid("vonage", 200, _vonage(("2", "Missing Parameters")), CONTENT),
-    SmsSaid("vonage", 200, _vonage(("3", "Invalid Parameters")), CONTENT),
-    SmsSaid("vonage", 200, _vonage(("4", "Invalid Credentials")), CREDENTIAL),
-    SmsSaid("vonage", 200, _vonage(("5", "Internal Error")), OUTAGE),
-    SmsSaid("vonage", 200, _vonage(("6", "Invalid Message")), RECIPIENT),
-    SmsSaid("vonage", 200, _vonage(("7", "Number Barred")), RECIPIENT),
-    SmsSaid("vonage", 200, _vonage(("8", "Partner Account Barred")), CREDENTIAL),
-    SmsSaid("vonage", 200, _vonage(("9", "Partner Quota Violation")), CREDENTIAL),
-    SmsSaid("vonage", 200, _vonage(("10", "Too Many Existing Binds")), THROTTLE),
-    SmsSaid("vonage", 200, _vonage(("15", "Invalid Sender Address")), CONTENT, elsewhere=True),
-    SmsSaid("vonage", 200, _vonage(("22", "Invalid Network Code")), CONTENT, elsewhere=True),
-    SmsSaid("vonage", 200, _vonage(("23", "Invalid Callback Url")), CONTENT),
-    SmsSaid("vonage", 200, _vonage(("32", "Signature And API Secret Disallowed")), CREDENTIAL),
-    SmsSaid("vonage", 200, _vonage(("33", "Number De-activated")), RECIPIENT),
+    SmsError("vonage", 200, _vonage(("1", "Throttled")), THROTTLE),
+    SmsError("vonage", 200, _vonage(("2", "Missing Parameters")), CONTENT),
+    SmsError("vonage", 200, _vonage(("3", "Invalid Parameters")), CONTENT),
+    SmsError("vonage", 200, _vonage(("4", "Invalid Credentials")), CREDENTIAL),
+    SmsError("vonage", 200, _vonage(("5", "Internal Error")), OUTAGE),
+    SmsError("vonage", 200, _vonage(("6", "Invalid Message")), RECIPIENT),
+    SmsError("vonage", 200, _vonage(("7", "Number Barred")), RECIPIENT),
+    SmsError("vonage", 200, _vonage(("8", "Partner Account Barred")), CREDENTIAL),
+    SmsError("vonage", 200, _vonage(("9", "Partner Quota Violation")), CREDENTIAL),
+    SmsError("vonage", 200, _vonage(("10", "Too Many Existing Binds")), THROTTLE),
+    SmsError("vonage", 200, _vonage(("15", "Invalid Sender Address")), CONTENT, elsewhere=True),
+    SmsError("vonage", 200, _vonage(("22", "Invalid Network Code")), CONTENT, elsewhere=True),
+    SmsError("vonage", 200, _vonage(("23", "Invalid Callback Url")), CONTENT),
+    SmsError("vonage", 200, _vonage(("32", "Signature And API Secret Disallowed")), CREDENTIAL),
+    SmsError("vonage", 200, _vonage(("33", "Number De-activated")), RECIPIENT),
     # One part was sent, so the text message must not be sent again. The response is from Vonage's own tests:
     # https://github.com/Vonage/vonage-python-sdk/blob/main/sms/tests/data/send_sms_partial_error.json
-    SmsSaid("vonage", 200, _vonage(("0", ""), ("1", "Throttled")), AMBIGUOUS),
+    SmsError("vonage", 200, _vonage(("0", ""), ("1", "Throttled")), AMBIGUOUS),
 ]
 
 # Each code has its own page, such as https://www.twilio.com/docs/api/errors/21610. The format of errors:
@@ -146,8 +146,8 @@ TWILIO = [
     # "If you get a 500 Server Error on these requests, and you retry the request, it is possible for a
     # customer to receive multiple messages": https://www.twilio.com/docs/api/errors/20500
     _twilio(20500, "Internal Server Error", 500, owner=AMBIGUOUS),
-    SmsSaid("twilio", 502, "<html>Bad gateway</html>", AMBIGUOUS),
-    SmsSaid("twilio", 201, {"sid": None}, AMBIGUOUS),
+    SmsError("twilio", 502, "<html>Bad gateway</html>", AMBIGUOUS),
+    SmsError("twilio", 201, {"sid": None}, AMBIGUOUS),
 ]
 
 # https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/API_SendTextMessage.html#API_SendTextMessage_Errors
@@ -172,7 +172,7 @@ AWS = [
     _aws("ThrottlingException", owner=THROTTLE),
     _aws("ServiceQuotaExceededException", "MONTHLY_SPEND_LIMIT_REACHED_FOR_TEXT", owner=THROTTLE, wait=QUOTA),
     _aws("InternalServerException", status=500, owner=OUTAGE),
-    SmsSaid("aws", 200, {}, AMBIGUOUS),
+    SmsError("aws", 200, {}, AMBIGUOUS),
 ]
 
 
@@ -182,12 +182,12 @@ def _africas_talking(code: int, status: str) -> dict[str, object]:
 
 
 OTHERS = [
-    SmsSaid("infobip", 200, {"messages": [{"status": {"groupName": "REJECTED"}}]}, CONTENT, elsewhere=True),
+    SmsError("infobip", 200, {"messages": [{"status": {"groupName": "REJECTED"}}]}, CONTENT, elsewhere=True),
     # https://developers.telnyx.com/docs/messaging/messages/error-codes
-    SmsSaid("telnyx", 400, {"errors": [{"code": "40300"}]}, RECIPIENT, opted_out=True),
-    SmsSaid("telnyx", 400, {"errors": [{"code": "40305"}]}, CREDENTIAL),
-    SmsSaid("africastalking", 201, _africas_talking(403, "InvalidPhoneNumber"), RECIPIENT),
-    SmsSaid("africastalking", 201, _africas_talking(405, "InsufficientBalance"), CREDENTIAL),
+    SmsError("telnyx", 400, {"errors": [{"code": "40300"}]}, RECIPIENT, opted_out=True),
+    SmsError("telnyx", 400, {"errors": [{"code": "40305"}]}, CREDENTIAL),
+    SmsError("africastalking", 201, _africas_talking(403, "InvalidPhoneNumber"), RECIPIENT),
+    SmsError("africastalking", 201, _africas_talking(405, "InsufficientBalance"), CREDENTIAL),
 ]
 
 ERRORS = [*OTHERS, *KANNEL, *JASMIN, *VONAGE, *TWILIO, *AWS]

@@ -47,12 +47,12 @@ class Forecasts:
             left += rest.left_today_for[wanted.priority] if rest else share
         if wanted.recipients <= left:
             return []
-        message = (
+        detail = (
             f"The daily budget of {' and '.join(names)} has room for {left:,} of the {wanted.recipients:,} "
             f"recipients. {waiting(wanted.recipients - left, per_day)} To send sooner, raise `per_day` in "
             "the providers file"
         )
-        return [RequestWarning(code="waits_for_budget", field=AUDIENCE, message=message)]
+        return [RequestWarning(code="waits_for_budget", field=AUDIENCE, message=detail)]
 
 
 def waiting(recipients: int, per_day: int) -> str:

@@ -173,8 +173,8 @@ def _not_granted(claim: Claim | ProviderAccepted) -> Outcome | None:
         case Claim.CANCELLED:
             return Cancelled()
         case Claim.BUSY:
-            message = "Another worker is sending it"
-            return Retry(Reason.OUTCOME_UNKNOWN, message, after=BUSY_SECONDS, counted=False)
+            detail = "Another worker is sending it"
+            return Retry(Reason.OUTCOME_UNKNOWN, detail, after=BUSY_SECONDS, counted=False)
         case Claim.GRANTED:
             return None
 

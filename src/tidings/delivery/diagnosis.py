@@ -40,24 +40,24 @@ def look_at_providers(channel: str, routes: Routes[Any, Any]) -> Sequence[Diagno
 async def _judge_sends(channel: str, subject: Subject, route: Route[Any, Any]) -> Iterable[Finding]:
     """Problems that a login does not show: a relay may accept every login, and reject every message."""
     if route.wait() or route.breaker.state is not BreakerState.CLOSED:
-        said = mask_address(route.words)[:DETAIL_CHARS]
-        message = f"The provider is paused ({route.reason}). Its last response: {said}"
-        remedy = (remedy_for(route.reason, said) or "Tidings tries it again soon").format(channel=channel)
+        response = mask_address(route.words)[:DETAIL_CHARS]
+        detail = f"The provider is paused ({route.reason}). Its last response: {response}"
+        remedy = (remedy_for(route.reason, response) or "Tidings tries it again soon").format(channel=channel)
         judge = subject.warning if route.reason in _PASSING else subject.error
-        return [judge(message, remedy)]
+        return [judge(detail, remedy)]
     if rejected := rejected_senders(route):
         return [_judge_sender(subject, one) for one in rejected]
     if route.calls.rejected >= MANY_REJECTED:
-        said = route.calls.last_words
-        message = f"It rejected the last {route.calls.rejected} messages. Its last response: {said}"
+        response = route.calls.last_words
+        detail = f"It rejected the last {route.calls.rejected} messages. Its last response: {response}"
         remedy = (
             "Do what the response asks for. A relay often needs a login, or permission for this machine's "
             "address or your sender. Then replay the dead letters"
         )
-        return [subject.error(message, remedy)]
+        return [subject.error(detail, remedy)]
     if (held := route.held_lane()).wait():
-        message = f"Notifications with the priority `{held.lane}` or lower cannot use it: {held.words}"
-        return [subject.warning(message, remedy_for(Reason.BUDGET_SPENT, "") or "")]
+        detail = f"Notifications with the priority `{held.lane}` or lower cannot use it: {held.words}"
+        return [subject.warning(detail, remedy_for(Reason.BUDGET_SPENT, "") or "")]
     return []
 
 
@@ -81,13 +81,13 @@ class _Proof:
     async def examine(self) -> Iterable[Finding]:
         if monotonic() >= self._old_at:
             asked_at = now()
-            said = await self._route.provider.prove()
-            if isinstance(said, Refused):
-                self._found = [_refused(self._channel, self._subject, said)]
+            proof = await self._route.provider.prove()
+            if isinstance(proof, Refused):
+                self._found = [_refused(self._channel, self._subject, proof)]
             else:
-                clock = [compare_clock(self._subject.name, said.clock, asked_at)] if said.clock else []
-                self._found = [self._subject.ok(said.detail), *clock]
-            self._old_at = monotonic() + (PROVEN_SECONDS if isinstance(said, Proven) else REFUSED_SECONDS)
+                clock = [compare_clock(self._subject.name, proof.clock, asked_at)] if proof.clock else []
+                self._found = [self._subject.ok(proof.detail), *clock]
+            self._old_at = monotonic() + (PROVEN_SECONDS if isinstance(proof, Proven) else REFUSED_SECONDS)
         return self._found
 
 

@@ -87,8 +87,8 @@ class LedgerScript:
         """
         keys = [step.key for step in steps]
         # The client checks and measures each argument, which takes longer than the rest of the call.
-        message = msgspec.json.encode([(step.verb, step.target, step.text) for step in steps])
-        *answers, calls = await self._script(keys=keys, args=[self._owner, message])
+        encoded = msgspec.json.encode([(step.verb, step.target, step.text) for step in steps])
+        *answers, calls = await self._script(keys=keys, args=[self._owner, encoded])
         return answers, calls
 
 

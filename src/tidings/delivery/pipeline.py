@@ -195,7 +195,7 @@ class Pipeline(Generic[Content, Target]):
             trace.note(Step.CLAIM, Verdict.PASSED, provider.name)
 
         try:
-            said = await self._router.send(
+            result = await self._router.send(
                 outbound, take, trace=trace, when_ambiguous=when_ambiguous, prefer=doubt
             )
         except _Stopped as stopped:
@@ -205,17 +205,17 @@ class Pipeline(Generic[Content, Target]):
         except BaseException:  # a bug, or this process is stopping
             claim.abandon()
             raise
-        return await self.settled(outbound, claim, said, when_ambiguous)
+        return await self.settled(outbound, claim, result, when_ambiguous)
 
     async def settled(
         self,
         outbound: OutboundMessage[Content, Target],
         claim: SendClaim,
-        said: Answer | Held,
+        result: Answer | Held,
         when_ambiguous: WhenAmbiguous,
     ) -> Outcome:
         """The outcome of a message after the response of its provider."""
-        answer = await claim.settle(said)
+        answer = await claim.settle(result)
         if isinstance(answer, ProviderAccepted):
             return Sent(answer)
         if isinstance(answer, Refused) and answer.owner is ErrorOwner.RECIPIENT:

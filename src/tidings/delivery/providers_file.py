@@ -100,8 +100,8 @@ class Providers(msgspec.Struct, frozen=True):
 def stand_ins(providers: Providers) -> dict[str, str]:
     """Concerns about providers that are simulators: an API without https, or the port of a mail catcher."""
     found = [name for name, config in providers.configs.items() if _is_stand_in(config)]
-    message = f"{', '.join(found)} is a simulator, which delivers nothing. Set up a real provider instead"
-    return {"simulator": message} if found else {}
+    detail = f"{', '.join(found)} is a simulator, which delivers nothing. Set up a real provider instead"
+    return {"simulator": detail} if found else {}
 
 
 def _is_stand_in(config: ProviderConfig) -> bool:
@@ -242,8 +242,8 @@ def _of_known_kind(name: str, table: Any, kinds: Any) -> Any:  # noqa: ANN401 - 
     kind = table["kind"].strip().lower()
     known = [one.__struct_config__.tag for one in get_args(kinds) or (kinds,)]
     if kind not in known:
-        message = f"Invalid value {kind!r} - at `$.kind`. It is one of {', '.join(known)}"
-        raise ValueError(f"in the table `[providers.{name}]`: {message}")
+        detail = f"Invalid value {kind!r} - at `$.kind`. It is one of {', '.join(known)}"
+        raise ValueError(f"in the table `[providers.{name}]`: {detail}")
     return {**table, "kind": kind}
 
 
@@ -251,10 +251,10 @@ def _table(name: str, table: Any, kind: Any) -> Any:  # noqa: ANN401 - as above
     try:
         return msgspec.convert(table, kind, strict=False)  # numbers from variables are strings
     except msgspec.ValidationError as error:
-        message, at, path = str(error).partition(" - at `$")
+        detail, at, path = str(error).partition(" - at `$")
         if at:
-            message = with_choices(message, kind, path)
-        raise ValueError(f"in the table `[{name}]`: {message}{at}{path}") from error
+            detail = with_choices(detail, kind, path)
+        raise ValueError(f"in the table `[{name}]`: {detail}{at}{path}") from error
 
 
 def _lane(lane: str, steps: list[str], configs: Mapping[str, ProviderConfig]) -> Lane:

@@ -91,9 +91,9 @@ class Rounds(Generic[Content, Target]):
         """
         seconds = monotonic() - self._since
         taken, accepted = {}, []
-        for index, said in answers.items():
+        for index, given in answers.items():
             send = self._sends[index]
-            answer = with_hidden_secrets(said, send.outbound)
+            answer = with_hidden_secrets(given, send.outbound)
             if isinstance(answer, ProviderAccepted):
                 answer = taken[send.place] = msgspec.structs.replace(answer, attempt=FIRST)
                 accepted.append(send)

@@ -56,8 +56,8 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
 
     def concerns(self) -> dict[str, str]:
         fault = fault_of_link(self.public_url)
-        message = f"{self.public_url} {fault}. Set TIDINGS_PUBLIC_URL to the gateway's public address"
-        return {**super().concerns(), **({"public_url": message} if fault else {})}
+        detail = f"{self.public_url} {fault}. Set TIDINGS_PUBLIC_URL to the gateway's public address"
+        return {**super().concerns(), **({"public_url": detail} if fault else {})}
 
     @property
     def places(self) -> dict[Priority, int]:

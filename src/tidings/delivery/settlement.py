@@ -154,11 +154,11 @@ class _Conclusion:
 
     def _sent(self, sent: Sent, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
         taken = sent.taken
-        message = {"provider": taken.provider, "provider_ref": taken.provider_ref, "detail": taken.detail}
+        fields = {"provider": taken.provider, "provider_ref": taken.provider_ref, "detail": taken.detail}
         # A copy of this message may have been sent at another attempt. With the same attempt, the timeline
         # contains the send only once.
         attempt = taken.attempt or self._attempt
-        return self._event(Status.SENT, at=taken.at, attempt=attempt, **message, **known)
+        return self._event(Status.SENT, at=taken.at, attempt=attempt, **fields, **known)
 
     def _waiting(self, retry: Retry, delay: Delay, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
         at = now()
@@ -174,9 +174,9 @@ class _Conclusion:
 
     def _given_up(self, status: Status, retry: Retry, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
         attempts = "1 attempt" if self._attempt == 1 else f"{self._attempt} attempts"
-        message = f"Failed permanently after {attempts} ({retry.reason}). The last response: {retry.detail}"
+        detail = f"Failed permanently after {attempts} ({retry.reason}). The last response: {retry.detail}"
         return self._event(
-            status, reason=Reason.ATTEMPTS_EXHAUSTED, detail=message, provider=retry.provider, **known
+            status, reason=Reason.ATTEMPTS_EXHAUSTED, detail=detail, provider=retry.provider, **known
         )
 
     def _event(self, status: Status, **known: Any) -> StatusEvent:  # noqa: ANN401 - StatusEvent checks them

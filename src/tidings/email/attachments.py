@@ -47,8 +47,8 @@ class Attachments:
                     return outcome
         files = tuple(file for file in loaded if isinstance(file, AttachedFile))
         if sum(len(file.content) for file in files) > self._limit_bytes:
-            message = f"The attachments have more than {self._limit_bytes} bytes together"
-            return Failed(Reason.ATTACHMENT_REFUSED, message)
+            detail = f"The attachments have more than {self._limit_bytes} bytes together"
+            return Failed(Reason.ATTACHMENT_REFUSED, detail)
         return files
 
     async def _load(self, attachment: Attachment) -> AttachedFile | Failed | Retry:
@@ -65,11 +65,11 @@ class Attachments:
             return _failed(attachment, str(error))
         except RemoteUnavailable as error:
             # The gateway is down. The email is not the cause, so this uses up no attempt.
-            message = (
+            detail = (
                 f"The attachment {attachment.filename!r} cannot be read, because the gateway is not "
                 f"responding: {error}"
             )
-            return Retry(Reason.SERVICE_UNAVAILABLE, message, counted=False)
+            return Retry(Reason.SERVICE_UNAVAILABLE, detail, counted=False)
 
     async def _download(self, attachment: Attachment, url: str) -> AttachedFile | Failed | Retry:
         try:

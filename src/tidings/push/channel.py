@@ -125,8 +125,8 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
         log.info("token_removed", token_id=str(outbound.target.id), provider=refused.provider)
 
     def _no_provider(self, kind: str) -> Failed:
-        message = f"No `{kind}` provider is set up: {self._remedy(kind)}"
-        return Failed(Reason.NO_PUSH_PROVIDER, message, kind)
+        detail = f"No `{kind}` provider is set up: {self._remedy(kind)}"
+        return Failed(Reason.NO_PUSH_PROVIDER, detail, kind)
 
     def _is_reached(self, token: PushToken) -> bool:
         return is_magic(token) or any(provider.takes(token) for provider in self.providers)

@@ -43,16 +43,16 @@ class UnlistedCountries:
             return []
         critical = sum(one.count for one in self._critical.recent())
         each = "; ".join(f"{one.kind}: {one.summary}" for one in countries)
-        message = f"Text messages were not sent, because their country is not listed ({each})"
+        detail = f"Text messages were not sent, because their country is not listed ({each})"
         if critical:
-            message += f". Critical ones, such as one-time codes: {critical:,}"
+            detail += f". Critical ones, such as one-time codes: {critical:,}"
         names = ", ".join(one.kind for one in countries)
         remedy = (
             f"If you have users there, add {names} to TIDINGS_SMS_COUNTRIES and restart the SMS service. "
             f"Otherwise check your forms for abuse. {ENDS}"
         )
         subject = self.check.subject
-        return [(subject.error if critical >= MANY else subject.warning)(message, remedy)]
+        return [(subject.error if critical >= MANY else subject.warning)(detail, remedy)]
 
 
 def look_at_origins(providers: Providers, countries: Collection[str]) -> Sequence[DiagnosticCheck]:

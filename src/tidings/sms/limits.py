@@ -184,18 +184,18 @@ class SmsGuard:
             return []
         ranked = sorted(others, key=lambda one: (-others[one], one))
         named = ", ".join(f"{one or 'satellite phones'}: {others[one]:,}" for one in ranked[:MOST_NAMED])
-        message = (
+        detail = (
             f"TIDINGS_SMS_COUNTRIES does not list the country of {recipients:,} of the recipients ({named})."
         )
         if share:
             code = "waits_for_country_limit"
-            message += (
+            detail += (
                 f" The limit for other countries has room for {left:,}. {waiting(recipients - left, share)}"
             )
         else:
             code = "country_not_allowed"
-            message += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
-        return [RequestWarning(code=code, field=AUDIENCE, message=f"{message} {_remedy(ranked[0])}")]
+            detail += " They get nothing, because TIDINGS_SMS_OTHER_COUNTRIES_PER_DAY is 0."
+        return [RequestWarning(code=code, field=AUDIENCE, message=f"{detail} {_remedy(ranked[0])}")]
 
     async def release(self, outbound: OutboundSms) -> None:
         """Forget a message that was permitted, but not sent. Its next attempt is checked again."""
@@ -219,12 +219,12 @@ class SmsGuard:
             return None
         priority = outbound.message.priority
         if not is_listed or len(sent) >= share_of(WITHOUT_REDIS, priority):
-            message = (
+            detail = (
                 "Redis is not responding, so the limits on text messages cannot be checked. Until it is "
                 f"back, each process sends at most {WITHOUT_REDIS} an hour, and only to the countries in "
                 "TIDINGS_SMS_COUNTRIES"
             )
-            return Retry(Reason.SERVICE_UNAVAILABLE, message, after=WITHOUT_REDIS_SECONDS, counted=False)
+            return Retry(Reason.SERVICE_UNAVAILABLE, detail, after=WITHOUT_REDIS_SECONDS, counted=False)
         to_number = sum(phone == outbound.target for _, _, phone in sent)
         if to_number >= share_of(self._limits.number_per_hour, priority):
             return self._number_limit(priority, SHORTEST_WAIT)
@@ -234,31 +234,31 @@ class SmsGuard:
 
     def _country_limit(self, country: str | None, priority: Priority, seconds: float) -> Suppressed | Retry:
         most = self._limits.other_countries_per_day
-        message = (
+        detail = (
             f"The countries that TIDINGS_SMS_COUNTRIES does not list have together used up their {most} text "
             f"messages within a day{reserve_note(most, share_of(most, priority))}. {_remedy(country)}"
         )
-        return _at_limit(Reason.COUNTRY_LIMIT, message, priority, seconds)
+        return _at_limit(Reason.COUNTRY_LIMIT, detail, priority, seconds)
 
     def _number_limit(self, priority: Priority, seconds: float) -> Suppressed | Retry:
         most = self._limits.number_per_hour
-        message = (
+        detail = (
             f"The number has used up its {most} text messages within an hour"
             f"{reserve_note(most, share_of(most, priority))}. TIDINGS_SMS_NUMBER_PER_HOUR changes the limit"
         )
-        return _at_limit(Reason.NUMBER_LIMIT, message, priority, seconds)
+        return _at_limit(Reason.NUMBER_LIMIT, detail, priority, seconds)
 
 
-def _at_limit(reason: Reason, message: str, priority: Priority, seconds: float) -> Suppressed | Retry:
+def _at_limit(reason: Reason, detail: str, priority: Priority, seconds: float) -> Suppressed | Retry:
     """The outcome at a limit that has a place again after these `seconds`."""
     if priority is not Priority.BULK:
-        return Suppressed(reason, message)
-    return Retry(reason, message, after=min(max(seconds, SHORTEST_WAIT), LONGEST_WAIT), counted=False)
+        return Suppressed(reason, detail)
+    return Retry(reason, detail, after=min(max(seconds, SHORTEST_WAIT), LONGEST_WAIT), counted=False)
 
 
 def _not_allowed(country: str | None) -> Suppressed:
-    message = f"Text messages are not sent to {country or 'satellite phones'}. {_remedy(country)}"
-    return Suppressed(Reason.COUNTRY_NOT_ALLOWED, message)
+    detail = f"Text messages are not sent to {country or 'satellite phones'}. {_remedy(country)}"
+    return Suppressed(Reason.COUNTRY_NOT_ALLOWED, detail)
 
 
 def _remedy(country: str | None) -> str:

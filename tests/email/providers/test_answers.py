@@ -16,8 +16,8 @@ from support.documented_answers import (
     OUTAGE,
     RECIPIENT,
     THROTTLE,
+    ApiError,
     Replied,
-    Said,
 )
 from support.email_providers import HTTP_KINDS, config_of, outbound, sending
 from tidings.contracts.codes import ErrorOwner
@@ -31,12 +31,12 @@ DOCUMENTED = [
     *documented.POSTMARK,
     *documented.MAILGUN,
     *documented.RESEND,
-    *(Said(kind, 301, "", CREDENTIAL) for kind in HTTP_KINDS),
-    *(Said(kind, 408, "", OUTAGE) for kind in HTTP_KINDS),
-    *(Said(kind, 502, "<html>Bad gateway</html>", OUTAGE) for kind in HTTP_KINDS),
-    *(Said(kind, 504, "", AMBIGUOUS) for kind in HTTP_KINDS),
+    *(ApiError(kind, 301, "", CREDENTIAL) for kind in HTTP_KINDS),
+    *(ApiError(kind, 408, "", OUTAGE) for kind in HTTP_KINDS),
+    *(ApiError(kind, 502, "<html>Bad gateway</html>", OUTAGE) for kind in HTTP_KINDS),
+    *(ApiError(kind, 504, "", AMBIGUOUS) for kind in HTTP_KINDS),
     # Cloudflare's own status, if a server behind it got the request and did not respond
-    *(Said(kind, 524, "", AMBIGUOUS) for kind in HTTP_KINDS),
+    *(ApiError(kind, 524, "", AMBIGUOUS) for kind in HTTP_KINDS),
 ]
 
 
@@ -44,22 +44,24 @@ SES_DENIED = (
     "User `arn:aws:iam::123456789012:user/mail' is not authorized to perform `ses:SendEmail' on resource"
 )
 REJECTED_SENDERS = [
-    Said(
+    ApiError(
         "sendgrid",
         403,
         {"errors": [{"field": "from", "message": "Not a verified Sender Identity"}]},
         CREDENTIAL,
     ),
-    Said("ses", 400, {"message": "Email address is not verified."}, CREDENTIAL, error_type="MessageRejected"),
-    Said(
+    ApiError(
+        "ses", 400, {"message": "Email address is not verified."}, CREDENTIAL, error_type="MessageRejected"
+    ),
+    ApiError(
         "ses",
         403,
         {"message": f"{SES_DENIED} `arn:aws:ses:eu-west-1:123456789012:identity/shop.example'"},
         CREDENTIAL,
         error_type="AccessDeniedException",
     ),
-    Said("postmark", 422, {"ErrorCode": 400, "Message": "Sender signature not found"}, CREDENTIAL),
-    Said(
+    ApiError("postmark", 422, {"ErrorCode": 400, "Message": "Sender signature not found"}, CREDENTIAL),
+    ApiError(
         "resend",
         403,
         {"name": "validation_error", "message": "The shop.example domain is not verified"},
@@ -68,31 +70,37 @@ REJECTED_SENDERS = [
 ]
 
 
-@pytest.mark.parametrize("said", REJECTED_SENDERS, ids=str)
-async def test_rejected_sender_is_recognised(said: Said) -> None:
+@pytest.mark.parametrize("documented", REJECTED_SENDERS, ids=str)
+async def test_rejected_sender_is_recognised(documented: ApiError) -> None:
     """Each provider has its own way to reject a sender. Other senders can still use it."""
-    async with answering(said.answer()) as server, sending(config_of(said.kind, url=server.url)) as desk:
-        refused = await desk.refused()
+    async with (
+        answering(documented.answer()) as server,
+        sending(config_of(documented.kind, url=server.url)) as client,
+    ):
+        refused = await client.refused()
     assert (refused.owner, refused.sender_only) == (CREDENTIAL, True)
 
 
-@pytest.mark.parametrize("said", DOCUMENTED, ids=str)
-async def test_documented_errors_have_an_owner(said: Said) -> None:
+@pytest.mark.parametrize("documented", DOCUMENTED, ids=str)
+async def test_documented_errors_have_an_owner(documented: ApiError) -> None:
     """Each error has the right owner, and contains the provider's status and message."""
-    async with answering(said.answer()) as server, sending(config_of(said.kind, url=server.url)) as desk:
-        refused = await desk.refused()
+    async with (
+        answering(documented.answer()) as server,
+        sending(config_of(documented.kind, url=server.url)) as client,
+    ):
+        refused = await client.refused()
     # None of these errors is certain enough to suppress the address for all other emails.
-    assert (refused.owner, refused.dead, refused.retry_after) == (said.owner, False, said.wait)
+    assert (refused.owner, refused.dead, refused.retry_after) == (documented.owner, False, documented.wait)
     assert refused.provider == "main"
-    assert refused.detail.startswith(f"HTTP {said.status}: ")
+    assert refused.detail.startswith(f"HTTP {documented.status}: ")
 
 
 @pytest.mark.parametrize("kind", HTTP_KINDS)
 async def test_configured_url_is_used_unchanged(kind: str) -> None:
     """The configured URL is called unchanged, even if a proxy is in front of the provider."""
     async with answering(http(503)) as server:
-        async with sending(config_of(kind, url=f"{server.url}/to%2Fmail/")) as desk:
-            await desk.refused()
+        async with sending(config_of(kind, url=f"{server.url}/to%2Fmail/")) as client:
+            await client.refused()
         assert server.requests[0].startswith(b"POST /to%2Fmail/")
 
 
@@ -101,21 +109,21 @@ async def test_documented_smtp_replies_have_an_owner(simulator: Simulator, repli
     """The text of a mail server's reply decides if its code is misleading."""
     fault = {"provider": "smtp", "stage": replied.stage, "smtp_code": replied.code, "text": replied.text}
     assert (await simulator.http.put("/api/faults", json=[fault])).is_success
-    async with sending(config_of("smtp", smtp_port=simulator.smtp_port)) as desk:
-        refused = await desk.refused()
+    async with sending(config_of("smtp", smtp_port=simulator.smtp_port)) as client:
+        refused = await client.refused()
     assert (refused.owner, refused.dead) == (replied.owner, replied.dead)
     assert replied.text in refused.detail
 
 
-@pytest.mark.parametrize("said", documented.TAKEN)
-async def test_documented_successes_return_provider_id(said: str) -> None:
+@pytest.mark.parametrize("documented", documented.TAKEN)
+async def test_documented_successes_return_provider_id(documented: str) -> None:
     """An accepted email has the id that the provider's events use."""
-    answer, ref = documented.TAKEN[said]
+    answer, ref = documented.TAKEN[documented]
     async with (
         answering(answer) as server,
-        sending(config_of(said.split(",", maxsplit=1)[0], url=server.url)) as desk,
+        sending(config_of(documented.split(",", maxsplit=1)[0], url=server.url)) as client,
     ):
-        taken = await desk.send()
+        taken = await client.send()
     assert isinstance(taken, ProviderAccepted), taken
     assert taken.provider_ref == ref
 
@@ -125,8 +133,8 @@ async def test_unclear_address_error_does_not_suppress_user(kind: str) -> None:
     """If the invalid address may belong to a copy, the user's own address is not suppressed."""
     body = '{"message": "Illegal address; to parameter is not a valid address"}'
     answer = http(400, body, x_amzn_ErrorType="BadRequestException")
-    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as desk:
-        refused = await desk.refused(outbound(parts=EmailParts(cc=["bob@example.com"])))
+    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as client:
+        refused = await client.refused(outbound(parts=EmailParts(cc=["bob@example.com"])))
     assert refused.owner is CONTENT
 
 
@@ -134,17 +142,17 @@ async def test_postmark_reaches_only_copy_of_inactive_user() -> None:
     """If Postmark lists the user as inactive, and only a copy gets the email, the send fails."""
     message = "Message OK, but will not deliver to these inactive addresses: ada@example.com. Inactive are"
     answer = http(200, f'{{"ErrorCode": 0, "Message": "{message}", "MessageID": "m-1"}}')
-    async with answering(answer) as server, sending(config_of("postmark", url=server.url)) as desk:
-        refused = await desk.refused(outbound(parts=EmailParts(cc=["bob@example.com"])))
+    async with answering(answer) as server, sending(config_of("postmark", url=server.url)) as client:
+        refused = await client.refused(outbound(parts=EmailParts(cc=["bob@example.com"])))
         assert (refused.owner, refused.dead) == (RECIPIENT, False)
-        assert isinstance(await desk.send(outbound("bob@example.com")), ProviderAccepted)
+        assert isinstance(await client.send(outbound("bob@example.com")), ProviderAccepted)
 
 
 async def test_resend_key_with_other_body_counts_as_sent() -> None:
     """If the key was used with another body, an earlier attempt sent this notification."""
     answer = http(409, '{"statusCode": 409, "name": "invalid_idempotent_request", "message": "Same key"}')
-    async with answering(answer) as server, sending(config_of("resend", url=server.url)) as desk:
-        taken = await desk.send()
+    async with answering(answer) as server, sending(config_of("resend", url=server.url)) as client:
+        taken = await client.send()
     assert isinstance(taken, ProviderAccepted)
     assert taken.provider_ref is None
     assert "earlier attempt" in (taken.detail or "")
@@ -165,8 +173,8 @@ async def test_requested_delay_in_seconds(kind: str, headers: dict[str, str], se
 
 
 @pytest.mark.parametrize("kind", HTTP_KINDS)
-@pytest.mark.parametrize("said", ["date", "seconds", "milliseconds"])
-async def test_requested_delay_until_a_time(kind: str, said: str) -> None:
+@pytest.mark.parametrize("form", ["date", "seconds", "milliseconds"])
+async def test_requested_delay_until_a_time(kind: str, form: str) -> None:
     """A date or a Unix time is converted to a delay from now on."""
     moment = now() + timedelta(hours=1)
     headers = {
@@ -174,7 +182,7 @@ async def test_requested_delay_until_a_time(kind: str, said: str) -> None:
         "seconds": {"X_RateLimit_Reset": str(int(moment.timestamp()))},
         "milliseconds": {"X_RateLimit_Reset": str(int(moment.timestamp() * 1000))},
     }
-    wait = await wait_asked_for(kind, headers[said])
+    wait = await wait_asked_for(kind, headers[form])
     assert wait is not None
     assert 0 < wait <= timedelta(hours=1).total_seconds()
 
@@ -183,9 +191,9 @@ async def wait_asked_for(kind: str, headers: dict[str, str]) -> float | None:
     """The requested delay in a provider's response to too many requests."""
     async with (
         answering(http(429, "", **headers)) as server,
-        sending(config_of(kind, url=server.url)) as desk,
+        sending(config_of(kind, url=server.url)) as client,
     ):
-        refused = await desk.refused()
+        refused = await client.refused()
     assert refused.owner is THROTTLE
     return refused.retry_after
 
@@ -197,8 +205,8 @@ async def test_rate_limit_is_not_a_delay(kind: str, status: int, owner: ErrorOwn
     # https://resend.com/docs/api-reference/rate-limit and
     # https://www.twilio.com/docs/sendgrid/api-reference/how-to-use-the-sendgrid-v3-api/rate-limits
     answer = http(status, "", ratelimit_reset="1", X_RateLimit_Reset=str(int(now().timestamp()) + 60))
-    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as desk:
-        refused = await desk.refused()
+    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as client:
+        refused = await client.refused()
     assert (refused.owner, refused.retry_after) == (owner, None)
 
 
@@ -206,18 +214,18 @@ async def test_rate_limit_is_not_a_delay(kind: str, status: int, owner: ErrorOwn
 async def test_invalid_requested_delay_is_ignored(given: str) -> None:
     """If the delay is over, or not a number or date, our own schedule decides."""
     answer = http(503, "", Retry_After=given)
-    async with answering(answer) as server, sending(config_of("sendgrid", url=server.url)) as desk:
-        refused = await desk.refused()
+    async with answering(answer) as server, sending(config_of("sendgrid", url=server.url)) as client:
+        refused = await client.refused()
     assert (refused.owner, refused.retry_after) == (OUTAGE, None)
 
 
 @pytest.mark.parametrize("kind", HTTP_KINDS)
 async def test_echoed_secrets_are_hidden(kind: str) -> None:
     """If a provider repeats the request in its error, our key does not appear in the timeline."""
-    async with answering(http(500)) as server, sending(config_of(kind, url=server.url)) as desk:
-        await desk.refused()
+    async with answering(http(500)) as server, sending(config_of(kind, url=server.url)) as client:
+        await client.refused()
         server.answer = http(500, "x" * 450 + server.requests[0].partition(b"\r\n\r\n")[0].decode())
-        refused = await desk.refused()
+        refused = await client.refused()
     for secret in ("simulator-key", "simulator-secret", "YXBpOnNpbXVsYXRvci1rZXk="):
         assert secret not in refused.detail
         assert secret[:9] not in refused.detail
@@ -227,8 +235,8 @@ async def test_missing_response_is_ambiguous() -> None:
     """After the time limit, the outcome is ambiguous, because the request was sent."""
 
     async def ask(kind: str) -> tuple[ErrorOwner, int]:
-        async with answering(None) as server, sending(config_of(kind, url=server.url, seconds=5)) as desk:
-            return (await desk.refused()).owner, len(server.requests)
+        async with answering(None) as server, sending(config_of(kind, url=server.url, seconds=5)) as client:
+            return (await client.refused()).owner, len(server.requests)
 
     assert await asyncio.gather(*map(ask, HTTP_KINDS)) == [(AMBIGUOUS, 1)] * len(HTTP_KINDS)
 
@@ -246,14 +254,14 @@ PINGS = {
 async def test_ping_checks_credentials(kind: str) -> None:
     """A valid key passes, even one that can only send. An unknown key fails, and is not tried again soon."""
     asked, known, unknown = PINGS[kind]
-    async with answering(known) as server, sending(config_of(kind, url=server.url)) as desk:
-        await desk.provider.ping()
+    async with answering(known) as server, sending(config_of(kind, url=server.url)) as client:
+        await client.provider.ping()
         assert server.requests[0].startswith(asked.encode())
         for answer in (http(500), unknown, unknown):
             server.answer = answer
             with pytest.raises(ConnectionError):
-                await desk.provider.ping()
+                await client.provider.ping()
         assert len(server.requests) == 3
-    async with answering(None) as server, sending(config_of(kind, url=server.url, seconds=0.5)) as desk:
+    async with answering(None) as server, sending(config_of(kind, url=server.url, seconds=0.5)) as client:
         with pytest.raises(ConnectionError):
-            await desk.provider.ping()
+            await client.provider.ping()

@@ -103,11 +103,11 @@ def body_of(message: EmailMessage, kind: str) -> str:
 
 async def test_email_arrives_complete(outside: Outside) -> None:
     """Subject, names and both bodies arrive as in the template, after one claim."""
-    async with sending(outside.config()) as desk:
-        taken = await desk.send(outbound(name='Ada "Countess" 洛芙莱斯, Ph.D.'))
+    async with sending(outside.config()) as client:
+        taken = await client.send(outbound(name='Ada "Countess" 洛芙莱斯, Ph.D.'))
     assert isinstance(taken, ProviderAccepted), taken
     summary, message = await outside.arrived()
-    assert (taken.provider, desk.claims, summary["to"]) == ("main", 1, ["ada@example.com"])
+    assert (taken.provider, client.claims, summary["to"]) == ("main", 1, ["ada@example.com"])
     assert message["Subject"] == "Grüße 你好"
     [to] = message["To"].addresses
     assert (to.display_name, to.addr_spec) == ('Ada "Countess" 洛芙莱斯, Ph.D.', "ada@example.com")
@@ -120,9 +120,9 @@ async def test_email_arrives_complete(outside: Outside) -> None:
 async def test_custom_headers_arrive(outside: Outside) -> None:
     """Custom headers, all reply addresses and the headers for unsubscribing arrive."""
     replies = {"reply_to": "help@example.com", "further_reply_to": ["ada@example.com"]}
-    async with sending(outside.config()) as desk:
+    async with sending(outside.config()) as client:
         given = outbound(parts=EmailParts(headers={"X-Order": "4711"}, **replies))
-        assert isinstance(await desk.send(given), ProviderAccepted)
+        assert isinstance(await client.send(given), ProviderAccepted)
     _, message = await outside.arrived()
     assert message["X-Order"] == "4711"
     assert [one.addr_spec for one in message["Reply-To"].addresses] == ["help@example.com", "ada@example.com"]
@@ -139,8 +139,8 @@ async def test_custom_headers_arrive(outside: Outside) -> None:
 )
 async def test_from_name(outside: Outside, name: str, key_senders: list[str], shown: str) -> None:
     """The address stays the sender's. With a limited API key, the sender's name follows."""
-    async with sending(outside.config()) as desk:
-        await desk.send(outbound(parts=EmailParts(from_name=name, key_senders=key_senders)))
+    async with sending(outside.config()) as client:
+        await client.send(outbound(parts=EmailParts(from_name=name, key_senders=key_senders)))
     [sender] = (await outside.arrived())[1]["From"].addresses
     assert (sender.display_name, sender.addr_spec) == (shown, "hello@mail.example.com")
 
@@ -149,8 +149,8 @@ async def test_from_name(outside: Outside, name: str, key_senders: list[str], sh
 async def test_unsubscribe_header_of_the_caller(outside: Outside, ours: str | None) -> None:
     """The caller's link is written only if the email has no link of ours."""
     parts = EmailParts(unsubscribe_headers={"list-unsubscribe": "<https://forum.example/leave>"})
-    async with sending(outside.config()) as desk:
-        await desk.send(replace(outbound(parts=parts), unsubscribe_url=ours))
+    async with sending(outside.config()) as client:
+        await client.send(replace(outbound(parts=parts), unsubscribe_url=ours))
     _, message = await outside.arrived()
     assert message.get_all("List-Unsubscribe") == [f"<{ours or 'https://forum.example/leave'}>"]
 
@@ -160,8 +160,8 @@ async def test_empty_text_with_forwarded_emails(outside: Outside) -> None:
     plain, wide = b"Subject: Hi\r\n\r\n.\r\nFrom here", "Subject: Grüße\n\nHi".encode()
     one = outbound(files=tuple(AttachedFile("letter", "message/rfc822", data) for data in (plain, wide)))
     empty = replace(one.content, email=RenderedEmail(subject="Backup done", text=""))
-    async with sending(outside.config()) as desk:
-        assert isinstance(await desk.send(replace(one, content=empty)), ProviderAccepted)
+    async with sending(outside.config()) as client:
+        assert isinstance(await client.send(replace(one, content=empty)), ProviderAccepted)
     first, second = (await outside.arrived())[1].iter_attachments()
     if outside.kind in {"smtp", "ses", "mailgun"}:
         assert first.get_content().get_content() == ".\r\nFrom here"
@@ -172,13 +172,13 @@ async def test_empty_text_with_forwarded_emails(outside: Outside) -> None:
 
 async def test_copies_arrive_once(outside: Outside) -> None:
     """Each cc and bcc address gets the email once, even if it is repeated. Bcc stays hidden."""
-    async with sending(outside.config()) as desk:
+    async with sending(outside.config()) as client:
         one = outbound(
             parts=EmailParts(
                 cc=["bob@example.com", "ada@example.com"], bcc=["eve@example.com", "bob@example.com"]
             )
         )
-        assert isinstance(await desk.send(one), ProviderAccepted)
+        assert isinstance(await client.send(one), ProviderAccepted)
     summary, message = await outside.arrived()
     assert sorted(summary["to"]) == ["ada@example.com", "bob@example.com", "eve@example.com"]
     assert "bob@example.com" in message["Cc"]
@@ -187,8 +187,8 @@ async def test_copies_arrive_once(outside: Outside) -> None:
 
 async def test_attachments_arrive(outside: Outside) -> None:
     """An attachment keeps its name and bytes. An inline image is found by its content id."""
-    async with sending(outside.config()) as desk:
-        assert isinstance(await desk.send(outbound(files=(LOGO, REPORT))), ProviderAccepted)
+    async with sending(outside.config()) as client:
+        assert isinstance(await client.send(outbound(files=(LOGO, REPORT))), ProviderAccepted)
     _, message = await outside.arrived()
     files = {part.get_filename(): part for part in message.walk() if part.get_filename()}
     assert files["Bericht März.pdf"].get_payload(decode=True) == REPORT.content
@@ -218,9 +218,9 @@ async def test_attachments_of_any_type_arrive(
     """The type of a file never prevents an email, whatever the provider's rules for it."""
     if outside.kind == "resend":  # Resend never sends an email if name and type disagree
         arrives_as = RESENDS.get(name, arrives_as)
-    async with sending(outside.config()) as desk:
+    async with sending(outside.config()) as client:
         assert isinstance(
-            await desk.send(outbound(files=(AttachedFile(name, content_type, b"a,b"),))), ProviderAccepted
+            await client.send(outbound(files=(AttachedFile(name, content_type, b"a,b"),))), ProviderAccepted
         )
     _, message = await outside.arrived()
     [file] = [part for part in message.walk() if part.get_filename()]
@@ -234,32 +234,32 @@ async def test_attachments_of_any_type_arrive(
 )
 async def test_international_domain_is_sent_in_ascii(outside: Outside, to: str, envelope: str) -> None:
     """A domain in any script is sent in ASCII (RFC 5891)."""
-    async with sending(outside.config()) as desk:
-        assert isinstance(await desk.send(outbound(to)), ProviderAccepted)
+    async with sending(outside.config()) as client:
+        assert isinstance(await client.send(outbound(to)), ProviderAccepted)
     summary, _ = await outside.arrived()
     assert summary["to"] == [envelope]
 
 
 async def test_only_smtp_supports_international_local_parts(outside: Outside) -> None:
     """Local parts beyond ASCII (RFC 6531) only work with SMTP. Other providers leave them to it."""
-    async with sending(outside.config()) as desk:
-        assert desk.provider.takes("ada@例子.example")
-        assert desk.provider.takes("用户@example.com") == (outside.kind == "smtp")
+    async with sending(outside.config()) as client:
+        assert client.provider.takes("ada@例子.example")
+        assert client.provider.takes("用户@example.com") == (outside.kind == "smtp")
 
 
 @pytest.mark.parametrize("to", ["ada", "@example.com", "ada@" + "ü" * 64 + ".example", "a\r\nBcc: x@y.z"])
 async def test_invalid_address_fails_before_claim(outside: Outside, to: str) -> None:
     """An invalid address is an error of the recipient, and is detected before any claim."""
-    async with sending(outside.config()) as desk:
-        refused = await desk.refused(outbound(to))
-    assert (refused.owner, desk.claims) == (ErrorOwner.RECIPIENT, 0)
+    async with sending(outside.config()) as client:
+        refused = await client.refused(outbound(to))
+    assert (refused.owner, client.claims) == (ErrorOwner.RECIPIENT, 0)
 
 
 async def test_throttle_returns_requested_delay(outside: Outside) -> None:
     """A throttle is different from an outage, and contains the provider's requested delay."""
     await outside.misbehave({"smtp_code": 450, "text": "4.7.28 Slow down"}, {"status": 429, "retry_after": 2})
-    async with sending(outside.config()) as desk:
-        refused = await desk.refused()
+    async with sending(outside.config()) as client:
+        refused = await client.refused()
     assert refused.owner is ErrorOwner.THROTTLE
     assert refused.provider_wide
     assert refused.retry_after == (None if outside.kind == "smtp" else 2)
@@ -277,8 +277,8 @@ async def test_rejected_sender_does_not_affect_others(outside: Outside) -> None:
     }
     smtp = {"smtp_code": 550, "text": "5.1.8 Sender address rejected"}
     await outside.misbehave(smtp, http.get(outside.kind, {}))
-    async with sending(outside.config()) as desk:
-        refused = await desk.refused()
+    async with sending(outside.config()) as client:
+        refused = await client.refused()
     # Mailgun rejects the domain in its URL, and so everything that is sent to this URL.
     assert (refused.owner, refused.sender_only) == (ErrorOwner.CREDENTIAL, outside.kind != "mailgun")
 
@@ -298,8 +298,8 @@ async def test_rejected_account_is_a_credential_error(simulator: Simulator, faul
     """Some statuses mean an invalid email for one provider, but a problem with the account for these."""
     outside = Outside(fault["provider"], simulator)
     await outside.misbehave({}, fault)
-    async with sending(outside.config()) as desk:
-        refused = await desk.refused()
+    async with sending(outside.config()) as client:
+        refused = await client.refused()
     assert (refused.owner, refused.sender_only) == (ErrorOwner.CREDENTIAL, False)
 
 
@@ -307,26 +307,26 @@ async def test_rejected_account_is_a_credential_error(simulator: Simulator, faul
 async def test_server_error_is_an_outage(outside: Outside, status: int) -> None:
     """A server error is an outage, whatever its body contains."""
     await outside.misbehave({"smtp_code": 451, "text": "4.3.0 Trouble", "stage": "data"}, {"status": status})
-    async with sending(outside.config()) as desk:
-        assert (await desk.refused()).owner is ErrorOwner.OUTAGE
+    async with sending(outside.config()) as client:
+        assert (await client.refused()).owner is ErrorOwner.OUTAGE
     assert await outside.inbox() == []
 
 
 async def test_email_too_large_for_one_provider(outside: Outside) -> None:
     """An email that is too large for one provider goes to the next, and the address is not suppressed."""
     await outside.misbehave({"smtp_code": 552, "text": "5.3.4 Too big", "stage": "data"}, {"status": 413})
-    async with sending(outside.config()) as desk:
-        refused = await desk.refused()
+    async with sending(outside.config()) as client:
+        refused = await client.refused()
     assert (refused.owner, refused.dead, refused.elsewhere) == (ErrorOwner.CONTENT, False, True)
 
 
 async def test_email_too_large_for_postmark() -> None:
     """Postmark limits the size in base64, so some emails that the gateway accepts do not go there."""
     files = (AttachedFile("scan.tiff", "image/tiff", bytes(8 * MIB)),)
-    async with answering(b"") as server, sending(config_of("postmark", url=server.url)) as desk:
-        refused = await desk.refused(outbound(files=files))
+    async with answering(b"") as server, sending(config_of("postmark", url=server.url)) as client:
+        refused = await client.refused(outbound(files=files))
     assert (refused.owner, refused.elsewhere) == (ErrorOwner.CONTENT, True)
-    assert (server.requests, desk.claims) == ([], 0)
+    assert (server.requests, client.claims) == ([], 0)
 
 
 @pytest.mark.parametrize("kind", HTTP_KINDS)
@@ -335,18 +335,18 @@ async def test_email_too_large_for_postmark() -> None:
 )
 async def test_unsupported_reply_address_uses_other_provider(kind: str, parts: EmailParts) -> None:
     """If a provider cannot write one of an email's other addresses, another provider sends it."""
-    async with answering(b"") as server, sending(config_of(kind, url=server.url)) as desk:
-        refused = await desk.refused(outbound(parts=parts))
+    async with answering(b"") as server, sending(config_of(kind, url=server.url)) as client:
+        refused = await client.refused(outbound(parts=parts))
     assert (refused.owner, refused.elsewhere) == (ErrorOwner.CONTENT, True)
-    assert (server.requests, desk.claims) == ([], 0)
+    assert (server.requests, client.claims) == ([], 0)
 
 
 @pytest.mark.parametrize("kind", HTTP_KINDS)
 async def test_invalid_key_is_a_credential_error(simulator: Simulator, kind: str) -> None:
     """With an invalid key, no email is sent, and the key is not in the error."""
     config = with_wrong_credentials(kind, Outside(kind, simulator).config())
-    async with sending(config) as desk:
-        refused = await desk.refused()
+    async with sending(config) as client:
+        refused = await client.refused()
     assert refused.owner is ErrorOwner.CREDENTIAL
     assert "wrong-key" not in refused.detail
 
@@ -355,16 +355,16 @@ async def test_missing_server_is_an_outage(outside: Outside) -> None:
     """If no server is listening, nothing can have arrived."""
     port = free_port()
     config = config_of(outside.kind, url=f"http://127.0.0.1:{port}", smtp_port=port)
-    async with sending(config) as desk:
-        assert (await desk.refused()).owner is ErrorOwner.OUTAGE
+    async with sending(config) as client:
+        assert (await client.refused()).owner is ErrorOwner.OUTAGE
 
 
 async def test_lost_response_is_ambiguous(outside: Outside) -> None:
     """If an email was accepted but the response is lost, it counts neither as sent nor as failed."""
     lost = {"drop_response": True}
     await outside.misbehave(lost, lost)
-    async with sending(outside.config()) as desk:
-        assert (await desk.refused()).owner is ErrorOwner.AMBIGUOUS
+    async with sending(outside.config()) as client:
+        assert (await client.refused()).owner is ErrorOwner.AMBIGUOUS
     assert len(await outside.inbox()) == 1
 
 
@@ -391,8 +391,8 @@ async def owners_of_errors(
     assert (await simulator.http.put("/api/faults", json=in_force)).is_success
 
     async def send(kind: str) -> ErrorOwner:
-        async with sending(Outside(kind, simulator).patient_for(PATIENCE)) as desk:
-            return (await desk.refused()).owner
+        async with sending(Outside(kind, simulator).patient_for(PATIENCE)) as client:
+            return (await client.refused()).owner
 
     return dict(zip(faults, await asyncio.gather(*map(send, faults)), strict=True))
 
@@ -407,8 +407,8 @@ async def test_truncated_response_is_ambiguous(simulator: Simulator, kind: str) 
     """Half a response is ambiguous, unless the status is enough, as for SendGrid."""
     outside = Outside(kind, simulator)
     await outside.misbehave({}, {"malformed_answer": True})
-    async with sending(outside.config()) as desk:
-        answer = await desk.send()
+    async with sending(outside.config()) as client:
+        answer = await client.send()
     assert isinstance(answer, ProviderAccepted) == (kind == "sendgrid")
     assert kind == "sendgrid" or getattr(answer, "owner", None) is ErrorOwner.AMBIGUOUS
     await eventually(lambda: has_taken(simulator, 1))
@@ -417,11 +417,11 @@ async def test_truncated_response_is_ambiguous(simulator: Simulator, kind: str) 
 async def test_simultaneous_emails_arrive_once(outside: Outside) -> None:
     """Fifty simultaneous emails all arrive once."""
 
-    async def one(desk: Sending, number: int) -> Answer:
-        return await desk.send(outbound(f"ada{number}@example.com"))
+    async def one(client: Sending, number: int) -> Answer:
+        return await client.send(outbound(f"ada{number}@example.com"))
 
-    async with sending(outside.config()) as desk:
-        answers = await asyncio.gather(*(one(desk, number) for number in range(50)))
+    async with sending(outside.config()) as client:
+        answers = await asyncio.gather(*(one(client, number) for number in range(50)))
     assert all(isinstance(answer, ProviderAccepted) for answer in answers)
     assert len({email["to"][0] for email in await outside.inbox()}) == 50
 
@@ -429,8 +429,8 @@ async def test_simultaneous_emails_arrive_once(outside: Outside) -> None:
 async def test_provider_events_contain_notification_id(outside: Outside) -> None:
     """The provider's events contain the notification's id, and its own id for the email is stored."""
     given = outbound()
-    async with sending(outside.config()) as desk:
-        taken = await desk.send(given)
+    async with sending(outside.config()) as client:
+        taken = await client.send(given)
     assert isinstance(taken, ProviderAccepted)
     [email] = await outside.inbox()
     if outside.kind != "smtp":
@@ -441,8 +441,8 @@ async def test_provider_events_contain_notification_id(outside: Outside) -> None
 async def test_reference_distinguishes_user_from_copies(outside: Outside) -> None:
     """Events name an address. Their reference tells whether it is the user's or a copy's."""
     given = outbound(parts=EmailParts(bcc=["eve@example.com"]))
-    async with sending(outside.config()) as desk:
-        assert isinstance(await desk.send(given), ProviderAccepted)
+    async with sending(outside.config()) as client:
+        assert isinstance(await client.send(given), ProviderAccepted)
     [email] = await outside.inbox()
     if outside.kind != "smtp":
         reference = read_reference(email["custom"]["notification_id"], PATHS)
@@ -455,8 +455,8 @@ async def test_reference_distinguishes_user_from_copies(outside: Outside) -> Non
 async def test_large_files_arrive_unchanged(outside: Outside) -> None:
     """Files of several mebibytes arrive unchanged."""
     content = random.Random(7).randbytes(5 * MIB)  # noqa: S311 - bytes that do not compress, no secret
-    async with sending(outside.config()) as desk:
-        taken = await desk.send(outbound(files=(AttachedFile("scan.tiff", "image/tiff", content),)))
+    async with sending(outside.config()) as client:
+        taken = await client.send(outbound(files=(AttachedFile("scan.tiff", "image/tiff", content),)))
     assert isinstance(taken, ProviderAccepted), taken
     [email] = await outside.inbox()
     [file] = email["attachments"]
@@ -469,9 +469,9 @@ async def test_resend_ignores_repeated_email(simulator: Simulator) -> None:
     given = outbound()
     subject = msgspec.structs.replace(given.content.email, subject="Other")
     other = replace(given, content=replace(given.content, email=subject))
-    async with sending(outside.config()) as desk:
-        assert desk.provider.idempotent
-        answers = [await desk.send(one) for one in (given, given, other)]
+    async with sending(outside.config()) as client:
+        assert client.provider.idempotent
+        answers = [await client.send(one) for one in (given, given, other)]
     first, second, third = answers
     assert isinstance(first, ProviderAccepted)
     assert isinstance(second, ProviderAccepted)
@@ -484,20 +484,20 @@ async def test_resend_ignores_repeated_email(simulator: Simulator) -> None:
 @pytest.mark.parametrize("kind", HTTP_KINDS)
 async def test_forbidden_header_is_rejected(kind: str) -> None:
     """A header that callers may not set is rejected before anything is sent, as in MIME."""
-    async with answering(b"") as server, sending(config_of(kind, url=server.url)) as desk:
+    async with answering(b"") as server, sending(config_of(kind, url=server.url)) as client:
         for headers in ({"Bcc": "eve@example.com"}, {"X-A": "b\r\nBcc: eve@example.com"}):
             assert (
-                await desk.refused(outbound(parts=EmailParts(headers=headers)))
+                await client.refused(outbound(parts=EmailParts(headers=headers)))
             ).owner is ErrorOwner.CONTENT
-    assert (server.requests, desk.claims) == ([], 0)
+    assert (server.requests, client.claims) == ([], 0)
 
 
 async def test_dkim_signature_is_kept(outside: Outside) -> None:
     """Emails have our DKIM signature if the provider does not change them. SES would break it."""
     pem = Ed25519PrivateKey.generate().private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     signer = DkimSigner(domain="mail.example.com", selector="test", key_pem=pem)
-    async with sending(outside.config()) as desk:
-        assert isinstance(await desk.send(outbound(sender=email_sender(signer=signer))), ProviderAccepted)
+    async with sending(outside.config()) as client:
+        assert isinstance(await client.send(outbound(sender=email_sender(signer=signer))), ProviderAccepted)
     _, message = await outside.arrived()
     assert ("DKIM-Signature" in message) == (outside.kind in {"smtp", "mailgun"})
 

@@ -43,10 +43,10 @@ BODIES = st.dictionaries(st.sampled_from(NAMES), JSON_VALUES, max_size=4).map(js
 @example(answer=b"HTTP/1.1 200 OK\r\nX: " + b"x" * 70_000 + b"\r\n\r\n")
 async def test_invalid_http_response_is_ambiguous(kind: str, answer: bytes) -> None:
     """After the request was sent, an invalid response means that the email may have been accepted."""
-    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as desk:
-        refused = await desk.refused()
+    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as client:
+        refused = await client.refused()
     assert refused.owner is ErrorOwner.AMBIGUOUS
-    assert desk.claims == 1
+    assert client.claims == 1
 
 
 @pytest.mark.parametrize("kind", HTTP_KINDS)
@@ -58,8 +58,8 @@ async def test_invalid_http_response_is_ambiguous(kind: str, answer: bytes) -> N
 @example(status=400, body='{"errors": [null, {"field": 7, "message": {}}]}')
 async def test_unexpected_response_never_raises(kind: str, status: int, body: str) -> None:
     """A response with any status and body only counts as a success if its status says so."""
-    async with answering(http(status, body)) as server, sending(config_of(kind, url=server.url)) as desk:
-        answer = await desk.send()
+    async with answering(http(status, body)) as server, sending(config_of(kind, url=server.url)) as client:
+        answer = await client.send()
     if isinstance(answer, ProviderAccepted):
         assert status in {200, 202}
     else:

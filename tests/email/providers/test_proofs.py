@@ -4,7 +4,7 @@ import pytest
 
 from support.email_providers import HTTP_KINDS, config_of, sending, with_wrong_credentials
 from support.ports import free_port
-from support.smtp_desk import PASSWORD, USERNAME, config_for, desk, inbox
+from support.smtp_provider import PASSWORD, USERNAME, config_for, inbox, smtp_sending
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import ProviderAccepted
@@ -30,10 +30,10 @@ async def test_api_key_is_verified(simulator, kind):
 
 async def test_smtp_password_is_verified(simulator):
     """This opens a new login. A wrong password is a credential error, and no email is sent."""
-    async with desk(config_for(simulator, username=USERNAME, password=PASSWORD)) as good:
+    async with smtp_sending(config_for(simulator, username=USERNAME, password=PASSWORD)) as good:
         assert isinstance(await good.provider.prove(), Proven)
         assert isinstance(await good.send(), ProviderAccepted)
-    async with desk(config_for(simulator, username=USERNAME, password="wrong-secret")) as bad:
+    async with smtp_sending(config_for(simulator, username=USERNAME, password="wrong-secret")) as bad:
         refused = await bad.provider.prove()
     assert (refused.owner, "wrong-secret" in refused.detail) == (ErrorOwner.CREDENTIAL, False)
     assert len(await inbox(simulator)) == 1

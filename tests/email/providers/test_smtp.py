@@ -9,7 +9,16 @@ from simulator.running import Simulator
 from support.outbound_messages import ready
 from support.ports import free_port
 from support.senders import email_sender
-from support.smtp_desk import config_at, config_for, desk, email, inbox, misbehave, provider_of, rude_server
+from support.smtp_provider import (
+    config_at,
+    config_for,
+    email,
+    inbox,
+    misbehave,
+    provider_of,
+    rude_server,
+    smtp_sending,
+)
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.email.composed_email import AttachedFile, OutboundEmail
@@ -19,7 +28,7 @@ from tidings.email.return_path import ReturnPath
 
 async def test_envelope_and_reply_of_sent_email(simulator: Simulator) -> None:
     """The envelope contains only addresses, the server's reply is stored, and there is one claim."""
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         taken = await sending.send()
     (arrived,) = await inbox(simulator)
     assert isinstance(taken, ProviderAccepted)
@@ -34,7 +43,7 @@ async def test_lines_with_dots_arrive_unchanged(simulator: Simulator) -> None:
     """Lines that begin with dots arrive unchanged, and so does a single dot."""
     lines = b"\r\n".join([b".", b"..", b".leading", b"in.the.middle", b"."])
     file = AttachedFile("dots.txt", "text/plain", lines)
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         assert isinstance(await sending.send(email(files=(file,))), ProviderAccepted)
     (arrived,) = await inbox(simulator)
     raw = (await simulator.http.get(f"/api/inbox/{arrived['id']}/raw")).content
@@ -64,7 +73,7 @@ async def test_each_email_has_its_own_return_path(simulator: Simulator) -> None:
 )
 async def test_international_addresses_use_smtputf8(simulator: Simulator, to: str, envelope: str) -> None:
     """International domains are sent in ASCII, and international local parts with SMTPUTF8."""
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         assert isinstance(await sending.send(email(to)), ProviderAccepted)
     (arrived,) = await inbox(simulator)
     assert (arrived["to"], arrived["text"].strip()) == ([envelope], "Grüße")
@@ -75,7 +84,7 @@ async def test_international_addresses_use_smtputf8(simulator: Simulator, to: st
 )
 async def test_unusable_address_is_a_recipient_error(simulator: Simulator, to: str) -> None:
     """An address that is impossible in SMTP is the recipient's error, and is not sent as a command."""
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         refused = await sending.refused(email(to))
     assert (refused.owner, sending.claims) == (ErrorOwner.RECIPIENT, 0)
     assert await inbox(simulator) == []
@@ -83,7 +92,7 @@ async def test_unusable_address_is_a_recipient_error(simulator: Simulator, to: s
 
 async def test_international_reply_address_uses_smtputf8(simulator: Simulator) -> None:
     """SMTPUTF8 is also used for headers if the envelope is all ASCII."""
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         assert isinstance(await sending.send(email(reply_to="jörg@example.com")), ProviderAccepted)
     assert len(await inbox(simulator)) == 1
 
@@ -111,7 +120,7 @@ async def test_name_in_greeting(given: str | None, greeting: bytes) -> None:
 @pytest.mark.parametrize("one", [email("jörg@example.com"), email(reply_to="jörg@example.com")])
 async def test_server_without_smtputf8(one: OutboundEmail) -> None:
     """If a server does not support an international local part, another provider sends the email."""
-    async with rude_server(b"220 hi", b"250 hi") as port, desk(config_at(port)) as sending:
+    async with rude_server(b"220 hi", b"250 hi") as port, smtp_sending(config_at(port)) as sending:
         refused = await sending.refused(one)
     assert (refused.owner, refused.elsewhere, sending.claims) == (ErrorOwner.CONTENT, True, 0)
     assert "SMTPUTF8" in refused.detail
@@ -121,7 +130,7 @@ async def test_email_above_announced_size_is_not_sent() -> None:
     """If the server names a limit, a larger email is rejected before it is sent, with both sizes."""
     async with (
         rude_server(b"220 hi", b"250-hi\r\n250 SIZE 300") as port,
-        desk(config_at(port)) as sending,
+        smtp_sending(config_at(port)) as sending,
     ):
         refused = await sending.refused()
     assert (refused.owner, refused.elsewhere, sending.claims) == (ErrorOwner.CONTENT, True, 0)
@@ -132,14 +141,14 @@ async def test_rejected_size_is_a_content_error() -> None:
     """If the server rejects the size at MAIL, the error is about the content, not our account."""
     async with (
         rude_server(b"220 hi", b"250-hi\r\n250 SIZE 0", b"552 5.3.4 Too big for this user") as port,
-        desk(config_at(port)) as sending,
+        smtp_sending(config_at(port)) as sending,
     ):
         assert (await sending.refused()).owner is ErrorOwner.CONTENT
 
 
 async def test_copies_are_sent_to_all_recipients(simulator: Simulator) -> None:
     """One email goes to the user, to cc and to bcc. No header contains bcc."""
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         taken = await sending.send(email(cc=["bob@example.com"], bcc=["eve@example.com"]))
     (arrived,) = await inbox(simulator)
     raw = (await simulator.http.get(f"/api/inbox/{arrived['id']}/raw")).text
@@ -160,7 +169,7 @@ async def test_rejected_copy_is_left_out(simulator: Simulator, *, pipelining: bo
         )
     else:
         await misbehave(simulator, {"smtp_code": 550, "match": "bob@"})
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         taken = await sending.send(email(cc=["bob@example.com"], bcc=["eve@example.com"]))
     (arrived,) = await inbox(simulator)
     assert arrived["to"] == ["ada@example.com", "eve@example.com"]
@@ -173,7 +182,7 @@ async def test_rejected_copy_is_left_out(simulator: Simulator, *, pipelining: bo
 async def test_unknown_user_after_the_body(simulator: Simulator, copies: list[str], dead: bool) -> None:
     """If the email has copies, the reply may be about one of them, so the user's address stays."""
     await misbehave(simulator, {"stage": "data", "smtp_code": 550, "text": "5.1.1 No such user"})
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         assert (await sending.refused(email(cc=copies))).dead is dead
 
 
@@ -181,7 +190,7 @@ async def test_unknown_user_after_the_body(simulator: Simulator, copies: list[st
 async def test_rejected_user_ends_email(simulator: Simulator, times: int) -> None:
     """If the user's own address is rejected, nothing is sent, and the next email works."""
     await misbehave(simulator, {"smtp_code": 550, "match": "ada@", "times": times})
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         for _ in range(times):
             refused = await sending.refused(email(cc=["bob@example.com"]))
             assert (refused.owner, refused.dead) == (ErrorOwner.RECIPIENT, True)
@@ -232,7 +241,7 @@ async def test_rejection_affects_mailbox_or_provider(
 ) -> None:
     """A rejection is about the mailbox or the whole provider, and is permanent or temporary."""
     await misbehave(simulator, fault)
-    async with desk(config_for(simulator)) as sending:
+    async with smtp_sending(config_for(simulator)) as sending:
         refused = await sending.refused()
     assert (refused.owner, refused.dead, refused.provider_wide) == (owner, dead, provider_wide)
     assert refused.retry_after == retry_after
@@ -245,7 +254,7 @@ async def test_reply_with_any_bytes_can_be_reported(words: bytes) -> None:
     """Whatever bytes a reply contains, it can be stored and reported."""
     async with (
         rude_server(b"220 hi", b"250 hi", b"250 ok", b"550 " + words) as port,
-        desk(config_at(port)) as sending,
+        smtp_sending(config_at(port)) as sending,
     ):
         refused = await sending.refused()
     assert refused.owner is ErrorOwner.RECIPIENT

@@ -9,16 +9,16 @@ import pytest
 
 from simulator.running import Simulator
 from support.ports import free_port
-from support.smtp_desk import (
+from support.smtp_provider import (
     PASSWORD,
     USERNAME,
     Sending,
     config_at,
     config_for,
-    desk,
     inbox,
     misbehave,
     rude_server,
+    smtp_sending,
 )
 from support.wire import wire_to
 from tidings.contracts.codes import ErrorOwner
@@ -51,7 +51,7 @@ async def test_silence_before_body_is_an_outage(simulator: Simulator) -> None:
     hanging = [hang(simulator, seconds=LIMIT) for _ in BEFORE_THE_CLAIM]
     assert await asyncio.gather(*hanging) == [(ErrorOwner.OUTAGE, 0)] * len(BEFORE_THE_CLAIM)
     assert await inbox(simulator) == []
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         await assert_recovers(sending, simulator)
 
 
@@ -60,13 +60,13 @@ async def test_silence_after_body_is_ambiguous(simulator: Simulator) -> None:
     await misbehave(simulator, {"stage": "data", "hang": True, "times": 1})
     assert await hang(simulator, data_seconds=0.3) == (ErrorOwner.AMBIGUOUS, 1)
     assert await inbox(simulator) == []
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         await assert_recovers(sending, simulator)
 
 
 async def hang(simulator: Simulator, **limits: float) -> tuple[ErrorOwner, int]:
     """Send an email that gets no reply. Returns the owner of the error, and the number of claims."""
-    async with desk(every_step(simulator, **limits)) as sending:
+    async with smtp_sending(every_step(simulator, **limits)) as sending:
         refused = await sending.refused()
         assert "No answer within" in refused.detail
         return refused.owner, sending.claims
@@ -76,7 +76,7 @@ async def hang(simulator: Simulator, **limits: float) -> tuple[ErrorOwner, int]:
 async def test_lost_connection_is_an_outage_or_ambiguous(simulator: Simulator, stage: str) -> None:
     """A lost connection is an outage before the body, and ambiguous after the final dot."""
     await misbehave(simulator, {"stage": stage, "drop_connection": True, "times": 1})
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         refused = await sending.refused()
         assert refused.owner is (ErrorOwner.AMBIGUOUS if stage == "data" else ErrorOwner.OUTAGE)
         assert sending.claims == (0 if stage in BEFORE_THE_CLAIM else 1)
@@ -88,7 +88,7 @@ async def test_lost_connection_is_an_outage_or_ambiguous(simulator: Simulator, s
 async def test_server_that_disconnects_after_its_reply(simulator: Simulator, stage: str) -> None:
     """If the server disconnects after any step, no email is lost, and the next one is sent."""
     await misbehave(simulator, {"stage": stage, "drop_after": True, "times": 1})
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         refused = await sending.refused()
         # After its reply 354, the body was already being sent.
         expected = {ErrorOwner.OUTAGE, ErrorOwner.AMBIGUOUS} if stage == "data_start" else {ErrorOwner.OUTAGE}
@@ -100,7 +100,7 @@ async def test_server_that_disconnects_after_its_reply(simulator: Simulator, sta
 async def test_server_that_closes_after_each_email(simulator: Simulator) -> None:
     """An accepted email counts as sent, and the next one opens a new connection."""
     await misbehave(simulator, {"stage": "data", "drop_after": True})
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         for _ in range(3):
             assert isinstance(await sending.send(), ProviderAccepted)
     assert len(await inbox(simulator)) == 3
@@ -109,7 +109,7 @@ async def test_server_that_closes_after_each_email(simulator: Simulator) -> None
 async def test_missing_reply_to_body_is_ambiguous(simulator: Simulator) -> None:
     """An email that was accepted without a reply has arrived, but the outcome is ambiguous."""
     await misbehave(simulator, {"drop_response": True, "times": 1})
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         refused = await sending.refused()
         assert (refused.owner, sending.claims) == (ErrorOwner.AMBIGUOUS, 1)
         assert len(await inbox(simulator)) == 1
@@ -120,7 +120,7 @@ async def test_missing_reply_to_body_is_ambiguous(simulator: Simulator) -> None:
 async def test_421_is_a_definite_rejection(simulator: Simulator, stage: str) -> None:
     """421 rejects the email at every step, even after the body. The next one opens a new connection."""
     await misbehave(simulator, {"stage": stage, "smtp_code": 421, "times": 1})
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         refused = await sending.refused()
         assert (refused.owner, refused.provider_wide) == (ErrorOwner.OUTAGE, True)
         assert await inbox(simulator) == []
@@ -130,7 +130,7 @@ async def test_421_is_a_definite_rejection(simulator: Simulator, stage: str) -> 
 @pytest.mark.parametrize("effect", [{"smtp_code": 421}, {"drop_connection": True}], ids=str)
 async def test_reused_connection_closed_at_mail(simulator: Simulator, effect: dict[str, Any]) -> None:
     """Some servers close a connection after some emails. This does not affect the next email."""
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         assert isinstance(await sending.send(), ProviderAccepted)
         await misbehave(simulator, {"stage": "mail", "times": 1, **effect})
         assert isinstance(await sending.send(), ProviderAccepted)
@@ -144,7 +144,7 @@ async def test_reused_connection_closed_at_mail(simulator: Simulator, effect: di
 async def test_errors_between_emails_are_harmless(simulator: Simulator, stage: str, effect: str) -> None:
     """A problem with RSET after a rejection, or with QUIT, does not affect any email."""
     await misbehave(simulator, {"stage": stage, effect: True}, {"smtp_code": 550, "times": 1})
-    async with desk(every_step(simulator, seconds=LIMIT)) as sending:
+    async with smtp_sending(every_step(simulator, seconds=LIMIT)) as sending:
         assert (await sending.refused()).owner is ErrorOwner.RECIPIENT
         assert isinstance(await sending.send(), ProviderAccepted)
         assert isinstance(await sending.send(), ProviderAccepted)
@@ -154,20 +154,20 @@ async def test_errors_between_emails_are_harmless(simulator: Simulator, stage: s
 async def test_slow_greeting(simulator: Simulator) -> None:
     """The provider waits for a slow greeting."""
     await misbehave(simulator, {"stage": "connect", "latency_s": 0.5})
-    async with desk(every_step(simulator)) as sending:
+    async with smtp_sending(every_step(simulator)) as sending:
         assert isinstance(await sending.send(), ProviderAccepted)
 
 
 async def test_missing_smtp_server_is_an_outage() -> None:
     """If no server is listening on the port, that is an outage."""
-    async with desk(config_at(free_port())) as sending:
+    async with smtp_sending(config_at(free_port())) as sending:
         assert (await sending.refused()).owner is ErrorOwner.OUTAGE
 
 
 async def test_unknown_host_is_an_outage() -> None:
     """If DNS does not know the host, that is an outage, and the error contains the host's name."""
     config = SmtpConfig(host="mail.tidings.invalid", port=587, tls="none")
-    async with desk(config) as sending:
+    async with smtp_sending(config) as sending:
         refused = await sending.refused()
     assert refused.owner is ErrorOwner.OUTAGE
     assert "mail.tidings.invalid:587" in refused.detail
@@ -180,7 +180,7 @@ async def test_invalid_smtp_reply_is_an_outage(reply: bytes) -> None:
     """An invalid reply is an outage, and never raises."""
     async with (
         rude_server(b"220 hi", b"250 hi", reply) as port,
-        desk(config_at(port, seconds=0.5)) as sending,
+        smtp_sending(config_at(port, seconds=0.5)) as sending,
     ):
         assert (await sending.refused()).owner is ErrorOwner.OUTAGE
     assert sending.claims == 0
@@ -192,7 +192,7 @@ async def test_unexpected_reply_ends_connection() -> None:
     async with (
         chatty_server(*greeted) as server,
         wire_to(server) as (wire, port),
-        desk(config_at(port)) as sending,
+        smtp_sending(config_at(port)) as sending,
     ):
         for opened in (1, 2):
             assert isinstance(await sending.send(), ProviderAccepted)

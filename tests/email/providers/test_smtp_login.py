@@ -11,16 +11,16 @@ from simulator.running import Simulator
 from support.ports import free_port
 from support.servers import PATIENCE, SERVICE_SECRET
 from support.serving import serving
-from support.smtp_desk import (
+from support.smtp_provider import (
     PASSWORD,
     USERNAME,
     config_at,
     config_for,
-    desk,
     inbox,
     misbehave,
     provider_of,
     rude_server,
+    smtp_sending,
 )
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven
@@ -78,7 +78,9 @@ async def endpoint() -> AsyncIterator[TokenEndpoint]:
 @pytest.mark.parametrize("auth", [None, "plain", "login"])
 async def test_login_with_password(simulator: Simulator, auth: str | None) -> None:
     """PLAIN and LOGIN work. If neither is configured, the server's offer decides."""
-    async with desk(config_for(simulator, username=USERNAME, password=PASSWORD, auth=auth)) as sending:
+    async with smtp_sending(
+        config_for(simulator, username=USERNAME, password=PASSWORD, auth=auth)
+    ) as sending:
         assert isinstance(await sending.send(), ProviderAccepted)
     assert len(await inbox(simulator)) == 1
 
@@ -87,7 +89,7 @@ async def test_login_with_password(simulator: Simulator, auth: str | None) -> No
 async def test_wrong_password_is_a_credential_error(simulator: Simulator, auth: str) -> None:
     """Nothing is claimed, and the password is not in the error."""
     config = config_for(simulator, username=USERNAME, password="wrong-secret", auth=auth)
-    async with desk(config) as sending:
+    async with smtp_sending(config) as sending:
         refused = await sending.refused()
     assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
     assert refused.detail.startswith("535 5.7.8")
@@ -97,7 +99,7 @@ async def test_wrong_password_is_a_credential_error(simulator: Simulator, auth: 
 async def test_temporary_login_failure_is_an_outage(simulator: Simulator) -> None:
     """If the server cannot check logins at the moment, that is an outage."""
     await misbehave(simulator, {"stage": "auth", "smtp_code": 454, "text": "4.7.0 Try later"})
-    async with desk(config_for(simulator, username=USERNAME, password=PASSWORD)) as sending:
+    async with smtp_sending(config_for(simulator, username=USERNAME, password=PASSWORD)) as sending:
         assert (await sending.refused()).owner is ErrorOwner.OUTAGE
 
 
@@ -107,7 +109,7 @@ async def test_unsupported_login_names_alternatives(offer: bytes) -> None:
     config: dict[str, Any] = {"username": USERNAME, "password": PASSWORD}
     async with (
         rude_server(b"220 hi", b"250-hi\r\n" + offer) as port,
-        desk(config_at(port, **config)) as sending,
+        smtp_sending(config_at(port, **config)) as sending,
     ):
         refused = await sending.refused()
     assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
@@ -116,7 +118,7 @@ async def test_unsupported_login_names_alternatives(offer: bytes) -> None:
 
 async def test_login_with_access_token(simulator: Simulator) -> None:
     """XOAUTH2 exchanges the refresh token for an access token, and logs in with it."""
-    async with desk(with_oauth(simulator)) as sending:
+    async with smtp_sending(with_oauth(simulator)) as sending:
         assert isinstance(await sending.send(), ProviderAccepted)
     assert len(await inbox(simulator)) == 1
 
@@ -134,7 +136,7 @@ async def test_rejected_access_token_reports_reason(
     simulator: Simulator, changed: dict[str, Any], words: str
 ) -> None:
     """The operator sees the error, from the token endpoint or the mail server."""
-    async with desk(with_oauth(simulator, **changed)) as sending:
+    async with smtp_sending(with_oauth(simulator, **changed)) as sending:
         refused = await sending.refused()
     assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
     assert words in refused.detail
@@ -151,7 +153,7 @@ async def test_access_token_is_shared_by_connections(simulator: Simulator, endpo
 
 async def test_rejected_access_token_is_replaced(simulator: Simulator, endpoint: TokenEndpoint) -> None:
     """If the server rejects a token early, the next attempt requests a new one."""
-    async with desk(with_oauth(simulator, oauth_token_url=endpoint.url)) as sending:
+    async with smtp_sending(with_oauth(simulator, oauth_token_url=endpoint.url)) as sending:
         endpoint.body = {"access_token": "revoked", "expires_in": 3600}
         assert (await sending.refused()).owner is ErrorOwner.CREDENTIAL
         endpoint.body = {"access_token": "simulator-token", "expires_in": 3600}
@@ -163,7 +165,7 @@ async def test_expired_access_token_is_renewed(simulator: Simulator, endpoint: T
     """After a token has expired, the next connection requests a new one."""
     endpoint.body = {"access_token": "simulator-token", "expires_in": 0}
     config = with_oauth(simulator, oauth_token_url=endpoint.url, connections=1)
-    async with desk(config) as sending:
+    async with smtp_sending(config) as sending:
         assert isinstance(await sending.send(), ProviderAccepted)
         await misbehave(simulator, {"stage": "mail", "smtp_code": 421, "times": 1})
         assert isinstance(await sending.send(), ProviderAccepted)
@@ -238,7 +240,7 @@ async def test_token_endpoint_errors(
 ) -> None:
     """If the endpoint is down, that is an outage. If it rejects the request, an operator has to act."""
     endpoint.status, endpoint.body = status, body
-    async with desk(with_oauth(simulator, oauth_token_url=endpoint.url)) as sending:
+    async with smtp_sending(with_oauth(simulator, oauth_token_url=endpoint.url)) as sending:
         refused = await sending.refused()
     assert refused.owner is owner
     assert endpoint.url in refused.detail
@@ -247,5 +249,5 @@ async def test_token_endpoint_errors(
 async def test_missing_token_endpoint_is_an_outage(simulator: Simulator) -> None:
     """If no server is listening at the endpoint, that is an outage."""
     url = f"http://127.0.0.1:{free_port()}/token"
-    async with desk(with_oauth(simulator, oauth_token_url=url)) as sending:
+    async with smtp_sending(with_oauth(simulator, oauth_token_url=url)) as sending:
         assert (await sending.refused()).owner is ErrorOwner.OUTAGE

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from support.smtp_desk import config_at, desk, email
+from support.smtp_provider import config_at, email, smtp_sending
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import ProviderAccepted, Refused
 
@@ -65,7 +65,7 @@ async def test_envelope_is_sent_in_one_write() -> None:
     """With PIPELINING, MAIL and every RCPT are one write. If there are copies, DATA waits for replies."""
     async with (
         conversing(b"PIPELINING", OK + OK + OK, GO, TAKEN) as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         assert isinstance(await sending.send(COPY), ProviderAccepted)
     envelope = [
@@ -82,7 +82,7 @@ async def test_data_is_announced_early_for_single_recipient() -> None:
     """An email to one recipient has DATA in the same write. Its body waits for the claim."""
     async with (
         conversing(b"PIPELINING", OK + OK + GO, TAKEN) as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         assert isinstance(await sending.send(), ProviderAccepted)
     assert [line[:4] for line in server.pieces[0].splitlines()] == [b"MAIL", b"RCPT", b"DATA"]
@@ -102,16 +102,16 @@ async def test_next_email_is_announced_with_the_body() -> None:
             pieces.append(piece)
             received += piece
             while (end := END if in_body else b"\r\n") in received:
-                said, _, received = received.partition(end)
+                command, _, received = received.partition(end)
                 if in_body:
-                    writer.write(NO if b"eve@example.com" in said else TAKEN)
+                    writer.write(NO if b"eve@example.com" in command else TAKEN)
                 else:
-                    writer.write(GO if said == b"DATA" else OK)
-                in_body = said == b"DATA"
+                    writer.write(GO if command == b"DATA" else OK)
+                in_body = command == b"DATA"
         writer.close()
 
     server = await asyncio.start_server(talk, "127.0.0.1", 0)
-    async with server, desk(config_at(server.sockets[0].getsockname()[1], connections=1)) as sending:
+    async with server, smtp_sending(config_at(server.sockets[0].getsockname()[1], connections=1)) as sending:
         # A slow machine needs several emails to see that the server replies quickly.
         while not any(END + b"MAIL" in piece for piece in pieces):
             answers = await asyncio.gather(sending.send(email("eve@example.com")), sending.send())
@@ -129,7 +129,7 @@ async def test_connection_lost_between_two_emails() -> None:
         writer.close()
 
     server = await asyncio.start_server(talk, "127.0.0.1", 0)
-    async with server, desk(config_at(server.sockets[0].getsockname()[1], connections=1)) as sending:
+    async with server, smtp_sending(config_at(server.sockets[0].getsockname()[1], connections=1)) as sending:
         sent = [await sending.send(), *await asyncio.gather(*(sending.send() for _ in range(5)))]
     assert {type(answer) for answer in sent} == {ProviderAccepted}
     assert sending.claims == len(sent)
@@ -139,7 +139,7 @@ async def test_no_body_after_only_recipient_was_rejected() -> None:
     """If the server still expects a body, it gets neither a body nor another DATA."""
     async with (
         conversing(b"PIPELINING", OK + NO + GO) as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         for _ in range(2):
             refused = await sending.refused()
@@ -151,7 +151,7 @@ async def test_commands_are_separate_without_pipelining() -> None:
     """Without PIPELINING, each command waits for the previous reply."""
     async with (
         conversing(b"HELP", OK, OK, OK, GO, TAKEN) as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         assert isinstance(await sending.send(COPY), ProviderAccepted)
     assert [piece.splitlines()[0][:4] for piece in server.pieces[:4]] == [b"MAIL", b"RCPT", b"RCPT", b"DATA"]
@@ -162,7 +162,7 @@ async def test_no_body_if_user_is_rejected() -> None:
     """If only a copy is accepted, no body is sent, and RSET comes before the next email."""
     async with (
         conversing(b"PIPELINING", OK + NO + OK, OK, OK + OK + GO, TAKEN) as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         refused = await sending.refused(COPY)
         assert (refused.owner, refused.dead, sending.claims) == (ErrorOwner.RECIPIENT, True, 0)
@@ -176,7 +176,7 @@ async def test_replies_after_rejected_sender_are_read() -> None:
     after = b"503 5.5.1 Need MAIL first\r\n"
     async with (
         conversing(b"PIPELINING", no_sender + after + after, OK, OK + OK + GO, TAKEN) as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         refused = await sending.refused(COPY)
         assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
@@ -193,7 +193,7 @@ async def test_replies_split_into_any_packets(cut: int) -> None:
     both = OK + NO + NOBODY
     async with (
         conversing(b"PIPELINING", both[:cut]) as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         server.rest = both[cut:]
         refused = await sending.refused()
@@ -204,7 +204,7 @@ async def test_421_during_envelope_ends_email() -> None:
     """A 421 as the reply for a recipient ends the email immediately."""
     async with (
         conversing(b"PIPELINING", OK + b"421 4.3.2 Closing\r\n") as server,
-        desk(config_at(server.port)) as sending,
+        smtp_sending(config_at(server.port)) as sending,
     ):
         refused = await sending.refused(COPY)
     assert (refused.owner, sending.claims) == (ErrorOwner.OUTAGE, 0)

@@ -11,7 +11,7 @@ from simulator.running import Simulator
 from support.outbound_messages import ready
 from support.polling import eventually
 from support.ports import free_port
-from support.smtp_desk import (
+from support.smtp_provider import (
     PASSWORD,
     USERNAME,
     config_at,

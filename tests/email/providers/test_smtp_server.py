@@ -6,7 +6,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from support.smtp_desk import provider_of
+from support.smtp_provider import provider_of
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.server import server_of
 from tidings.kit.settings import SettingsError

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from simulator.running import Simulator
-from support.smtp_desk import config_at, config_for, desk, inbox, misbehave, rude_server
+from support.smtp_provider import config_at, config_for, inbox, misbehave, rude_server, smtp_sending
 from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.provider_states.rules import remedy_for
@@ -25,7 +25,7 @@ def encrypted(simulator: Simulator, tls: str, **changed: Any) -> SmtpConfig:
 @pytest.mark.parametrize("tls", ["starttls", "implicit"])
 async def test_email_over_tls(simulator: Simulator, tls: str, host: str) -> None:
     """With a valid certificate from a trusted authority, emails are sent."""
-    async with desk(encrypted(simulator, tls, host=host)) as sending:
+    async with smtp_sending(encrypted(simulator, tls, host=host)) as sending:
         for _ in range(3):
             assert isinstance(await sending.send(), ProviderAccepted)
     assert len(await inbox(simulator)) == 3
@@ -45,7 +45,7 @@ async def test_invalid_certificate_needs_operator(
 ) -> None:
     """With an invalid certificate, nothing is sent until an operator fixes it."""
     await misbehave(simulator, {"certificate": certificate, "times": 1})
-    async with desk(encrypted(simulator, tls)) as sending:
+    async with smtp_sending(encrypted(simulator, tls)) as sending:
         refused = await sending.refused()
         assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
         assert words in refused.detail
@@ -57,7 +57,7 @@ async def test_invalid_certificate_needs_operator(
 @pytest.mark.parametrize("tls", ["starttls", "implicit"])
 async def test_unknown_authority_is_rejected(simulator: Simulator, tls: str) -> None:
     """Without `ca_file`, only the system's authorities are trusted."""
-    async with desk(encrypted(simulator, tls, ca_file=None)) as sending:
+    async with smtp_sending(encrypted(simulator, tls, ca_file=None)) as sending:
         assert (await sending.refused()).owner is ErrorOwner.CREDENTIAL
 
 
@@ -65,7 +65,7 @@ async def test_server_without_starttls_needs_operator() -> None:
     """If STARTTLS is required but not offered, nothing is sent, and an operator has to act."""
     async with (
         rude_server(b"220 hi", b"250-hi\r\n250 SIZE 1000000") as port,
-        desk(config_at(port, tls="starttls")) as sending,
+        smtp_sending(config_at(port, tls="starttls")) as sending,
     ):
         refused = await sending.refused()
     assert (refused.owner, sending.claims) == (ErrorOwner.CREDENTIAL, 0)
@@ -74,7 +74,7 @@ async def test_server_without_starttls_needs_operator() -> None:
 
 async def test_implicit_tls_on_plain_port_is_an_outage(simulator: Simulator) -> None:
     """If the port does not start with TLS, that is an outage, with a hint about the setting."""
-    async with desk(encrypted(simulator, "implicit", port=simulator.smtp_port)) as sending:
+    async with smtp_sending(encrypted(simulator, "implicit", port=simulator.smtp_port)) as sending:
         refused = await sending.refused()
     assert refused.owner is ErrorOwner.OUTAGE
     assert "`tls` = implicit" in refused.detail
@@ -84,7 +84,7 @@ async def test_data_before_tls_ends_connection() -> None:
     """Plain text after the server has agreed to TLS ends the connection (RFC 3207)."""
     async with (
         rude_server(b"220 hi", b"250-hi\r\n250 STARTTLS", b"220 go\r\n250 injected") as port,
-        desk(config_at(port, tls="starttls")) as sending,
+        smtp_sending(config_at(port, tls="starttls")) as sending,
     ):
         refused = await sending.refused()
     assert (refused.owner, sending.claims) == (ErrorOwner.OUTAGE, 0)
@@ -93,7 +93,7 @@ async def test_data_before_tls_ends_connection() -> None:
 @pytest.mark.parametrize("tls", ["starttls", "implicit"])
 async def test_hanging_tls_handshake_is_an_outage(tls: str) -> None:
     """If the server stops responding in the TLS handshake, that is an outage."""
-    async with silent_server() as port, desk(config_at(port, tls=tls, seconds=0.3)) as sending:
+    async with silent_server() as port, smtp_sending(config_at(port, tls=tls, seconds=0.3)) as sending:
         assert (await sending.refused()).owner is ErrorOwner.OUTAGE
 
 

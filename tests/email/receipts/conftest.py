@@ -277,10 +277,10 @@ def remembered(redis: Redis) -> Remembered:
     memory = ReceiptMemory(redis)
 
     async def wait(receipts: Sequence[Receipt | None]) -> None:
-        told = [receipt for receipt in receipts if receipt]
+        expected = [receipt for receipt in receipts if receipt]
 
         async def known() -> bool:
-            return not await memory.unseen(told)
+            return not await memory.unseen(expected)
 
         await eventually(known)
 

@@ -24,7 +24,7 @@ def path_of(address: str = ADDRESS) -> Bounced:
     return bounced
 
 
-def told(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
+def receipts_in(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
     return [(receipt.kind, receipt.address) for receipt in read_bounce(mail, path_of())]
 
 
@@ -51,7 +51,7 @@ def test_failure_is_classified_by_its_status(
     status: str, diagnostic: str, expected: tuple[ReceiptKind, str | None]
 ) -> None:
     """Only a mailbox that certainly does not exist is a hard bounce, and only its own errors count."""
-    assert told(delivery_report(failure(ADDRESS, status=status, diagnostic=diagnostic))) == [expected]
+    assert receipts_in(delivery_report(failure(ADDRESS, status=status, diagnostic=diagnostic))) == [expected]
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_text_of_remote_server_counts_more_than_status(
     diagnostic: str, expected: tuple[ReceiptKind, str | None]
 ) -> None:
     """The reporting server derives the status, and often uses 5.1.1 for everything."""
-    assert told(delivery_report(failure(ADDRESS, status="5.1.1", diagnostic=diagnostic))) == [expected]
+    assert receipts_in(delivery_report(failure(ADDRESS, status="5.1.1", diagnostic=diagnostic))) == [expected]
 
 
 @pytest.mark.parametrize(
@@ -119,20 +119,20 @@ def test_text_of_remote_server_counts_more_than_status(
 )
 def test_reports_with_faulty_format_are_read(mail: bytes) -> None:
     """Errors around a report do not hide it."""
-    assert told(mail) == [(HARD, ADDRESS)]
+    assert receipts_in(mail) == [(HARD, ADDRESS)]
 
 
 def test_blocks_without_blank_line_are_separated() -> None:
     """Each recipient has a separate status, and only the email's own recipient is reported."""
     both = "\n".join([failure("boss@example.com"), failure(ADDRESS, status="5.2.2", diagnostic="smtp; full")])
-    assert told(delivery_report(both)) == [(SOFT, ADDRESS)]
+    assert receipts_in(delivery_report(both)) == [(SOFT, ADDRESS)]
 
 
 def test_text_explains_report_without_diagnostic_code() -> None:
     """Some servers only quote the remote server's reply in the text for people."""
     mail = delivery_report(failure(ADDRESS, status="5.0.0", diagnostic=""))
     reply = f"<{ADDRESS}>\r\n550 5.1.1 No such user".encode()
-    assert told(mail.replace(b"I'm sorry", reply + b"\r\n\r\nI'm sorry")) == [(HARD, ADDRESS)]
+    assert receipts_in(mail.replace(b"I'm sorry", reply + b"\r\n\r\nI'm sorry")) == [(HARD, ADDRESS)]
 
 
 @pytest.mark.parametrize(
@@ -147,7 +147,10 @@ def test_text_explains_report_without_diagnostic_code() -> None:
 )
 def test_action_determines_outcome(action: str, expected: list[tuple[ReceiptKind, str | None]]) -> None:
     """An email that was forwarded to a server without reports stays `sent`."""
-    assert told(delivery_report(failure(ADDRESS, action=action, status="2.0.0", diagnostic="-"))) == expected
+    assert (
+        receipts_in(delivery_report(failure(ADDRESS, action=action, status="2.0.0", diagnostic="-")))
+        == expected
+    )
 
 
 @pytest.mark.parametrize("action", ["error", "rejected", "", "undeliverable"])
@@ -165,13 +168,13 @@ def test_status_replaces_unknown_action(
 ) -> None:
     """Some servers use actions that RFC 3464 does not define, or none."""
     mail = delivery_report(failure(ADDRESS, action=action, status=status, diagnostic=diagnostic))
-    assert told(mail) == [expected]
+    assert receipts_in(mail) == [expected]
 
 
 def test_text_replaces_unknown_action_and_status() -> None:
     """A report without any useful field is read like a bounce for people."""
     mail = delivery_report(failure(ADDRESS, action="error", status="", diagnostic=""))
-    assert told(mail.replace(b"I'm sorry", f"{ADDRESS}: User unknown\r\n\r\nSorry".encode())) == [
+    assert receipts_in(mail.replace(b"I'm sorry", f"{ADDRESS}: User unknown\r\n\r\nSorry".encode())) == [
         (HARD, ADDRESS)
     ]
 
@@ -179,8 +182,8 @@ def test_text_replaces_unknown_action_and_status() -> None:
 def test_forwarded_address_is_known_by_original_recipient() -> None:
     """The address to which Ada's emails are forwarded is never suppressed."""
     elsewhere = "ada@forward.example.net"
-    assert told(delivery_report(failure(elsewhere, original=ADDRESS))) == [(HARD, ADDRESS)]
-    assert told(delivery_report(failure(elsewhere))) == [(HARD, None)]
+    assert receipts_in(delivery_report(failure(elsewhere, original=ADDRESS))) == [(HARD, ADDRESS)]
+    assert receipts_in(delivery_report(failure(elsewhere))) == [(HARD, None)]
 
 
 @pytest.mark.parametrize("written", ["jörg@example.com", r"j\x{F6}rg@example.com"])
@@ -195,17 +198,18 @@ def test_international_address_in_report(written: str) -> None:
 def test_bounce_of_copy_is_not_reported() -> None:
     """The bounce of a copy says nothing about the notification's own recipient."""
     block = failure("boss@example.com", original="boss@example.com")
-    assert told(delivery_report(block)) == []
-    assert told(delivery_report(block, failure(ADDRESS, original=ADDRESS))) == [(HARD, ADDRESS)]
+    assert receipts_in(delivery_report(block)) == []
+    assert receipts_in(delivery_report(block, failure(ADDRESS, original=ADDRESS))) == [(HARD, ADDRESS)]
 
 
 def test_copy_is_recognised_by_returned_email() -> None:
     """If a report leaves out the original recipient, the returned email still lists the copies."""
     mail = delivery_report(failure("boss@example.com"))
     assert (
-        told(mail.replace(b"Subject: Welcome", b"Cc: The Boss <Boss@example.com>\r\nSubject: Welcome")) == []
+        receipts_in(mail.replace(b"Subject: Welcome", b"Cc: The Boss <Boss@example.com>\r\nSubject: Welcome"))
+        == []
     )
-    assert told(mail) == [(HARD, None)]
+    assert receipts_in(mail) == [(HARD, None)]
 
 
 def test_repeated_report_is_same_event() -> None:
@@ -233,7 +237,7 @@ def test_complaints_are_recognised(
     kind: str, named: tuple[str, ...], expected: list[tuple[ReceiptKind, str | None]]
 ) -> None:
     """A feedback report (RFC 5965) only is a complaint if a person made it."""
-    assert told(delivery_report(complaint(kind, *named), kind="feedback-report")) == expected
+    assert receipts_in(delivery_report(complaint(kind, *named), kind="feedback-report")) == expected
 
 
 def test_redacted_complaint_is_matched_by_returned_email() -> None:
@@ -241,14 +245,17 @@ def test_redacted_complaint_is_matched_by_returned_email() -> None:
     mail = delivery_report(complaint("abuse", "redacted"), kind="feedback-report")
     for to, expected in ((ADDRESS, ADDRESS), ("grace@example.com", None)):
         returned = mail.replace(b"Subject: Welcome", f"To: <{to}>\r\nSubject: Welcome".encode())
-        assert told(returned) == [(ReceiptKind.COMPLAINT, expected)]
+        assert receipts_in(returned) == [(ReceiptKind.COMPLAINT, expected)]
 
 
 def test_outlook_complaint_names_recipient_in_header() -> None:
     """Outlook.com does not send feedback reports, but the email with an additional header."""
     for person, expected in ((ADDRESS, [(ReceiptKind.COMPLAINT, ADDRESS)]), ("grace@example.com", [])):
         email = f"X-HmXmrOriginalRecipient: {person}\nSubject: Welcome\n\nHello".encode()
-        assert told(wrapped(email, "message/rfc822").replace(b"Delivery failure", b"complaint")) == expected
+        assert (
+            receipts_in(wrapped(email, "message/rfc822").replace(b"Delivery failure", b"complaint"))
+            == expected
+        )
 
 
 @pytest.mark.parametrize(
@@ -270,25 +277,25 @@ def test_outlook_complaint_names_recipient_in_header() -> None:
 )
 def test_other_emails_create_no_receipts(mail: bytes) -> None:
     """Automatic replies and malicious emails are read without an error, and have no effect."""
-    assert told(mail) in ([], [(SOFT, None)])
+    assert receipts_in(mail) in ([], [(SOFT, None)])
 
 
 def test_long_returned_email_does_not_hide_report() -> None:
     """The report comes first, and the returned email is not read to its end."""
-    assert told(delivery_report(failure(ADDRESS)) + b"\r\nHello" * 50_000) == [(HARD, ADDRESS)]
+    assert receipts_in(delivery_report(failure(ADDRESS)) + b"\r\nHello" * 50_000) == [(HARD, ADDRESS)]
 
 
 def test_report_inside_returned_email_is_ignored() -> None:
     """Our own email may contain anything. Only the email to the return path itself can be a report."""
     inner = delivery_report(failure(ADDRESS)).decode()
     mail = f"Subject: Fwd\r\nContent-Type: message/rfc822\r\n\r\n{inner}".encode()
-    assert told(mail) == []
+    assert receipts_in(mail) == []
 
 
 def test_number_of_recipients_in_report_is_limited() -> None:
     """A report with a thousand recipients of a single email is an attack."""
     blocks = [failure(ADDRESS, diagnostic=f"smtp; {number}") for number in range(1000)]
-    assert len(told(delivery_report(*blocks))) <= 20
+    assert len(receipts_in(delivery_report(*blocks))) <= 20
 
 
 @given(st.binary(max_size=2_000))

@@ -13,7 +13,7 @@ from tidings.email.return_path import ReturnPath
 PATHS = ReturnPath("a secret")
 
 
-def told(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
+def receipts_in(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
     bounced = PATHS.read(PATHS.of(uuid4(), PERSON, "bounces.example.com"))
     assert bounced is not None
     return [(receipt.kind, receipt.address) for receipt in read_bounce(mail, bounced)]
@@ -34,14 +34,14 @@ def told(mail: bytes) -> list[tuple[ReceiptKind, str | None]]:
 )
 def test_bounce_text_is_classified(mail: bytes, expected: tuple[ReceiptKind, str | None]) -> None:
     """The server's own text decides, not the text of the returned email."""
-    assert told(mail) == [expected]
-    assert told(mail.replace(b"\r\n", b"\n").replace(b"\n", b"\r")) == [expected]
+    assert receipts_in(mail) == [expected]
+    assert receipts_in(mail.replace(b"\r\n", b"\n").replace(b"\n", b"\r")) == [expected]
 
 
 @pytest.mark.parametrize("mail", worded_bounces.NO_BOUNCES.values(), ids=worded_bounces.NO_BOUNCES)
 def test_texts_by_people_are_not_bounces(mail: bytes) -> None:
     """Replies and out-of-office messages are not bounces."""
-    assert told(mail) == []
+    assert receipts_in(mail) == []
 
 
 def test_timeline_quotes_remote_server() -> None:
@@ -64,18 +64,18 @@ def test_text_about_each_recipient_is_separated() -> None:
             f"<{PERSON}>:\n{mine}\n",
             f"<cfo@example.com>:\n{others}\n",
         ]
-        assert told(in_words("\n".join(blocks))) == [(expected, PERSON)]
+        assert receipts_in(in_words("\n".join(blocks))) == [(expected, PERSON)]
 
 
 def test_text_about_copy_is_ignored() -> None:
     """The returned email shows which recipients were copies."""
     mail = in_words("boss@example.com\n  550 5.1.1 User unknown\n", X_Failed_Recipients="boss@example.com")
-    assert told(mail) == [(ReceiptKind.HARD_BOUNCE, None)]
-    assert told(mail.replace(b"\nTo: ada", b"\nCc: boss@example.com\nTo: ada")) == []
+    assert receipts_in(mail) == [(ReceiptKind.HARD_BOUNCE, None)]
+    assert receipts_in(mail.replace(b"\nTo: ada", b"\nCc: boss@example.com\nTo: ada")) == []
 
 
 def test_html_only_bounce_is_read() -> None:
     """Some gateways only write HTML. Its styles and comments are ignored."""
     page = f"<style>.spam {{}}</style><p>Not delivered:</p>\n<b>{PERSON}</b><br>\n550 5.1.1 User&nbsp;unknown"
     mail = f"From: postmaster@example.com\nContent-Type: text/html\n\n{page}".encode()
-    assert told(mail) == [(ReceiptKind.HARD_BOUNCE, PERSON)]
+    assert receipts_in(mail) == [(ReceiptKind.HARD_BOUNCE, PERSON)]

@@ -252,14 +252,14 @@ async def test_receipt_confirms_ambiguous_send(
     kind: ReceiptKind, publish: PublishReceipts, ledger: Ledger
 ) -> None:
     """Every receipt proves that the email was accepted, so a waiting retry does not send it again."""
-    told = receipt(kind, fresh_address(), provider_ref="their-id")
-    await ledger.claim(told.notification_id, "email", "relay")
-    await ledger.release(told.notification_id, "email", unsure=UnconfirmedSend("relay", 1))
-    await publish([told])
-    proven = ProviderAccepted(provider="relay", provider_ref="their-id", at=told.at)
+    given = receipt(kind, fresh_address(), provider_ref="their-id")
+    await ledger.claim(given.notification_id, "email", "relay")
+    await ledger.release(given.notification_id, "email", unsure=UnconfirmedSend("relay", 1))
+    await publish([given])
+    proven = ProviderAccepted(provider="relay", provider_ref="their-id", at=given.at)
 
     async def is_proven() -> bool:
-        return await taken(ledger, told.notification_id) == proven
+        return await taken(ledger, given.notification_id) == proven
 
     await eventually(is_proven)
 
@@ -286,20 +286,20 @@ async def test_accepted_message_is_reported_as_sent(
 
 async def test_receipt_does_not_replace_recorded_send(apply: Apply, ledger: Ledger) -> None:
     """The provider's own response is kept, and the time until the receipt is measured."""
-    told = receipt(DELIVERED, fresh_address(), provider="measured", at=now())
-    known = ProviderAccepted(provider="measured", detail="250 ok", at=told.at - timedelta(seconds=2))
-    await ledger.record(told.notification_id, "email", known)
-    await apply(told)
-    assert await taken(ledger, told.notification_id) == known
+    given = receipt(DELIVERED, fresh_address(), provider="measured", at=now())
+    known = ProviderAccepted(provider="measured", detail="250 ok", at=given.at - timedelta(seconds=2))
+    await ledger.record(given.notification_id, "email", known)
+    await apply(given)
+    assert await taken(ledger, given.notification_id) == known
     measured = REGISTRY.get_sample_value("tidings_sent_to_delivered_seconds_sum", {"provider": "measured"})
     assert measured == 2
 
 
 async def test_bounce_by_email_counts_for_relay(apply: Apply, ledger: Ledger) -> None:
     """The metric names the provider that sent the email, not the mailbox."""
-    told = receipt(HARD, fresh_address(), provider="bounce_mailbox")
-    await ledger.record(told.notification_id, "email", ProviderAccepted(provider="own-relay", at=told.at))
-    await apply(told)
+    given = receipt(HARD, fresh_address(), provider="bounce_mailbox")
+    await ledger.record(given.notification_id, "email", ProviderAccepted(provider="own-relay", at=given.at))
+    await apply(given)
     labels = {"provider": "own-relay", "kind": "hard_bounce"}
     await eventually(lambda: REGISTRY.get_sample_value("tidings_receipts_total", labels) == 1)
 
@@ -322,11 +322,11 @@ async def test_rejected_sender_has_its_own_metric(detail: str, kind: str, apply:
 
 async def test_receipt_of_cancelled_notification(world: World, apply: Apply, ledger: Ledger) -> None:
     """If an email was sent despite its cancellation, its receipt is applied like any other."""
-    told = receipt(DELIVERED, fresh_address())
+    given = receipt(DELIVERED, fresh_address())
     async with open_redis(world.cache_url) as redis:
-        assert await CancelLedger(redis).bar([told.notification_id]) == {told.notification_id: True}
-    await apply(told)
-    assert await taken(ledger, told.notification_id) == ProviderAccepted(provider="relay", at=told.at)
+        assert await CancelLedger(redis).bar([given.notification_id]) == {given.notification_id: True}
+    await apply(given)
+    assert await taken(ledger, given.notification_id) == ProviderAccepted(provider="relay", at=given.at)
 
 
 async def taken(ledger: Ledger, notification_id: UUID) -> object:

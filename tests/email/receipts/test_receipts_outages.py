@@ -94,9 +94,9 @@ async def test_receipts_are_applied_without_redis(
 ) -> None:
     """Without Redis, receipts may be applied twice, which changes nothing."""
     consumer = consumer_on(stopped_redis, users, Ledger(stopped_redis), broker)
-    told = bounce(address)
-    assert await consumer(delivery(told)) == Acknowledge()
-    assert (await reports.next_of(told.notification_id)).status is Status.BOUNCED
+    bounced = bounce(address)
+    assert await consumer(delivery(bounced)) == Acknowledge()
+    assert (await reports.next_of(bounced.notification_id)).status is Status.BOUNCED
     found = await world.users.http.get("/suppressions", params={"email": address})
     assert len(found.json()["suppressions"]) == 1
 
@@ -109,13 +109,13 @@ async def test_receipts_wait_for_user_service(
     broker: Broker,
 ) -> None:
     """No attempt is used up, and the receipts are fully applied once the service is back."""
-    told = delivery(bounce("waiting@example.com"))
+    bounced = delivery(bounce("waiting@example.com"))
     waiting = consumer_on(redis, lost_users, ledger, broker)
-    settlement = await waiting(told)
+    settlement = await waiting(bounced)
     assert isinstance(settlement, Delay)
     assert not settlement.counted
     later = consumer_on(redis, users, ledger, broker)
-    assert await later(told) == Acknowledge()
+    assert await later(bounced) == Acknowledge()
 
 
 async def test_malformed_receipts_are_dead_lettered(

@@ -61,16 +61,16 @@ async def test_repeated_send_repeats_same_events(
 ) -> None:
     """A repeated message does not create new events."""
     outbound, later = parcel_for(f"bounced@{SANDBOX_DOMAIN}"), parcel_for("ada@example.com")
-    told: list[Receipt] = []
+    published: list[Receipt] = []
 
     async def publish_and_note(receipts: Sequence[Receipt]) -> None:
-        told.extend(receipts)
+        published.extend(receipts)
         await publish(receipts)
 
     sandbox = EmailSandboxProvider(publish_and_note)
     await sandbox.send(outbound, ready)
     await consumer.next_of(outbound.message.notification_id)
-    await remembered(told)
+    await remembered(published)
     await sandbox.send(outbound, ready)
     await sandbox.send(later, ready)
     await consumer.next_of(later.message.notification_id)

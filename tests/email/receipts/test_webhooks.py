@@ -44,9 +44,9 @@ def happening(kind: ReceiptKind = ReceiptKind.DELIVERED, **changed: object) -> H
     return Happening(**{**known, **changed})
 
 
-def uuid_of(told: Happening) -> UUID:
-    assert isinstance(told.notification_id, UUID)
-    return told.notification_id
+def uuid_of(event: Happening) -> UUID:
+    assert isinstance(event.notification_id, UUID)
+    return event.notification_id
 
 
 async def post(http: httpx.AsyncClient, name: str, posted: WebhookRequest) -> httpx.Response:
@@ -59,12 +59,12 @@ async def test_webhook_event_reaches_timeline(
     name: str, kind: ReceiptKind, senders: Mapping[str, Sender], http: httpx.AsyncClient, consumer: Reports
 ) -> None:
     """Every event about an email becomes a step in the notification's timeline, with its time."""
-    told = happening(kind)
-    answer = await post(http, name, senders[name].post(told, now()))
+    original = happening(kind)
+    answer = await post(http, name, senders[name].post(original, now()))
     assert (answer.status_code, answer.content) == (200, b""), answer.text
-    event = await consumer.next_of(uuid_of(told))
+    event = await consumer.next_of(uuid_of(original))
     assert (event.status, event.reason) == STEPS[kind]
-    assert (event.provider, event.at, event.attempt) == (name, told.at, 0)
+    assert (event.provider, event.at, event.attempt) == (name, original.at, 0)
 
 
 @pytest.mark.parametrize("name", PROVIDERS)
@@ -118,15 +118,15 @@ async def test_replayed_webhook_changes_nothing(
     remembered: Remembered,
 ) -> None:
     """A repeated request gets the same response, and is applied once."""
-    told, later = happening(ReceiptKind.HARD_BOUNCE), happening()
-    posted = senders[name].post(told, now())
+    event, later = happening(ReceiptKind.HARD_BOUNCE), happening()
+    posted = senders[name].post(event, now())
     await post(http, name, posted)
-    await consumer.next_of(uuid_of(told))
+    await consumer.next_of(uuid_of(event))
     await remembered(await webhooks[name].read(posted))
     assert (await post(http, name, posted)).status_code == 200
     await post(http, name, senders[name].post(later, now()))
     await consumer.next_of(uuid_of(later))
-    assert len(consumer.of(uuid_of(told))) == 1
+    assert len(consumer.of(uuid_of(event))) == 1
 
 
 async def test_stolen_mailgun_token_changes_nothing(
@@ -137,16 +137,16 @@ async def test_stolen_mailgun_token_changes_nothing(
     remembered: Remembered,
 ) -> None:
     """Mailgun only signs a token. With another event, the request counts as a repetition."""
-    told, later = happening(event_id="a token"), happening()
-    posted = senders["mailgun"].post(told, now())
+    event, later = happening(event_id="a token"), happening()
+    posted = senders["mailgun"].post(event, now())
     await post(http, "mailgun", posted)
-    await consumer.next_of(uuid_of(told))
+    await consumer.next_of(uuid_of(event))
     await remembered(await webhooks["mailgun"].read(posted))
-    forged = happening(ReceiptKind.HARD_BOUNCE, notification_id=told.notification_id, event_id="a token")
+    forged = happening(ReceiptKind.HARD_BOUNCE, notification_id=event.notification_id, event_id="a token")
     await post(http, "mailgun", senders["mailgun"].post(forged, now()))
     await post(http, "mailgun", senders["mailgun"].post(later, now()))
     await consumer.next_of(uuid_of(later))
-    assert consumer.steps(uuid_of(told)) == [(Status.DELIVERED, 0)]
+    assert consumer.steps(uuid_of(event)) == [(Status.DELIVERED, 0)]
 
 
 @pytest.mark.parametrize("name", PROVIDERS)
@@ -154,8 +154,8 @@ async def test_webhooks_about_other_emails_are_ignored(
     name: str, senders: Mapping[str, Sender], http: httpx.AsyncClient
 ) -> None:
     """An account that also sends other emails reports them here, too. This has no effect."""
-    told = happening(notification_id="order-4711")
-    assert (await post(http, name, senders[name].post(told, now()))).status_code == 200
+    event = happening(notification_id="order-4711")
+    assert (await post(http, name, senders[name].post(event, now()))).status_code == 200
 
 
 @pytest.mark.parametrize("name", ["unsigned", "console", "nobody"])

@@ -31,7 +31,7 @@ async def chosen(webhook: Webhook, posted: WebhookRequest) -> Choice:
     return None if change is None else (change.address, change.scope, change.wanted)
 
 
-async def told(webhook: Webhook, posted: WebhookRequest) -> AcceptedRequest:
+async def receipt_in(webhook: Webhook, posted: WebhookRequest) -> AcceptedRequest:
     """The kind of the receipt, and the address that it counts against."""
     (receipt,) = await webhook.read(posted)
     return None if receipt is None else (receipt.kind, receipt.address)
@@ -63,7 +63,7 @@ async def test_sendgrid_events(
 ) -> None:
     """A block does not mean a dead address, and dropped emails were never sent."""
     whole = {"email": ADDRESS, "timestamp": 1_790_000_000, "sg_event_id": "one", **OURS, **event}
-    assert await told(webhooks["sendgrid"], sendgrid.sign([whole], now())) == expected
+    assert await receipt_in(webhooks["sendgrid"], sendgrid.sign([whole], now())) == expected
 
 
 @pytest.mark.parametrize(
@@ -121,7 +121,7 @@ async def test_ses_bounces(
         "timestamp": MOMENT,
         "bouncedRecipients": [{"emailAddress": ADDRESS, **recipient}],
     }
-    assert await told(webhooks["ses"], ses.sign(ses_event("Bounce", bounce=bounce), now())) == expected
+    assert await receipt_in(webhooks["ses"], ses.sign(ses_event("Bounce", bounce=bounce), now())) == expected
 
 
 @pytest.mark.parametrize(
@@ -138,7 +138,10 @@ async def test_ses_complaints(
 ) -> None:
     """An old complaint that prevented a send is not a new one, and some feedback is not a complaint."""
     whole = {"timestamp": MOMENT, "complainedRecipients": [{"emailAddress": ADDRESS}], **complaint}
-    assert await told(webhooks["ses"], ses.sign(ses_event("Complaint", complaint=whole), now())) == expected
+    assert (
+        await receipt_in(webhooks["ses"], ses.sign(ses_event("Complaint", complaint=whole), now()))
+        == expected
+    )
 
 
 async def test_ses_complaint_with_several_addresses_blames_none(webhooks: Webhooks, ses: SesSender) -> None:
@@ -152,7 +155,7 @@ async def test_ses_complaint_with_several_addresses_blames_none(webhooks: Webhoo
 async def test_ses_rejection_after_acceptance(webhooks: Webhooks, ses: SesSender) -> None:
     """If SES accepts an email but then refuses to send it, for example because of a virus, it fails."""
     event = ses_event("Reject", reject={"reason": "Bad content"})
-    assert await told(webhooks["ses"], ses.sign(event, now())) == (SOFT, None)
+    assert await receipt_in(webhooks["ses"], ses.sign(event, now())) == (SOFT, None)
 
 
 @pytest.mark.parametrize(
@@ -180,19 +183,19 @@ async def test_ses_subscriptions(
 async def test_ses_event_after_send_proves_it(webhooks: Webhooks, ses: SesSender) -> None:
     """SES has accepted the email, even if its response was lost."""
     accepted = (ReceiptKind.ACCEPTED, None)
-    assert await told(webhooks["ses"], ses.sign(ses_event("Send", send={}), now())) == accepted
+    assert await receipt_in(webhooks["ses"], ses.sign(ses_event("Send", send={}), now())) == accepted
 
 
 @pytest.mark.parametrize("kind", ["Open", "Click", "Rendering Failure"])
 async def test_other_ses_events_are_ignored(kind: str, webhooks: Webhooks, ses: SesSender) -> None:
     """A topic may contain all kinds of events."""
-    assert await told(webhooks["ses"], ses.sign(ses_event(kind), now())) is None
+    assert await receipt_in(webhooks["ses"], ses.sign(ses_event(kind), now())) is None
 
 
 async def test_ses_setup_notice_is_ignored(webhooks: Webhooks, ses: SesSender) -> None:
     """The first text from a new event destination is not an event, and not an error."""
     notice = "Successfully validated SNS topic for Amazon SES event publishing."
-    assert await told(webhooks["ses"], ses.sign({}, now(), Message=notice)) is None
+    assert await receipt_in(webhooks["ses"], ses.sign({}, now(), Message=notice)) is None
 
 
 @pytest.mark.parametrize(
@@ -222,7 +225,7 @@ async def test_postmark_events(
 ) -> None:
     """The `Type` decides. An automatic reply is not a bounce."""
     whole = {"MessageID": "one", "Email": ADDRESS, "BouncedAt": MOMENT, "Metadata": OURS, **event}
-    assert await told(webhooks["postmark"], postmark.sign(whole)) == expected
+    assert await receipt_in(webhooks["postmark"], postmark.sign(whole)) == expected
 
 
 @pytest.mark.parametrize(
@@ -293,7 +296,7 @@ async def test_mailgun_events(
     """The severity and reason decide, or the status code in the server's reply, if there is one."""
     failed = {"event": "failed", "severity": "permanent", "timestamp": 1_790_000_000.5}
     whole = {**failed, "recipient": ADDRESS, "user-variables": OURS, **event}
-    assert await told(webhooks["mailgun"], mailgun.sign(whole, now(), token=uuid4().hex)) == expected
+    assert await receipt_in(webhooks["mailgun"], mailgun.sign(whole, now(), token=uuid4().hex)) == expected
 
 
 @pytest.mark.parametrize(
@@ -326,7 +329,7 @@ async def test_resend_events(
     """The type, subtype and the server's reply decide. Both of Resend's formats for tags work."""
     event = {"type": kind, "created_at": MOMENT, "data": {"to": [ADDRESS], "tags": OURS, **data}}
     posted = resend.sign(event, now(), message_id=uuid4().hex)
-    assert await told(webhooks["resend"], posted) == expected
+    assert await receipt_in(webhooks["resend"], posted) == expected
 
 
 async def test_bounce_because_of_unsubscription(

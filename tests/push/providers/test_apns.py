@@ -289,12 +289,12 @@ async def test_missing_apns_response_does_not_delay_others(simulator: Simulator,
         assert isinstance(await way.send(to=quick), ProviderAccepted)
 
 
-@pytest.mark.parametrize("said", [b"HTTP/1.1 400 Bad Request\r\n\r\n", b"\x00" * 100, b""])
-async def test_apns_server_without_http2_is_an_outage(outside: Outside, said: bytes) -> None:
+@pytest.mark.parametrize("greeting", [b"HTTP/1.1 400 Bad Request\r\n\r\n", b"\x00" * 100, b""])
+async def test_apns_server_without_http2_is_an_outage(outside: Outside, greeting: bytes) -> None:
     """Nothing was sent to a server with another protocol."""
 
     async def talk(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        writer.write(said)
+        writer.write(greeting)
         writer.close()
         await writer.wait_closed()
 

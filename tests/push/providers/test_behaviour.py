@@ -83,8 +83,8 @@ async def test_all_template_fields_arrive(way: Way, simulator: Simulator) -> Non
     assert isinstance(await way.send(RICH, to=device), ProviderAccepted)
     (push,) = await pushes_to(simulator, device.token)
     text = msgspec.json.encode(push["message"]).decode()
-    for said in ("Grüße 🎉", "https://e.example/i.png", "https://e.example/7", "Öffnen"):
-        assert said in text
+    for part in ("Grüße 🎉", "https://e.example/i.png", "https://e.example/7", "Öffnen"):
+        assert part in text
 
 
 @pytest.mark.parametrize("content", [RICH, RenderedPush(title="Only a title")], ids=["rich", "poor"])

@@ -58,7 +58,7 @@ async def test_response_without_receipts_has_an_owner(answer: web.Response, owne
 
 
 @pytest.mark.parametrize(
-    ("said", "owner", "dead"),
+    ("error", "owner", "dead"),
     [
         ({"details": {"error": "DeviceNotRegistered"}}, ErrorOwner.RECIPIENT, True),
         ({"details": {"error": "MessageTooBig"}}, ErrorOwner.CONTENT, False),
@@ -68,11 +68,11 @@ async def test_response_without_receipts_has_an_owner(answer: web.Response, owne
     ids=["dead", "too big", "Apple's fault", "no word"],
 )
 async def test_expo_receipt_errors_have_an_owner(
-    said: dict[str, object], owner: ErrorOwner, *, dead: bool
+    error: dict[str, object], owner: ErrorOwner, *, dead: bool
 ) -> None:
     """The error determines the owner. Without a clear result, the receipt is still missing."""
     others = {"2": {"status": "perhaps"}, "3": {"status": 7}, "4": "no object"}
-    body = {"data": {"1": {"status": "error", **said}, **others}}
+    body = {"data": {"1": {"status": "error", **error}, **others}}
     async with answering(web.json_response(body)) as url, expo_at(url) as expo:
         receipts = await expo.receipts(["1", *others])
     assert isinstance(receipts, dict)

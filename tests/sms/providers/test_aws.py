@@ -24,8 +24,8 @@ from tidings.sms.providers.registry import SMS_KINDS
 async def sent(one=None, **changed):
     """The fields that AWS gets, and the head of the request."""
     async with answering(http(500)) as server:
-        async with sending(config_of("aws", url=server.url, **changed)) as desk:
-            await desk.refused(one)
+        async with sending(config_of("aws", url=server.url, **changed)) as client:
+            await client.refused(one)
         head, _, body = server.requests[0].partition(b"\r\n\r\n")
     return json.loads(body), head.decode()
 
@@ -70,10 +70,10 @@ async def test_key_that_can_only_send():
     """A key without other permissions is valid, unless the account itself is disabled."""
     denied = {"__type": "AccessDeniedException"}
     answer = http(400, json.dumps(denied))
-    async with answering(answer) as server, sending(config_of("aws", url=server.url)) as desk:
-        assert isinstance(await desk.provider.prove(), Proven)
+    async with answering(answer) as server, sending(config_of("aws", url=server.url)) as client:
+        assert isinstance(await client.provider.prove(), Proven)
         server.answer = http(400, json.dumps({**denied, "Reason": "ACCOUNT_DISABLED"}))
-        assert (await desk.provider.prove()).owner is ErrorOwner.CREDENTIAL
+        assert (await client.provider.prove()).owner is ErrorOwner.CREDENTIAL
 
 
 @asynccontextmanager

@@ -21,7 +21,10 @@ INDIA = IndiaRegistration(entity_id="1201", template_ids={"code": "1207", "shipp
 )
 async def test_registered_ids(to, template, expected):
     """Only registered templates to recipients in India get the ids."""
-    async with answering(http(500)) as server, sending(config_of("aws", url=server.url, india=INDIA)) as desk:
-        await desk.refused(outbound(to=to, template_id=template))
+    async with (
+        answering(http(500)) as server,
+        sending(config_of("aws", url=server.url, india=INDIA)) as client,
+    ):
+        await client.refused(outbound(to=to, template_id=template))
     fields = json.loads(server.requests[0].partition(b"\r\n\r\n")[2])
     assert fields.get("DestinationCountryParameters") == expected

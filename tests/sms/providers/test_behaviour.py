@@ -28,8 +28,8 @@ async def test_missing_response_is_ambiguous():
     """After the request was sent, the text message may have been accepted."""
 
     async def ask(kind):
-        async with answering(None) as server, sending(config_of(kind, url=server.url, seconds=5)) as desk:
-            return (await desk.refused()).owner, len(server.requests), desk.claims
+        async with answering(None) as server, sending(config_of(kind, url=server.url, seconds=5)) as client:
+            return (await client.refused()).owner, len(server.requests), client.claims
 
     assert await asyncio.gather(*map(ask, KINDS)) == [(ErrorOwner.AMBIGUOUS, 1, 1)] * len(KINDS)
 
@@ -37,50 +37,50 @@ async def test_missing_response_is_ambiguous():
 @pytest.mark.parametrize("kind", KINDS)
 async def test_missing_server_is_an_outage(kind):
     """If no server is listening, nothing was sent, and another provider can send the text message."""
-    async with sending(config_of(kind, url=f"http://127.0.0.1:{free_port()}")) as desk:
-        assert (await desk.refused()).owner is ErrorOwner.OUTAGE
-        assert (await desk.provider.prove()).owner is ErrorOwner.OUTAGE
+    async with sending(config_of(kind, url=f"http://127.0.0.1:{free_port()}")) as client:
+        assert (await client.refused()).owner is ErrorOwner.OUTAGE
+        assert (await client.provider.prove()).owner is ErrorOwner.OUTAGE
         with pytest.raises(ConnectionError):
-            await desk.provider.ping()
+            await client.provider.ping()
 
 
 @pytest.mark.parametrize("kind", KINDS)
 async def test_throttle_returns_requested_delay(kind):
     """Too many requests are a throttle, with the provider's delay."""
     answer = http(429, "", Retry_After="7")
-    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as desk:
-        refused = await desk.refused()
+    async with answering(answer) as server, sending(config_of(kind, url=server.url)) as client:
+        refused = await client.refused()
     assert (refused.owner, refused.retry_after) == (ErrorOwner.THROTTLE, 7)
 
 
 @pytest.mark.parametrize("kind", KINDS)
 async def test_gateway_timeout_is_ambiguous(kind):
     """After a 504, the server behind the gateway may have accepted the text message."""
-    async with answering(http(504)) as server, sending(config_of(kind, url=server.url)) as desk:
-        assert (await desk.refused()).owner is ErrorOwner.AMBIGUOUS
+    async with answering(http(504)) as server, sending(config_of(kind, url=server.url)) as client:
+        assert (await client.refused()).owner is ErrorOwner.AMBIGUOUS
 
 
 async def test_phone_numbers_in_errors_are_masked():
     """Logs mask the number in a gateway's error, even if the gateway leaves out its plus sign."""
     digits = PHONE.removeprefix("+")
     answer = http(400, f"to={digits}: {PHONE} is not allowed (%2B{digits})")
-    async with answering(answer) as server, sending(config_of("kannel", url=server.url)) as desk:
-        refused = await desk.refused()
+    async with answering(answer) as server, sending(config_of("kannel", url=server.url)) as client:
+        refused = await client.refused()
     assert mask_address(refused.detail) == "HTTP 400: to=+44…23: +44…23 is not allowed (%2B44…23)"
 
 
 @pytest.mark.parametrize("kind", KINDS)
 async def test_echoed_secrets_are_hidden(kind):
     """If a provider repeats the request in its error, no secret appears in the timeline."""
-    async with answering(http(500)) as server, sending(config_of(kind, url=server.url)) as desk:
-        await desk.refused()
+    async with answering(http(500)) as server, sending(config_of(kind, url=server.url)) as client:
+        await client.refused()
         head, _, body = server.requests[0].decode().partition("\r\n\r\n")
         login = next(
             (line[-10:] for line in head.split("\r\n") if line.startswith("Authorization: Basic")), "none"
         )
         for echoed in (head[head.find("Authorization") :], head, body):
             server.answer = http(400, echoed)
-            assert login not in (await desk.refused()).detail
+            assert login not in (await client.refused()).detail
 
 
 @pytest.mark.parametrize("kind", KINDS)
@@ -91,8 +91,8 @@ async def test_echoed_secrets_are_hidden(kind):
 @example(status=400, body=f'{{"message": "{"x" * 600}{SECRET}\\u0000"}}')
 async def test_unexpected_response_never_raises(kind, status, body):
     """A response with any status and body only counts as a success if it is one."""
-    async with answering(http(status, body)) as server, sending(config_of(kind, url=server.url)) as desk:
-        answer = await desk.send(outbound())
+    async with answering(http(status, body)) as server, sending(config_of(kind, url=server.url)) as client:
+        answer = await client.send(outbound())
     if isinstance(answer, ProviderAccepted):
         assert kind in {"twilio", "aws"}
         assert status == (201 if kind == "twilio" else 200)
@@ -109,12 +109,12 @@ async def test_credentials_are_tested_without_a_text_message(kind):
         config = config_of(kind, url=server.url)
         if hasattr(config, "check_url"):
             config = config_of(kind, url=server.url, check_url=f"{server.url}/balance")
-        async with sending(config) as desk:
-            proven = await desk.provider.prove()
-            await desk.provider.ping()
+        async with sending(config) as client:
+            proven = await client.provider.prove()
+            await client.provider.ping()
             server.answer = http(401, '{"message": "no"}')
-            refused = await desk.provider.prove()
-            assert desk.claims == 0
+            refused = await client.provider.prove()
+            assert client.claims == 0
     assert isinstance(proven, Proven)
     assert proven.clock is not None
     assert refused.owner is ErrorOwner.CREDENTIAL

@@ -178,9 +178,9 @@ async def test_wrong_number_in_report():
 
 async def test_address_in_request_is_accepted():
     """The address in a request proves the report that comes back to it."""
-    async with answering(http(500)) as server, sending(config_of("kannel", url=server.url)) as desk:
+    async with answering(http(500)) as server, sending(config_of("kannel", url=server.url)) as client:
         one = outbound()
-        await desk.refused(one)
+        await client.refused(one)
         target = server.requests[0].split(b" ")[1].decode()
     called = parse_qs(urlsplit(target).query)["dlr-url"][0].replace("%d", "1").replace("%A", "")
     [event] = await read(webhook_of("kannel"), urlsplit(called).query)

@@ -28,9 +28,9 @@ def parsed(request: bytes) -> tuple[str, dict[str, str]]:
 async def sent_to(config, one) -> bytes:
     """The request for this text message."""
     async with answering(http(500)) as server:
-        async with sending(msgspec.structs.replace(config, url=f"{server.url}/send")) as desk:
-            await desk.refused(one)
-            assert desk.claims == 1
+        async with sending(msgspec.structs.replace(config, url=f"{server.url}/send")) as client:
+            await client.refused(one)
+            assert client.claims == 1
         [request] = server.requests
     return request
 
@@ -99,8 +99,8 @@ async def test_placeholders_in_url():
     )
     async with answering(http(500)) as server:
         url = f"{server.url}/phones/{{{{to}}}}/texts?flash=1"
-        async with sending(msgspec.structs.replace(config, url=url)) as desk:
-            await desk.refused(outbound("a/b"))
+        async with sending(msgspec.structs.replace(config, url=url)) as client:
+            await client.refused(outbound("a/b"))
         assert server.requests[0].startswith(b"GET /phones/%2B447900900123/texts?flash=1&text=a%2Fb&to=")
 
 
@@ -143,20 +143,20 @@ async def test_check_url_tests_the_credentials():
     """With `check_url`, a wrong password is found without a text message."""
     async with answering(http(200, "{}")) as server:
         config = config_of("vonage", url=server.url, check_url=f"{server.url}/balance")
-        async with sending(config) as desk:
-            assert isinstance(await desk.provider.prove(), Proven)
-            await desk.provider.ping()
+        async with sending(config) as client:
+            assert isinstance(await client.provider.prove(), Proven)
+            await client.provider.ping()
             server.answer = http(401)
-            refused = await desk.provider.prove()
+            refused = await client.provider.prove()
         assert all(request.startswith(b"GET /balance ") for request in server.requests)
     assert refused.owner is ErrorOwner.CREDENTIAL
 
 
 async def test_gateway_without_check_url():
     """Without `check_url`, any response shows that the gateway can be reached. No password is sent."""
-    async with answering(http(404)) as server, sending(config_of("kannel", url=server.url)) as desk:
-        proven = await desk.provider.prove()
-        await desk.provider.ping()
+    async with answering(http(404)) as server, sending(config_of("kannel", url=server.url)) as client:
+        proven = await client.provider.prove()
+        await client.provider.ping()
         assert SECRET.encode() not in b"".join(server.requests)
     assert "check_url" in proven.detail
 
@@ -167,10 +167,10 @@ async def test_echoed_secrets_are_hidden(password):
     query = {**config_of("kannel").query, "password": password}
     async with answering(http(400)) as server:
         config = config_of("kannel", url=server.url, query=query)
-        async with sending(config) as desk:
-            await desk.refused()
+        async with sending(config) as client:
+            await client.refused()
             server.answer = http(400, server.requests[0].decode())
-            assert "password=***&" in (await desk.refused()).detail
+            assert "password=***&" in (await client.refused()).detail
 
 
 async def test_errors_do_not_quote_the_url():
@@ -179,8 +179,8 @@ async def test_errors_do_not_quote_the_url():
         config = config_of(
             "kannel", url=server.url, query={**config_of("kannel").query, "password": "p&ss/word"}
         )
-        async with sending(config) as desk:
-            refused = await desk.refused()
+        async with sending(config) as client:
+            refused = await client.refused()
     assert refused.owner is ErrorOwner.AMBIGUOUS
     assert "Bad status line" in refused.detail
     assert "417" not in refused.detail

@@ -71,8 +71,8 @@ async def test_android_signs_replies_and_reports():
 
 async def test_time_is_sent_as_a_number():
     """`{{seconds:number}}` becomes a number in JSON."""
-    async with answering(http(500)) as server, sending(config_of("android", url=server.url)) as desk:
-        await desk.refused()
+    async with answering(http(500)) as server, sending(config_of("android", url=server.url)) as client:
+        await client.refused()
         assert json.loads(server.requests[0].partition(b"\r\n\r\n")[2])["ttl"] == 72 * 3600
 
 

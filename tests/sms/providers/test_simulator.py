@@ -87,8 +87,8 @@ async def phones(simulator: Simulator) -> list[dict[str, object]]:
 async def test_text_arrives_complete(simulator, kind):
     """The phone gets the text, and the timeline shows the provider's id and the number of parts."""
     text = "Ваш код: 417 302 😀 " * 5
-    async with sending(config(simulator, kind)) as desk:
-        taken = await desk.send(outbound(text))
+    async with sending(config(simulator, kind)) as client:
+        taken = await client.send(outbound(text))
     assert isinstance(taken, ProviderAccepted), taken
     [sms] = await phones(simulator)
     assert (sms["text"], sms["to"], sms["reference"]) == (text, "+447900900123", taken.provider_ref)
@@ -99,9 +99,9 @@ async def test_text_arrives_complete(simulator, kind):
 async def test_lost_response_is_ambiguous(simulator, kind):
     """If the response is lost, the phone may have the text message. It is not sent again here."""
     await misbehave(simulator, kind, drop_response=True)
-    async with sending(config(simulator, kind)) as desk:
-        refused = await desk.refused()
-    assert (refused.owner, desk.claims, len(await phones(simulator))) == (ErrorOwner.AMBIGUOUS, 1, 1)
+    async with sending(config(simulator, kind)) as client:
+        refused = await client.refused()
+    assert (refused.owner, client.claims, len(await phones(simulator))) == (ErrorOwner.AMBIGUOUS, 1, 1)
 
 
 @pytest.mark.parametrize("kind", ["twilio", "aws"])
@@ -119,8 +119,8 @@ async def test_wrong_credentials(simulator, kind):
 async def test_gateway_that_sends_nothing(simulator):
     """A response with status 200 and an error is not a success."""
     await misbehave(simulator, "gateway", error="The modem is not responding")
-    async with sending(config(simulator, "gateway")) as desk:
-        refused = await desk.refused()
+    async with sending(config(simulator, "gateway")) as client:
+        refused = await client.refused()
     assert (refused.owner, await phones(simulator)) == (ErrorOwner.AMBIGUOUS, [])
     assert "The modem is not responding" in refused.detail
 
@@ -153,10 +153,10 @@ async def test_reports_reach_their_notification(simulator, kind, reports):
         await misbehave(simulator, kind, reports=reports)
     async with public_address(simulator, kind) as public:
         sent = {}
-        async with sending(config(simulator, kind), public_url=public.url) as desk:
+        async with sending(config(simulator, kind), public_url=public.url) as client:
             for phone, expected in FINAL.items():
                 one = outbound(to=phone)
-                assert isinstance(await desk.send(one), ProviderAccepted)
+                assert isinstance(await client.send(one), ProviderAccepted)
                 sent[one.message.notification_id] = expected
 
         def final() -> dict[str, Receipt]:

@@ -24,8 +24,8 @@ URL = f"{PUBLIC_URL}/webhooks/sms/twilio"
 async def sent(one=None, **changed):
     """The form that Twilio gets, and the head of the request."""
     async with answering(http(500)) as server:
-        async with sending(config_of("twilio", url=server.url, **changed)) as desk:
-            await desk.refused(one)
+        async with sending(config_of("twilio", url=server.url, **changed)) as client:
+            await client.refused(one)
         head, _, body = server.requests[0].partition(b"\r\n\r\n")
     return dict(parse_qsl(body.decode())), head
 

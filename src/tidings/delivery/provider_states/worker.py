@@ -17,15 +17,16 @@ from tidings.delivery.provider_states.reports import WorkerReport, report_on
 from tidings.delivery.provider_states.rules import merged
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.routes import Routes
-from tidings.kit.background import background
+from tidings.kit.jobs import Job, Jobs
 from tidings.kit.redis_servers import redis_reason
 from tidings.kit.report_exchange import ReportExchange
 
 KEPT_SECONDS = 20
 """How long the report of a killed worker counts."""
-TOLD_EVERY = 5.0
-TOLD_AT_MOST_EVERY = 0.25
-"""Seconds between reports. While a provider is probed, its breaker changes with each call."""
+REPORT_SECONDS = 5.0
+SHORTEST_PAUSE = 0.25
+"""The least seconds between two reports. While a provider is probed, its breaker changes with each call."""
+_NOT_REPORTED = "provider_states_not_told"
 WITHOUT_REDIS = "Redis does not answer, so only one worker is known"
 
 log = structlog.get_logger(__name__)
@@ -40,6 +41,7 @@ class ChannelProviders:
         self._file = file
         self._exchange = ReportExchange(redis, f"providers:{channel}", WorkerReport, seconds=KEPT_SECONDS)
         self._worker = f"{socket.gethostname()}:{os.getpid()}"
+        self._failed = False
 
     async def read(self) -> ChannelStates:
         """The state from all workers; without Redis, from this one only."""
@@ -59,30 +61,31 @@ class ChannelProviders:
         )
 
     @asynccontextmanager
-    async def telling(self) -> AsyncIterator[None]:
-        """Report to the other workers for as long as the block runs."""
-        async with background(self._tell_for_ever()):
+    async def reporting(self) -> AsyncIterator[None]:
+        """Report to the other workers for as long as the block runs: regularly, and after each change."""
+        job = Job(
+            "provider_states",
+            self._report,
+            every=REPORT_SECONDS,
+            pause=SHORTEST_PAUSE,
+            wakeup=self._routes.wakeup,
+            waits=_NOT_REPORTED,
+        )
+        async with Jobs(self._channel, [job]).running():
             yield
         with suppress(RedisError, OSError, TimeoutError):
             await self._exchange.withdraw(self._worker)
 
-    async def _tell_for_ever(self) -> None:
-        failed = False
-        while True:
-            seen = self._routes.changes
-            failed = not await self._tell(report_on(self._worker, self._routes, self._file), quietly=failed)
-            await asyncio.sleep(TOLD_AT_MOST_EVERY)
-            if self._routes.changes == seen:
-                await self._routes.changed(TOLD_EVERY)
-
-    async def _tell(self, report: WorkerReport, *, quietly: bool) -> bool:
+    async def _report(self) -> None:
+        # The end of a pause changes the state, too.
+        self._routes.wakeup.wake_in(min(REPORT_SECONDS, self._routes.next_end()))
         try:
-            await self._exchange.put(report.worker, report)
+            await self._exchange.put(self._worker, report_on(self._worker, self._routes, self._file))
+            self._failed = False
         except (RedisError, OSError, TimeoutError) as error:
-            if not quietly:
-                log.warning("provider_states_not_told", error=redis_reason(error))
-            return False
-        return True
+            if not self._failed:
+                log.warning(_NOT_REPORTED, error=redis_reason(error))
+            self._failed = True
 
     async def _budgets(self) -> dict[str, BudgetLeft]:
         routes = self._routes.by_name

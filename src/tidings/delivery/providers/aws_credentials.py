@@ -66,8 +66,8 @@ def check_credentials(config: AwsFields) -> None:
 class NoAwsKey(Exception):
     """The source has no key. The message says why."""
 
-    def __init__(self, owner: ErrorOwner, message: str) -> None:
-        super().__init__(message)
+    def __init__(self, owner: ErrorOwner, detail: str) -> None:
+        super().__init__(detail)
         self.owner = owner
 
 

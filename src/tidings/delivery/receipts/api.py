@@ -81,8 +81,8 @@ class ProviderWebhooks:
         except Forged as error:
             raise Unauthenticated(str(error), code="forged_webhook") from error
         except BrokerUnavailable as error:
-            message = "The broker is not accepting messages. Send the webhook again"
-            raise Unavailable(message, code="broker_unavailable", retry_after=5) from error
+            detail = "The broker is not accepting messages. Send the webhook again"
+            raise Unavailable(detail, code="broker_unavailable", retry_after=5) from error
         return events
 
 

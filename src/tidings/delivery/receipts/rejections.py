@@ -45,27 +45,27 @@ class RejectedWebhooks:
         found = []
         for one in self._invalid.recent():
             subject = Subject(Area.PROVIDERS, f"webhooks of {one.kind}")
-            message = f"Webhooks were rejected: {one.summary}. {_LOST}. The reason: {one.detail}"
+            detail = f"Webhooks were rejected: {one.summary}. {_LOST}. The reason: {one.detail}"
             remedy = (
                 "Compare the webhook's address and secret at the provider with TIDINGS_PUBLIC_URL and the "
                 f"providers file. Then copy the missed opt-outs from the provider's log. {ENDS}"
             )
-            found.append((subject.error if one.count >= MANY else subject.warning)(message, remedy))
+            found.append((subject.error if one.count >= MANY else subject.warning)(detail, remedy))
         for one in self._unrecognised.recent():
             subject = Subject(Area.PROVIDERS, f"unrecognised webhooks of {one.kind}")
-            message = f"Webhooks were neither a report nor a reply: {one.summary}. {one.detail}"
+            detail = f"Webhooks were neither a report nor a reply: {one.summary}. {one.detail}"
             remedy = (
                 "Compare the fields that the gateway sends with `reports` and `replies` in the providers "
                 f"file. Then copy the missed opt-outs from the gateway's log. {ENDS}"
             )
-            found.append(subject.warning(message, remedy))
+            found.append(subject.warning(detail, remedy))
         # Scanners try many names, so only the most frequent name counts, and only if it is repeated.
         for one in self._unknown.recent()[:1]:
             if one.count >= MANY:
-                message = f"Webhooks arrived for `{one.kind}`, which has no webhook: {one.summary}. {_LOST}"
+                detail = f"Webhooks arrived for `{one.kind}`, which has no webhook: {one.summary}. {_LOST}"
                 remedy = (
                     "If your provider sends them, add its webhook secret to the providers file, or correct "
                     f"the channel and the name in the address that it calls. {ENDS}"
                 )
-                found.append(_UNKNOWN.warning(message, remedy))
+                found.append(_UNKNOWN.warning(detail, remedy))
         return found

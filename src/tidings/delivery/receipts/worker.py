@@ -119,10 +119,10 @@ class ReceiptsConsumer:
         real = [receipt for receipt in new if receipt.provider != SANDBOX]
         # Use the latest receipt of each email, and prefer the user's to a copy's. Any of them proves that a
         # provider accepted the email.
-        message = {receipt.notification_id: receipt for receipt in sorted(real, key=_is_the_persons)}
+        latest = {receipt.notification_id: receipt for receipt in sorted(real, key=_is_the_persons)}
         senders: dict[UUID, str] = {}
         proven: set[UUID] = set()
-        await concurrently(LOOKUPS_AT_ONCE, partial(self._note_taken, senders, proven), message.values())
+        await concurrently(LOOKUPS_AT_ONCE, partial(self._note_taken, senders, proven), latest.values())
         await self._addresses.note(real)
         # The worker itself reports each send with a response.
         reported = [

@@ -141,11 +141,11 @@ class Breaker:
         elif not answer.provider_wide:
             return
         elif answer.owner is ErrorOwner.THROTTLE:
-            message = f"it asked for a pause: {answer.detail}"
-            self._begin_rest(Reason.PROVIDER_THROTTLED, message, answer.retry_after)
+            detail = f"it asked for a pause: {answer.detail}"
+            self._begin_rest(Reason.PROVIDER_THROTTLED, detail, answer.retry_after)
         elif answer.owner is ErrorOwner.CREDENTIAL:
-            message = f"its credentials do not work: {answer.detail}"
-            self._begin_rest(Reason.CREDENTIAL_REFUSED, message, answer.retry_after)
+            detail = f"its credentials do not work: {answer.detail}"
+            self._begin_rest(Reason.CREDENTIAL_REFUSED, detail, answer.retry_after)
         else:
             self._failed(answer)
 
@@ -168,30 +168,30 @@ class Breaker:
         self._recent.append((self._clock(), False))
         failed, of = self._recent_failures()
         if refused.retry_after is not None:
-            message = f"it asked to be left alone: {refused.detail}"
+            detail = f"it asked to be left alone: {refused.detail}"
         elif self._rest is not None:
-            message = f"a probe failed: {refused.detail}"
+            detail = f"a probe failed: {refused.detail}"
         elif self._in_a_row >= FAILURES_IN_A_ROW:
-            message = f"{self._in_a_row} failures in a row, the last one: {refused.detail}"
+            detail = f"{self._in_a_row} failures in a row, the last one: {refused.detail}"
         elif of >= FEWEST_CALLS and failed * 2 >= of:
-            message = f"{failed} of the last {of} calls failed, the last one: {refused.detail}"
+            detail = f"{failed} of the last {of} calls failed, the last one: {refused.detail}"
         else:
             return
-        self._begin_rest(Reason.PROVIDER_UNAVAILABLE, message, refused.retry_after)
+        self._begin_rest(Reason.PROVIDER_UNAVAILABLE, detail, refused.retry_after)
 
     def _recent_failures(self) -> tuple[int, int]:
         since = self._clock() - RECENT_SECONDS
         recent = [success for at, success in self._recent if at >= since]
         return recent.count(False), len(recent)
 
-    def _begin_rest(self, reason: Reason, message: str, asked: float | None) -> None:
+    def _begin_rest(self, reason: Reason, detail: str, asked: float | None) -> None:
         first, longest = _RESTS[reason]
         rest = min(self._rests.get(reason, first / 2) * 2, longest)
         self._rests[reason] = rest
         seconds = rest if asked is None else _pause(asked)
         if self._rest is None:
             self._since = self._clock()
-        self._rest = _Rest(reason, message, self._clock() + seconds)
+        self._rest = _Rest(reason, detail, self._clock() + seconds)
         self.generation += 1
         self._width, self._under_way = 1, 0
         self._recent.clear()
@@ -202,7 +202,7 @@ class Breaker:
             alert=reason is Reason.CREDENTIAL_REFUSED,
             provider=self._name,
             reason=reason,
-            detail=message,
+            detail=detail,
             seconds=round(seconds, 1),
         )
         self._changed()

@@ -96,9 +96,9 @@ class FailoverRouter(Generic[Content, Target]):
         first, and alone unless the policy is `FAIL_OVER`.
         """
         if self._is_sandboxed(outbound):
-            said = await self._channel.sandbox.send(outbound, partial(claim, self._channel.sandbox))
-            trace.note(Step.PROVIDER, Verdict.TRIED, short_result(said))
-            return said
+            sandboxed = await self._channel.sandbox.send(outbound, partial(claim, self._channel.sandbox))
+            trace.note(Step.PROVIDER, Verdict.TRIED, short_result(sandboxed))
+            return sandboxed
         order = self._order(outbound, when_ambiguous, prefer, trace)
         if not order:
             return _nobody_reaches(outbound)
@@ -115,8 +115,8 @@ class FailoverRouter(Generic[Content, Target]):
             order = [route for route in order if route.provider.name not in names]
             responding = [route for route in order if not self._is_silent(route, outbound)]
             if not responding:
-                message = ", ".join(f"{route.provider.name}: {SILENT}" for route in order)
-                return Held(Reason.PROVIDER_UNAVAILABLE, message, SILENT_HOLD)
+                detail = ", ".join(f"{route.provider.name}: {SILENT}" for route in order)
+                return Held(Reason.PROVIDER_UNAVAILABLE, detail, SILENT_HOLD)
             remaining = turns_end - monotonic()
             if min(route.wait() for route in responding) >= remaining:
                 return self._routes.held(responding)
@@ -178,7 +178,7 @@ class FailoverRouter(Generic[Content, Target]):
         _attempts(*labels, "taken" if isinstance(answer, ProviderAccepted) else answer.owner).inc()
         _seconds(*labels).observe(seconds)
         route.ended(answer, seconds)
-        self._shares[outbound.message.priority][route.provider.name].heard(answer, seconds)
+        self._shares[outbound.message.priority][route.provider.name].note_answer(answer, seconds)
 
     def _is_sandboxed(self, outbound: OutboundMessage[Content, Target]) -> bool:
         return outbound.message.sandbox or self._channel.is_magic(outbound.target)
@@ -256,7 +256,7 @@ class FailoverRouter(Generic[Content, Target]):
         try:
             answer = await self._ask_once(route, outbound, claim)
             if _is_ambiguous(answer) and route.provider.idempotent:
-                answer = the_surer_of(answer, await self._ask_once(route, outbound, claim))
+                answer = more_certain_answer(answer, await self._ask_once(route, outbound, claim))
             return answer
         finally:
             turn.end(answer)
@@ -320,8 +320,8 @@ def _patience(order: Sequence[Route[Any, Any]], index: int) -> float:
 
 
 def _nobody_reaches(outbound: OutboundMessage[Any, Any]) -> Refused:
-    message = f"No provider of the lane `{outbound.message.priority}` reaches this address or device"
-    return Refused("none", ErrorOwner.CONTENT, message)
+    detail = f"No provider of the lane `{outbound.message.priority}` reaches this address or device"
+    return Refused("none", ErrorOwner.CONTENT, detail)
 
 
 def short_result(answer: Answer) -> str:
@@ -343,7 +343,7 @@ def with_hidden_secrets(answer: Answer, outbound: OutboundMessage[Any, Any]) -> 
     return replace(answer, detail=detail)
 
 
-def the_surer_of(lost: Refused, second: Answer) -> Answer:
+def more_certain_answer(lost: Refused, second: Answer) -> Answer:
     """The more certain one of a lost response and the response to a second request with the same key."""
     if isinstance(second, ProviderAccepted) or second.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
         return second
@@ -357,13 +357,13 @@ def summary(refusals: Sequence[Refused]) -> Refused:
     last = suited[-1]
     if len(refusals) == 1:
         return last
-    said = "; ".join(f"{refused.provider}: {refused.detail}" for refused in refusals)[:DETAIL_CHARS]
+    details = "; ".join(f"{refused.provider}: {refused.detail}" for refused in refusals)[:DETAIL_CHARS]
     waits = [refused.retry_after for refused in refusals if refused.retry_after is not None]
     if last.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
-        return replace(last, detail=said)
+        return replace(last, detail=details)
     rank = (ErrorOwner.AMBIGUOUS, ErrorOwner.OUTAGE, ErrorOwner.THROTTLE, ErrorOwner.CREDENTIAL)
     chosen = min(suited, key=lambda refused: rank.index(refused.owner))
-    return replace(chosen, detail=said, retry_after=min(waits, default=None))
+    return replace(chosen, detail=details, retry_after=min(waits, default=None))
 
 
 def _only_unsuited(refusals: Sequence[Refused]) -> bool:
@@ -374,8 +374,8 @@ def _with_detours(taken: ProviderAccepted, refusals: Sequence[Refused]) -> Provi
     """Add the responses of the providers that were tried before, for the timeline."""
     if not refusals:
         return taken
-    said = "; ".join(f"{refused.provider}: {refused.detail}" for refused in refusals)
-    return structs.replace(taken, detail=f"{taken.detail or ''} [after {said}]".strip()[:DETAIL_CHARS])
+    details = "; ".join(f"{refused.provider}: {refused.detail}" for refused in refusals)
+    return structs.replace(taken, detail=f"{taken.detail or ''} [after {details}]".strip()[:DETAIL_CHARS])
 
 
 def _is_ambiguous(answer: Answer) -> TypeGuard[Refused]:

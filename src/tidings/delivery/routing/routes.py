@@ -22,6 +22,7 @@ from tidings.delivery.routing.calls import CallLog
 from tidings.delivery.routing.senders import RejectedSenders
 from tidings.kit.datetimes import written
 from tidings.kit.ids import now
+from tidings.kit.jobs import Wakeup
 
 SHORTEST_HOLD = 1.0
 WORDS_CHARS = 300
@@ -185,8 +186,8 @@ class Routes(Generic[Content, Target]):
         budgets: Budgets,
     ) -> None:
         self._changed = asyncio.Event()
-        self.changes = 0
-        """Grows with each change, so that a waiting task can tell whether it missed one."""
+        self.wakeup = Wakeup()
+        """Starts the job that reports each change to other workers."""
         self.by_name = {
             provider.name: Route(
                 provider,
@@ -211,10 +212,8 @@ class Routes(Generic[Content, Target]):
         """The reason why none of these routes can be tried, and when the first one can."""
         routes = list(among)
         soonest = min(routes, key=Route.wait)
-        message = ", ".join(route.explain() for route in routes)
-        return Held(
-            soonest.reason, f"No provider may be tried: {message}", max(SHORTEST_HOLD, soonest.wait())
-        )
+        detail = ", ".join(route.explain() for route in routes)
+        return Held(soonest.reason, f"No provider may be tried: {detail}", max(SHORTEST_HOLD, soonest.wait()))
 
     def next_end(self) -> float:
         """Seconds until the first pause ends; infinite if no provider is paused."""
@@ -229,7 +228,7 @@ class Routes(Generic[Content, Target]):
 
     def wake(self) -> None:
         """Make all waiting tasks check the state again."""
-        self.changes += 1
+        self.wakeup.wake()
         self._changed.set()
         self._changed = asyncio.Event()
 

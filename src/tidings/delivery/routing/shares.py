@@ -75,7 +75,7 @@ class ProviderShare:
         """Take note of its end, with or without a response."""
         self._calls -= 1
 
-    def heard(self, answer: Answer, seconds: float) -> None:
+    def note_answer(self, answer: Answer, seconds: float) -> None:
         """Take note of the provider's response after this time."""
         if isinstance(answer, ProviderAccepted) or answer.owner not in _NO_RESPONSE:
             self._heard_at = self._clock()

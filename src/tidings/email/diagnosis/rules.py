@@ -20,19 +20,19 @@ def judge_spf(domain: str, texts: Sequence[str]) -> Finding:
     subject = Subject(Area.DNS, f"SPF of {domain}")
     records = spf_records(texts)
     if not records:
-        message = "There is no SPF record, so receivers may treat emails as forged"
+        detail = "There is no SPF record, so receivers may treat emails as forged"
         remedy = f'Publish a TXT record of {domain} such as "v=spf1 include:<your relay\'s> -all"'
-        return subject.error(message, remedy)
+        return subject.error(detail, remedy)
     if len(records) > 1:
-        message = f"There are {len(records)} SPF records, but only one is valid, so the check fails"
-        return subject.error(message, "Combine them into one record")
+        detail = f"There are {len(records)} SPF records, but only one is valid, so the check fails"
+        return subject.error(detail, "Combine them into one record")
     terms = records[0].lower().split()[1:]
     names = [term.lstrip("+-~?").replace("=", ":").replace("/", ":").partition(":")[0] for term in terms]
     lookups = sum(name in _LOOKS_UP for name in names)
     if lookups > MOST_LOOKUPS:
-        message = f"The record needs {lookups} DNS lookups, and receivers stop after {MOST_LOOKUPS}"
+        detail = f"The record needs {lookups} DNS lookups, and receivers stop after {MOST_LOOKUPS}"
         return subject.error(
-            message, "Remove senders that you no longer use, or replace names by IP addresses"
+            detail, "Remove senders that you no longer use, or replace names by IP addresses"
         )
     if "all" in terms or "+all" in terms:
         return subject.error(
@@ -63,8 +63,8 @@ def judge_dkim(name: str, texts: Sequence[str], public_key: bytes) -> Finding:
             "The published key does not match the key of Tidings, so every signature fails", remedy
         )
     if "y" in record.get("t", "").split(":"):
-        message = "The key is marked as a test (`t=y`), so receivers treat emails as unsigned"
-        return subject.warning(message, "Remove `t=y` from the record")
+        detail = "The key is marked as a test (`t=y`), so receivers treat emails as unsigned"
+        return subject.warning(detail, "Remove `t=y` from the record")
     return subject.ok("The published key matches the key of Tidings")
 
 
@@ -76,8 +76,8 @@ def judge_dmarc(domain: str, found_at: str | None, texts: Sequence[str]) -> Find
     if found_at is None or not records:
         return subject.warning("There is no DMARC record, which large mailbox providers expect", remedy)
     if len(records) > 1:
-        message = f"There are {len(records)} DMARC records at {found_at}, so receivers ignore all of them"
-        return subject.error(message, "Leave one")
+        detail = f"There are {len(records)} DMARC records at {found_at}, so receivers ignore all of them"
+        return subject.error(detail, "Leave one")
     policy = _tags(records[0]).get("p", "").lower()
     if policy not in {"none", "quarantine", "reject"}:
         return subject.error(f"The DMARC record at {found_at} has no policy (`p`)", remedy)
@@ -87,15 +87,15 @@ def judge_dmarc(domain: str, found_at: str | None, texts: Sequence[str]) -> Find
 def judge_unsigned(domain: str, found_at: str | None, texts: Sequence[str], key_setting: str) -> Finding:
     """Check what the DMARC policy means for emails that Tidings does not sign (RFC 7489, section 6.3)."""
     subject = Subject(Area.DNS, f"DKIM of {domain}")
-    message = "Tidings does not sign emails, because it has no key"
+    detail = "Tidings does not sign emails, because it has no key"
     records = dmarc_records(texts)
     tags = _tags(records[0]) if len(records) == 1 else {}
     policy = ((tags.get("sp") if found_at != domain else None) or tags.get("p", "")).lower()
     if policy not in _CONSEQUENCES:
         remedy = f"Check that your mail server signs for the domain, or set {key_setting}"
-        return subject.unknown(f"{message}. Your mail server may sign them", remedy)
+        return subject.unknown(f"{detail}. Your mail server may sign them", remedy)
     return subject.warning(
-        f"{message}, and the DMARC policy is {policy}. Unless your mail server signs them, receivers "
+        f"{detail}, and the DMARC policy is {policy}. Unless your mail server signs them, receivers "
         f"{_CONSEQUENCES[policy]} when SPF does not match, for example after forwarding",
         f"Set {key_setting}, and publish its record. A second signature from your mail server does no harm",
     )
@@ -112,10 +112,10 @@ def judge_mail_servers(domain: str, hosts: Sequence[str], *, bounce_mailbox: boo
     if found:
         return subject.ok(f"Mail for it goes to {', '.join(sorted(found))}")
     if bounce_mailbox:
-        message = "No server accepts its mail: bounces are lost, and dead addresses get more emails"
-        return subject.error(message, "Point its MX record to the host of the bounce mailbox")
-    message = "No server accepts its mail: bounces and replies are lost, and some reject such senders"
-    return subject.warning(message, "Publish an MX record, or send from a domain that has one")
+        detail = "No server accepts its mail: bounces are lost, and dead addresses get more emails"
+        return subject.error(detail, "Point its MX record to the host of the bounce mailbox")
+    detail = "No server accepts its mail: bounces and replies are lost, and some reject such senders"
+    return subject.warning(detail, "Publish an MX record, or send from a domain that has one")
 
 
 def _tags(record: str) -> dict[str, str]:

@@ -117,8 +117,8 @@ def _file_entity(file: AttachedFile, disposition: str, boundary: str) -> Entity:
     return Entity(headers, file.content if plain else _base64(file.content))
 
 
-def _needs_no_encoding(message: bytes, boundary: str) -> bool:
-    return not _NOT_SEVEN_BIT.search(message) and boundary.encode() not in message
+def _needs_no_encoding(content: bytes, boundary: str) -> bool:
+    return not _NOT_SEVEN_BIT.search(content) and boundary.encode() not in content
 
 
 def _content_type(content_type: str) -> str:

@@ -44,11 +44,9 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
         except ValueError as error:
             return self._refused(ErrorOwner.CONTENT, str(error))
         if self.max_bytes is not None and len(request.body) > self.max_bytes:
-            message = (
-                f"With its files in base64 the email has {len(request.body)} bytes, and it takes at most"
-            )
-            return self._unsuited(f"{message} {self.max_bytes}")
+            detail = f"With its files in base64 the email has {len(request.body)} bytes, and it takes at most"
+            return self._unsuited(f"{detail} {self.max_bytes}")
         return request
 
-    def _unsuited(self, message: str) -> Refused:
-        return replace(self._refused(ErrorOwner.CONTENT, message), elsewhere=True)
+    def _unsuited(self, detail: str) -> Refused:
+        return replace(self._refused(ErrorOwner.CONTENT, detail), elsewhere=True)

@@ -31,14 +31,19 @@ _HARDER = (BLAMELESS, AILING, DEAD)
 
 
 def verdict_of(
-    said: str, unsaid: MailboxVerdict, *, status: str = "", told: str = "", address: str | None = None
+    reply: str,
+    default: MailboxVerdict,
+    *,
+    status: str = "",
+    explanation: str = "",
+    address: str | None = None,
 ) -> MailboxVerdict:
-    """The meaning of a server's final rejection; `unsaid` if the server gives no known reason.
+    """The meaning of a server's final rejection; `default` if the server gives no known reason.
 
-    `status` is the code from the reporting server, and `told` its text for people. The server's text counts
-    first, then an enhanced code in it (RFC 3463), then the status.
+    `status` is the code from the reporting server, and `explanation` its text for people. The server's
+    `reply` counts first, then an enhanced code in it (RFC 3463), then the status.
     """
-    refusal = RemoteRefusal(said, status, told, address)
+    refusal = RemoteRefusal(reply, status, explanation, address)
     if refusal.is_about_us:
         return BLAMELESS
     match refusal.cause and refusal.cause.mailbox:
@@ -48,13 +53,13 @@ def verdict_of(
             return AILING
         case Mailbox.NOT_TO_BLAME:
             return BLAMELESS
-    return unsaid
+    return default
 
 
 def eased(
-    verdict: MailboxVerdict, said: str, *, status: str = "", address: str | None = None
+    verdict: MailboxVerdict, reply: str, *, status: str = "", address: str | None = None
 ) -> MailboxVerdict:
     """The provider's own verdict, or a milder one if the mail server's text does not confirm it."""
     if verdict not in _HARDER:
         return verdict
-    return min(verdict, verdict_of(said, verdict, status=status, address=address), key=_HARDER.index)
+    return min(verdict, verdict_of(reply, verdict, status=status, address=address), key=_HARDER.index)

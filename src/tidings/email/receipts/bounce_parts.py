@@ -80,9 +80,13 @@ def take_apart(mail: bytes) -> BounceMail:
     if not (texts or reports or returned):
         texts.append(("plain", _text_of(parts[0])))  # a multipart without its boundaries
     plain = [text for subtype, text in texts if subtype != "html" and text.strip()]
-    said, rest = _parted("\n".join(plain or [_without_tags(text) for _, text in texts]))
+    explanation, rest = _parted("\n".join(plain or [_without_tags(text) for _, text in texts]))
     return BounceMail(
-        parts[0], said[:_TEXT_CHARS], reports["delivery-status"], reports["feedback-report"], returned or rest
+        parts[0],
+        explanation[:_TEXT_CHARS],
+        reports["delivery-status"],
+        reports["feedback-report"],
+        returned or rest,
     )
 
 
@@ -155,7 +159,7 @@ def _parted(text: str) -> tuple[str, str]:
 
 def _opens_returned(line: str) -> bool:
     """Whether a line such as `--- Original message follows.` announces the returned email."""
-    said = line.strip().lower()
-    if len(said) > _MARKER_CHARS or _RETURNED.search(said) is None or "was received" in said:
+    lowered = line.strip().lower()
+    if len(lowered) > _MARKER_CHARS or _RETURNED.search(lowered) is None or "was received" in lowered:
         return False
-    return said[0] in "-=*" or "follow" in said or "below" in said or said.endswith(":")
+    return lowered[0] in "-=*" or "follow" in lowered or "below" in lowered or lowered.endswith(":")

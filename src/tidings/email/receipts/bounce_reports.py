@@ -27,10 +27,10 @@ from tidings.email.receipts.bounce_words import (
     Finding,
     addresses_in,
     copies_of,
+    passage_about,
     read_words,
     reason_in,
     reply_in,
-    said_of,
 )
 from tidings.email.refusals.reading import cause_of
 from tidings.email.return_path import Bounced
@@ -90,10 +90,10 @@ def _findings(mail: BounceMail, bounced: Bounced) -> Iterator[Finding]:
     # complained.
     for address in filter(bounced.fits, addresses_in(mail.returned_headers["x-hmxmroriginalrecipient"][0])):
         yield COMPLAINT, address, "complaint: junk mail report"
-    told = said_of(mail.text, bounced).about
+    explanation = passage_about(mail.text, bounced).about
     copies = copies_of(mail)
     for block in blocks:
-        yield from _delivery(block, told, copies, bounced)
+        yield from _delivery(block, explanation, copies, bounced)
     if not blocks and not mail.feedback:
         yield from read_words(mail, bounced)
 
@@ -110,11 +110,13 @@ def _complaint(fields: Fields, mail: BounceMail, bounced: Bounced) -> Iterator[F
     yield COMPLAINT, next(known, None), f"complaint: {kind}"
 
 
-def _delivery(fields: Fields, told: str, copies: frozenset[str], bounced: Bounced) -> Iterator[Finding]:
+def _delivery(
+    fields: Fields, explanation: str, copies: frozenset[str], bounced: Bounced
+) -> Iterator[Finding]:
     """The findings in one recipient's block. The block about the whole message has no Action."""
     original, final = (_address(fields[f"{which}-recipient"][0]) for which in ("original", "final"))
     address = next((one for one in (original, final) if one and bounced.fits(one)), None)
-    verdict = _verdict(fields, address, told)
+    verdict = _verdict(fields, address, explanation)
     if verdict is None or (address is None and (original or final.lower() in copies)):
         return  # the latter is about another recipient of the same email
     # Without an original recipient, an unknown final recipient is an address to which the email was
@@ -132,7 +134,7 @@ def _action(fields: Fields) -> str:
     return action[0] if action else ""
 
 
-def _verdict(fields: Fields, address: str | None, told: str) -> MailboxVerdict | None:
+def _verdict(fields: Fields, address: str | None, explanation: str) -> MailboxVerdict | None:
     """The outcome for a recipient. `relayed` and `expanded` mean that there will be no further reports.
 
     Some servers use other words, such as `error`, or none. Then the status decides.
@@ -144,14 +146,16 @@ def _verdict(fields: Fields, address: str | None, told: str) -> MailboxVerdict |
         return DELIVERED
     if action in _LAST_HEARD or (action not in _ACTIONS and status.startswith("2")):
         return None
-    said = next(filter(cause_of, (diagnostic, reply_in(told), reason_in(told))), diagnostic or status)
-    return verdict_of(said, BLAMELESS, status=status, told=told, address=address)
+    reply = next(
+        filter(cause_of, (diagnostic, reply_in(explanation), reason_in(explanation))), diagnostic or status
+    )
+    return verdict_of(reply, BLAMELESS, status=status, explanation=explanation, address=address)
 
 
 def _receipt(bounced: Bounced, verdict: MailboxVerdict, address: str | None, detail: str) -> Receipt:
-    said = sha256(f"{verdict.kind}\0{address}\0{detail}".encode(errors="replace")).hexdigest()[:32]
+    digest = sha256(f"{verdict.kind}\0{address}\0{detail}".encode(errors="replace")).hexdigest()[:32]
     return Receipt(
-        event_id=f"{bounced.notification_id}:{said}",
+        event_id=f"{bounced.notification_id}:{digest}",
         kind=verdict.kind,
         notification_id=bounced.notification_id,
         at=now(),

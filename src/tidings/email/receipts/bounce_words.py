@@ -71,9 +71,9 @@ _GAVE_UP = re.compile(
 
 def read_words(mail: BounceMail, bounced: Bounced) -> Iterator[Finding]:
     """The findings in a mail server's text; none if a person or an automatic reply wrote it."""
-    address, about, around = said_of(mail.text, bounced)
-    told = f"{_decoded(mail, 'subject')}\n{mail.text}"
-    if not _is_bounce(mail, told, address, bounced):
+    address, about, around = passage_about(mail.text, bounced)
+    text = f"{_decoded(mail, 'subject')}\n{mail.text}"
+    if not _is_bounce(mail, text, address, bounced):
         return
     failed = addresses_in(str(mail.headers.get("x-failed-recipients", "")))
     address = address or next(filter(bounced.fits, failed), None)
@@ -81,14 +81,14 @@ def read_words(mail: BounceMail, bounced: Bounced) -> Iterator[Finding]:
         return
     reply = reply_in(about)
     detail = " ".join((reply or about).split())
-    if _DELAY.search(told) and not _GAVE_UP.search(told):
+    if _DELAY.search(text) and not _GAVE_UP.search(text):
         yield DEFERRED, address, detail
         return
-    unsaid = verdict_of(reason_in(about), verdict_of(reason_in(around), BLAMELESS), address=address)
-    yield verdict_of(reply, unsaid, told=about, address=address), address, detail
+    default = verdict_of(reason_in(about), verdict_of(reason_in(around), BLAMELESS), address=address)
+    yield verdict_of(reply, default, explanation=about, address=address), address, detail
 
 
-def said_of(text: str, bounced: Bounced) -> Passage:
+def passage_about(text: str, bounced: Bounced) -> Passage:
     """The part of a text that is about the address.
 
     Servers start the part for each recipient with the address.
@@ -136,26 +136,24 @@ def reply_in(text: str) -> str:
 
 def addresses_in(text: str) -> list[str]:
     """The first email addresses in a text."""
-    message = (word.strip(".*") for word in _BETWEEN_ADDRESSES.split(text) if "@" in word)
-    return list(dict.fromkeys(word for word in message if 0 < word.find("@") < len(word) - 1))[
-        :_MAX_ADDRESSES
-    ]
+    words = (word.strip(".*") for word in _BETWEEN_ADDRESSES.split(text) if "@" in word)
+    return list(dict.fromkeys(word for word in words if 0 < word.find("@") < len(word) - 1))[:_MAX_ADDRESSES]
 
 
-def _is_bounce(mail: BounceMail, told: str, address: str | None, bounced: Bounced) -> bool:
+def _is_bounce(mail: BounceMail, text: str, address: str | None, bounced: Bounced) -> bool:
     """Whether a server reports a failure. An automatic reply comes from the recipient's own address."""
     subject, sender = _decoded(mail, "subject"), _decoded(mail, "from")
     if any(name in mail.headers for name in _AUTO_REPLY_HEADERS) or _AUTO_REPLY.search(subject):
         return False
     if "x-failed-recipients" in mail.headers:
         return True
-    failure = _NOT_DELIVERED.search(told) is not None
+    failure = _NOT_DELIVERED.search(text) is not None
     if sender.strip(" <>") and not _MAIL_SYSTEM.search(sender):
         failure = failure or _TITLE.match(subject.strip()) is not None
         replies = "auto-replied" in str(mail.headers.get("auto-submitted", "")).lower()
         is_person = replies or any(map(bounced.fits, addresses_in(sender)))
         return failure and address is not None and not is_person
-    return bool(failure or _FAILURE.search(told) or _DELAY.search(told) or cause_in(mail.text) in _REASONS)
+    return bool(failure or _FAILURE.search(text) or _DELAY.search(text) or cause_in(mail.text) in _REASONS)
 
 
 def _decoded(mail: BounceMail, name: str) -> str:

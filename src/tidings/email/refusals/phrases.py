@@ -212,8 +212,8 @@ def _plain(text: str) -> str:
 
     Links and Exchange's `STOREDRV` stay, because they name the cause.
     """
-    message = _BETWEEN_WORDS.split(text.lower())
-    return re.sub(r"[\W_]+", " ", " ".join(word for word in message if not _is_name(word)))
+    words = _BETWEEN_WORDS.split(text.lower())
+    return re.sub(r"[\W_]+", " ", " ".join(word for word in words if not _is_name(word)))
 
 
 def _is_name(word: str) -> bool:

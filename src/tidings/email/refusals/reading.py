@@ -27,9 +27,9 @@ def cause_of(text: str, status: str = "") -> Cause | None:
     The text counts more than the code in it, and that code more than `status`, which comes from a server that
     reports the rejection by another one.
     """
-    said = without_label(text)
-    own = code_in(said)
-    named, coded = cause_in(said), cause_of_code(own or code_in(status))
+    reply = without_label(text)
+    own = code_in(reply)
+    named, coded = cause_in(reply), cause_of_code(own or code_in(status))
     if named is None or (coded in _SURE and (named not in _SURE or (own and named is not Cause.CONNECTIONS))):
         return coded
     if named is Cause.SYSTEM and coded is Cause.FULL:

@@ -30,23 +30,23 @@ _NO_MAILBOX = re.compile(r"550[ -].{0,200}mailbox unavailable", re.IGNORECASE | 
 class RemoteRefusal:
     """The text of a server, and its interpretation by the server that reports it."""
 
-    said: str
+    reply: str
     status: str = ""
     """The enhanced code from the reporting server."""
-    told: str = ""
+    explanation: str = ""
     """The reporting server's text for people about the address."""
     address: str | None = None
 
     @cached_property
     def cause(self) -> Cause | None:
         """The reason for the rejection; None if the text and codes are unknown."""
-        return Cause.GONE if self._is_bare_no_mailbox else cause_of(self.said, self.status)
+        return Cause.GONE if self._is_bare_no_mailbox else cause_of(self.reply, self.status)
 
     @property
     def is_about_us(self) -> bool:
         """Whether the server replied before it knew the recipient, or may mean our address or domain."""
         return (
-            _ABOUT_US.search(self.told or self.said) is not None
+            _ABOUT_US.search(self.explanation or self.reply) is not None
             or self._misses_another_domain
             or self._names_only_others
         )
@@ -58,33 +58,33 @@ class RemoteRefusal:
 
     @property
     def _all(self) -> str:
-        return f"{self.said}\n{self.told}".lower()
+        return f"{self.reply}\n{self.explanation}".lower()
 
     @property
     def _is_bare_no_mailbox(self) -> bool:
         """Whether a server without enhanced codes rejected the recipient and gave no other reason."""
-        if self._code or cause_in(without_label(self.said)) is not Cause.UNAVAILABLE:
+        if self._code or cause_in(without_label(self.reply)) is not Cause.UNAVAILABLE:
             return False
         # the latter is from qmail
         to_recipient = "rcpt to" in self._all or "does not like recipient" in self._all
-        return to_recipient and _NO_MAILBOX.search(self.said) is not None
+        return to_recipient and _NO_MAILBOX.search(self.reply) is not None
 
     @cached_property
     def _code(self) -> str:
-        return code_in(without_label(self.said)) or code_in(self.status)
+        return code_in(without_label(self.reply)) or code_in(self.status)
 
     @property
     def _misses_another_domain(self) -> bool:
         """Whether the missing domain may be the sender's. The recipient's exists if its server replied."""
-        if self.address is None or _REPLY.search(self.said) is None or self._code in _NO_DOMAIN_CODES:
+        if self.address is None or _REPLY.search(self.reply) is None or self._code in _NO_DOMAIN_CODES:
             return False
         domain = self.address.rpartition("@")[2].lower()
-        return names_no_domain(self.said) and domain not in self.said.lower()
+        return names_no_domain(self.reply) and domain not in self.reply.lower()
 
     @property
     def _names_only_others(self) -> bool:
         """Whether the reply starts with another address, as servers name the one that they reject."""
-        named = _REJECTED.search(self.said)
+        named = _REJECTED.search(self.reply)
         if named is None or self.address is None:
             return False
         # The domain may be in another spelling, and the server may have removed a `+tag`.
@@ -93,7 +93,7 @@ class RemoteRefusal:
     @property
     def _is_temporary(self) -> bool:
         """Whether the error is temporary. Some servers call a mailbox unknown if only a lookup failed."""
-        found = ENHANCED.search(self.said) or _REPLY.search(self.said) or ENHANCED.search(self.status)
+        found = ENHANCED.search(self.reply) or _REPLY.search(self.reply) or ENHANCED.search(self.status)
         return found is not None and found[0].startswith("4")
 
     @property
@@ -102,14 +102,14 @@ class RemoteRefusal:
 
         Mobile carriers then say "user unknown", without a code, after the text.
         """
-        if self._code.startswith("5.1.") or _CARRIERS.search(self.said) is None:
+        if self._code.startswith("5.1.") or _CARRIERS.search(self.reply) is None:
             return False
         return "end of data" in self._all or (">>> data" in self._all and not _NO_RECIPIENT.search(self._all))
 
     @property
     def _is_elsewhere(self) -> bool:
         """Whether the unknown host may be a relay of the reporting server."""
-        asked = _ASKED_FOR.search(self.said)
+        asked = _ASKED_FOR.search(self.reply)
         if asked is None or self.address is None:
             return False
         return not asked[1].lower().startswith(self.address.rpartition("@")[2].lower())

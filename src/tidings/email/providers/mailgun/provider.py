@@ -79,16 +79,16 @@ class MailgunProvider(HttpEmailProvider):
 
     def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
         members = in_json(reply.body)
-        message = text_of(members, "message")
+        text = text_of(members, "message")
         if reply.status == HTTPStatus.OK:
             ref = text_of(members, "id").strip("<>")  # the form in which its events name it
-            return AcceptedMessage(ref, message) if ref else None
-        if reply.status not in _REFUSALS or not message:
+            return AcceptedMessage(ref, text) if ref else None
+        if reply.status not in _REFUSALS or not text:
             return None
-        if _LIMIT.search(message):
-            return RejectedMessage(ErrorOwner.THROTTLE, message, wait=QUOTA_SECONDS)
-        if _BAD_ADDRESS.search(message) and recipients(outbound).only_one:
-            return RejectedMessage(ErrorOwner.RECIPIENT, message)
+        if _LIMIT.search(text):
+            return RejectedMessage(ErrorOwner.THROTTLE, text, wait=QUOTA_SECONDS)
+        if _BAD_ADDRESS.search(text) and recipients(outbound).only_one:
+            return RejectedMessage(ErrorOwner.RECIPIENT, text)
         return None
 
     def _ping(self) -> ApiRequest:

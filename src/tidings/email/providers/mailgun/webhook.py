@@ -163,7 +163,7 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
     status = event.delivery_status
     if event.reason != "bounce":
         return _PERMANENT.get(event.reason or "", BLAMELESS)
-    unsaid = AILING if status.bounce_type == "soft" else DEAD
+    default = AILING if status.bounce_type == "soft" else DEAD
     return verdict_of(
-        status.message or "", unsaid, status=status.enhanced_code or "", address=event.recipient
+        status.message or "", default, status=status.enhanced_code or "", address=event.recipient
     )

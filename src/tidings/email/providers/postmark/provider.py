@@ -94,13 +94,13 @@ class PostmarkProvider(HttpEmailProvider):
         # While Postmark may deliver late, it accepts an email with 200 and no ErrorCode. This is not
         # documented: https://github.com/anymail/django-anymail/issues/392
         code = members.get("ErrorCode", 0 if reply.status == HTTPStatus.OK else None)
-        message = text_of(members, "Message")
-        text = f"ErrorCode {code}: {message}"
+        detail = text_of(members, "Message")
+        text = f"ErrorCode {code}: {detail}"
         if reply.status == HTTPStatus.OK and code == 0:
-            return _unless_left_out(text_of(members, "MessageID"), message, outbound)
+            return _unless_left_out(text_of(members, "MessageID"), detail, outbound)
         if reply.status not in {HTTPStatus.OK, HTTPStatus.UNPROCESSABLE_ENTITY} or not isinstance(code, int):
             return None
-        if code == _INVALID_REQUEST and (found := _INVALID_ADDRESS.search(message)):
+        if code == _INVALID_REQUEST and (found := _INVALID_ADDRESS.search(detail)):
             if found[1].lower() == "to":
                 return RejectedMessage(ErrorOwner.RECIPIENT, text)
             return RejectedMessage(ErrorOwner.CREDENTIAL, text, sender=True)
@@ -142,11 +142,11 @@ def _attachment(file: AttachedFile) -> dict[str, Any]:
 
 
 def _unless_left_out(
-    ref: str, message: str, outbound: OutboundEmail
+    ref: str, text: str, outbound: OutboundEmail
 ) -> AcceptedMessage | RejectedMessage | None:
     """If one of several recipients is inactive, Postmark accepts the message for the others."""
-    found = _LEFT_OUT.search(message)
+    found = _LEFT_OUT.search(text)
     left_out = {one.strip().casefold() for one in found["addresses"].split(",")} if found else set()
     if recipients(outbound).to.address.casefold() in left_out:
-        return RejectedMessage(ErrorOwner.RECIPIENT, message)
-    return AcceptedMessage(ref, message) if ref else None
+        return RejectedMessage(ErrorOwner.RECIPIENT, text)
+    return AcceptedMessage(ref, text) if ref else None

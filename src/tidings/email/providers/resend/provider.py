@@ -86,8 +86,8 @@ class ResendProvider(HttpEmailProvider):
         if reply.status == HTTPStatus.OK:
             ref = text_of(members, "id")
             return AcceptedMessage(ref) if ref else None
-        name, message = text_of(members, "name"), text_of(members, "message")
-        text = f"{name}: {message}"
+        name, error = text_of(members, "name"), text_of(members, "message")
+        text = f"{name}: {error}"
         if name == _ALREADY_SENT:
             # The key belongs to this notification. So Resend has sent an earlier attempt, whose body was
             # different, for example in the link to unsubscribe.
@@ -98,7 +98,7 @@ class ResendProvider(HttpEmailProvider):
         if (name, reply.status) == (_INVALID, HTTPStatus.FORBIDDEN):
             # The sender's domain is not verified: https://resend.com/docs/knowledge-base/403-error-domain-mismatch
             return RejectedMessage(ErrorOwner.CREDENTIAL, text, sender=True)
-        if reply.status in _VALIDATION and _NAMES_THE_PERSON.search(message):
+        if reply.status in _VALIDATION and _NAMES_THE_PERSON.search(error):
             return RejectedMessage(ErrorOwner.RECIPIENT, text)
         return None
 

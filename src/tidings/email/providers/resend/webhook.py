@@ -56,7 +56,7 @@ class _Bounce(msgspec.Struct, frozen=True, rename="camel"):
     diagnostic_code: list[str] = []
 
     @property
-    def said(self) -> str:
+    def reply(self) -> str:
         """The mail server's message, if there is one. `message` is Resend's explanation."""
         return " ".join(self.diagnostic_code) or self.message or ""
 
@@ -128,7 +128,7 @@ class ResendWebhook:
             provider_ref=data.email_id,
             address=named if sure else None,
             copy=copy,
-            detail=words(data.bounce.said or data.failed.reason or data.suppressed.message),
+            detail=words(data.bounce.reply or data.failed.reason or data.suppressed.message),
         )
         return [receipt]
 
@@ -153,4 +153,4 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
         return BLAMELESS
     if bounce.sub_type in _KNOWN_AS_DEAD:
         return DEAD
-    return verdict_of(bounce.said, _BOUNCES.get(bounce.type or "", BLAMELESS))
+    return verdict_of(bounce.reply, _BOUNCES.get(bounce.type or "", BLAMELESS))

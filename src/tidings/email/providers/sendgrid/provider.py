@@ -72,21 +72,19 @@ class SendGridProvider(HttpEmailProvider):
             return AcceptedMessage(reply.headers.get("X-Message-Id"))
         errors = in_json(reply.body).get("errors")
         errors = [error for error in errors if isinstance(error, dict)] if isinstance(errors, list) else []
-        message = "; ".join(map(_words, errors))
+        text = "; ".join(map(_words, errors))
         if reply.status == HTTPStatus.UNAVAILABLE_FOR_LEGAL_REASONS:
             # The key of one region was used at the API of another:
             # https://www.twilio.com/docs/sendgrid/data-residency/faq
-            return RejectedMessage(ErrorOwner.CREDENTIAL, message)
+            return RejectedMessage(ErrorOwner.CREDENTIAL, text)
         if reply.status not in _NAMING_FIELDS or not errors:
             return None
         fields = [text_of(error, "field") for error in errors]
         if any(map(_NAMES_THE_PERSON.match, fields)):
-            return RejectedMessage(ErrorOwner.RECIPIENT, message)
+            return RejectedMessage(ErrorOwner.RECIPIENT, text)
         if any(field.split(".")[0] == "from" for field in fields):
-            return RejectedMessage(ErrorOwner.CREDENTIAL, message, sender=True)
-        return (
-            RejectedMessage(ErrorOwner.CONTENT, message) if reply.status == HTTPStatus.BAD_REQUEST else None
-        )
+            return RejectedMessage(ErrorOwner.CREDENTIAL, text, sender=True)
+        return RejectedMessage(ErrorOwner.CONTENT, text) if reply.status == HTTPStatus.BAD_REQUEST else None
 
     def _ping(self) -> ApiRequest:
         # Every key may read its own permissions.
@@ -101,7 +99,7 @@ class SendGridProvider(HttpEmailProvider):
             envelope["bcc"] = [{"email": address} for address in whom.bcc]
         # Plain text must come first, and no part may be empty.
         contents = (("text/plain", plain_text(outbound)), ("text/html", email.html))
-        message: dict[str, Any] = {
+        body: dict[str, Any] = {
             "personalizations": [envelope],
             "from": _address(from_of(outbound)),
             "subject": subject_of(outbound),
@@ -110,10 +108,10 @@ class SendGridProvider(HttpEmailProvider):
             "custom_args": {"notification_id": reference_of(outbound, self._paths)},
         }
         if parts.replies:
-            message["reply_to_list"] = [{"email": ascii_address(address)} for address in parts.replies]
+            body["reply_to_list"] = [{"email": ascii_address(address)} for address in parts.replies]
         if outbound.content.files:
-            message["attachments"] = [_attachment(file) for file in outbound.content.files]
-        return message
+            body["attachments"] = [_attachment(file) for file in outbound.content.files]
+        return body
 
 
 def _address(written: NamedAddress) -> dict[str, str]:

@@ -162,11 +162,13 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
     match event.event, event.type:
         case "bounce", "blocked":
             # The server rejected us, this message, or all current mail. So the address is never dead.
-            said = verdict_of(event.reason or "", BLAMELESS, status=event.status or "", address=event.email)
-            return AILING if said is AILING else BLAMELESS
+            verdict = verdict_of(
+                event.reason or "", BLAMELESS, status=event.status or "", address=event.email
+            )
+            return AILING if verdict is AILING else BLAMELESS
         case "bounce", _:
-            unsaid = _CLASSES.get(event.bounce_classification or "", DEAD)
-            return verdict_of(event.reason or "", unsaid, status=event.status or "", address=event.email)
+            default = _CLASSES.get(event.bounce_classification or "", DEAD)
+            return verdict_of(event.reason or "", default, status=event.status or "", address=event.email)
         case "dropped", _:
             return DEAD if (event.reason or "").casefold() in _DROPPED_AS_DEAD else BLAMELESS
     return _PLAIN.get(event.event)

@@ -92,7 +92,7 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
 
     def _request(self, outbound: OutboundEmail) -> ApiRequest:
         whom = recipients(outbound)
-        message: dict[str, Any] = {
+        body: dict[str, Any] = {
             "Destination": {
                 "ToAddresses": [whom.to.address],
                 "CcAddresses": whom.cc,
@@ -102,26 +102,26 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
             "EmailTags": [{"Name": "notification_id", "Value": reference_of(outbound, self._paths)}],
         }
         if self._configuration_set is not None:
-            message["ConfigurationSetName"] = self._configuration_set
-        return ApiRequest(self._url / "v2/email/outbound-emails", JSON, msgspec.json.encode(message))
+            body["ConfigurationSetName"] = self._configuration_set
+        return ApiRequest(self._url / "v2/email/outbound-emails", JSON, msgspec.json.encode(body))
 
     def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
         members = in_json(reply.body)
         if reply.status == HTTPStatus.OK:
             ref = text_of(members, "MessageId")
             return AcceptedMessage(ref) if ref else None
-        code, message = error_code(reply), text_of(members, "message") or text_of(members, "Message")
+        code, error = error_code(reply), text_of(members, "message") or text_of(members, "Message")
         owner = _BY_CODE.get(code)
         if owner is None:
             return None
-        text = f"{code}: {message}"
+        text = f"{code}: {error}"
         if owner is ErrorOwner.THROTTLE:
-            spent = code == "LimitExceededException" or _DAILY_QUOTA.search(message)
+            spent = code == "LimitExceededException" or _DAILY_QUOTA.search(error)
             return RejectedMessage(owner, text, wait=QUOTA_SECONDS if spent else None)
-        not_allowed = code == _ACCESS_DENIED and _IDENTITY in message
-        if code == _ABOUT_THE_SENDER or not_allowed or _NOT_VERIFIED.search(message):
+        not_allowed = code == _ACCESS_DENIED and _IDENTITY in error
+        if code == _ABOUT_THE_SENDER or not_allowed or _NOT_VERIFIED.search(error):
             return RejectedMessage(ErrorOwner.CREDENTIAL, text, sender=True)
-        if _NAMES_AN_ADDRESS.search(message) and recipients(outbound).only_one:
+        if _NAMES_AN_ADDRESS.search(error) and recipients(outbound).only_one:
             owner = ErrorOwner.RECIPIENT
         return RejectedMessage(owner, text)
 

@@ -228,8 +228,8 @@ def _bounced(bounce: _Bounce) -> Iterator[_Finding]:
     for one in bounce.bounced_recipients:
         if kind == ("Transient", "General") and not one.is_reported:
             continue  # an automatic reply: the email arrived
-        said, status = one.diagnostic_code or "", one.status or ""
-        verdict = eased(_BOUNCES.get(kind, BLAMELESS), said, status=status, address=one.email_address)
+        reply, status = one.diagnostic_code or "", one.status or ""
+        verdict = eased(_BOUNCES.get(kind, BLAMELESS), reply, status=status, address=one.email_address)
         yield _Finding(verdict, bounce.timestamp, one.email_address, words(*kind, one.diagnostic_code))
 
 

@@ -94,17 +94,17 @@ class FreshToken:
                 body = await answer.read()
                 status = answer.status
         except (aiohttp.ClientError, OSError, TimeoutError) as error:
-            message = f"{self._url} gives no access token: {type(error).__name__}: {error}"
-            raise ConversationLost(Stage.LOGIN, message) from error
-        message = f"{self._url} gives no access token: {status} {body[:300].decode(errors='replace')}"
+            detail = f"{self._url} gives no access token: {type(error).__name__}: {error}"
+            raise ConversationLost(Stage.LOGIN, detail) from error
+        detail = f"{self._url} gives no access token: {status} {body[:300].decode(errors='replace')}"
         if status >= _OUTAGE or status in _TRY_LATER:
-            raise ConversationLost(Stage.LOGIN, message)
+            raise ConversationLost(Stage.LOGIN, detail)
         try:
             if status < _REFUSED:
                 return msgspec.json.decode(body, type=_Grant)
         except msgspec.DecodeError as error:
-            raise OperatorNeeded(f"{message} ({error})") from error
-        raise OperatorNeeded(message)
+            raise OperatorNeeded(f"{detail} ({error})") from error
+        raise OperatorNeeded(detail)
 
 
 @dataclass(frozen=True, slots=True)

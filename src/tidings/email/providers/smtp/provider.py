@@ -87,8 +87,8 @@ class SmtpProvider(BundleProvider[ComposedEmail, str]):
             copies = {key: speakable(ascii_address(one)) for key, one in copies_of(outbound).items()}
             recipients = [speakable(address) for address in addresses(outbound)]
         except ValueError as error:
-            message = f"An address cannot be written in SMTP (RFC 5321, RFC 5891): {error}"
-            return Refused(self.name, ErrorOwner.RECIPIENT, _words(message))
+            detail = f"An address cannot be written in SMTP (RFC 5321, RFC 5891): {error}"
+            return Refused(self.name, ErrorOwner.RECIPIENT, _words(detail))
         if outbound.only_copy is not None:
             if outbound.only_copy not in copies:
                 return Refused(self.name, ErrorOwner.RECIPIENT, "The address is on the suppression list")
@@ -153,10 +153,10 @@ class SmtpProvider(BundleProvider[ComposedEmail, str]):
         except ValueError:
             return None
 
-    def _answer(self, said: SmtpReply | SmtpError, mail: Mail) -> Answer:
-        if isinstance(said, SmtpError):
-            return self._failed(said, mail.recipients)
-        return ProviderAccepted(provider=self.name, detail=_words(said), at=now())
+    def _answer(self, result: SmtpReply | SmtpError, mail: Mail) -> Answer:
+        if isinstance(result, SmtpError):
+            return self._failed(result, mail.recipients)
+        return ProviderAccepted(provider=self.name, detail=_words(result), at=now())
 
     async def _try(self, mail: Mail, copies: Mapping[str, str], before_body: BeforeBody) -> Answer:
         fresh = False
@@ -197,12 +197,14 @@ class SmtpProvider(BundleProvider[ComposedEmail, str]):
                 if kept.session.awaits_body:
                     self._careful_until = max(self._careful_until, monotonic() + CAREFUL_SECONDS)
         keys = {address: key for key, address in reversed(list(copies.items()))}
-        said = zip(mail.recipients[1:], replies[1:], strict=True)
+        copy_replies = zip(mail.recipients[1:], replies[1:], strict=True)
         return ProviderAccepted(
             provider=self.name,
-            detail=_told(answer, mail.recipients, replies),
+            detail=_acceptance_detail(answer, mail.recipients, replies),
             at=now(),
-            deferred=tuple(keys[one] for one, reply in said if defers_recipient(reply.code, reply.text)),
+            deferred=tuple(
+                keys[one] for one, reply in copy_replies if defers_recipient(reply.code, reply.text)
+            ),
         )
 
     async def _announce(self, mail: Mail, kept: PooledConnection) -> list[SmtpReply]:
@@ -263,7 +265,7 @@ def _of_copy(refused: Refused) -> Refused:
     )
 
 
-def _told(answer: SmtpReply, recipients: list[str], replies: list[SmtpReply]) -> str:
+def _acceptance_detail(answer: SmtpReply, recipients: list[str], replies: list[SmtpReply]) -> str:
     """The server's reply, and the copies that it rejected."""
     copies = zip(recipients[1:], replies[1:], strict=True)
     left_out = [f"{address} ({reply})" for address, reply in copies if not reply.positive]
@@ -273,5 +275,5 @@ def _told(answer: SmtpReply, recipients: list[str], replies: list[SmtpReply]) ->
     return _words(mask_address(f"{answer}; {kinds}: {', '.join(left_out)}"))
 
 
-def _words(said: SmtpReply | SmtpError | str) -> str:
-    return _CONTROLS.sub(" ", str(said))[:MAX_WORDS]
+def _words(result: SmtpReply | SmtpError | str) -> str:
+    return _CONTROLS.sub(" ", str(result))[:MAX_WORDS]

@@ -86,7 +86,7 @@ class SmtpRounds:
                         await self._close(line)
                 patience = self._pool.patience(self._lane)
                 for line in list(lines):
-                    if not await self._hear(line, patience):
+                    if not await self._read_replies(line, patience):
                         lines.remove(line)
                         await self._close(line)
         finally:
@@ -150,7 +150,7 @@ class SmtpRounds:
             return False
         return True
 
-    async def _hear(self, line: _Line, patience: float) -> bool:
+    async def _read_replies(self, line: _Line, patience: float) -> bool:
         """Read the answer to the body, and to the envelope after it; returns whether that is accepted."""
         index, mail = line.announced
         session, following = line.kept.session, line.following

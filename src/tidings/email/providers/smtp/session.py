@@ -244,8 +244,8 @@ class SmtpSession:
         reply = await self._reply(Stage.CONNECT)
         if not reply.positive and reply.code != CLOSING:
             reply = await self._command(Stage.CONNECT, f"HELO {name}\r\n".encode())
-        message = (line.lower().partition(" ") for line in reply.lines[1:])
-        self._extensions = {keyword: parameters for keyword, _, parameters in message}
+        lines = (line.lower().partition(" ") for line in reply.lines[1:])
+        self._extensions = {keyword: parameters for keyword, _, parameters in lines}
 
     async def _start_tls(self, server: SmtpServer) -> None:
         if "starttls" not in self._extensions or server.context is None:
@@ -258,8 +258,8 @@ class SmtpSession:
 
     async def _log_in(self, login: Login) -> None:
         mechanism = login.choose(self._extensions.get("auth", "").split())
-        message, answers = await login.secrets(mechanism)
-        self._write(Stage.LOGIN, f"AUTH {message}\r\n".encode())
+        opening, answers = await login.secrets(mechanism)
+        self._write(Stage.LOGIN, f"AUTH {opening}\r\n".encode())
         reply = await self._reply(Stage.LOGIN)
         for answer in answers:
             if reply.code == _QUESTION:

@@ -72,8 +72,8 @@ class ApnsProvider(PushProvider):
     async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
         device = outbound.target.token
         if not looks_like_token(device):
-            message = "This cannot be a device token: it is not hexadecimal"
-            return Refused(self.name, ErrorOwner.RECIPIENT, message, dead=True)
+            detail = "This cannot be a device token: it is not hexadecimal"
+            return Refused(self.name, ErrorOwner.RECIPIENT, detail, dead=True)
         try:
             body = fitted(outbound, payload, MAX_PAYLOAD_BYTES)
             token = self._tokens.token()
@@ -146,10 +146,10 @@ class ApnsProvider(PushProvider):
     def _unknown(self, reply: ApiReply) -> Refused:
         self._environment.saw_bad()
         if self._environment.suspect:
-            message = (
+            detail = (
                 f"{reply.summary}: and so for every device of late; {self._configured} may not be the app's"
             )
-            return Refused(self.name, ErrorOwner.CREDENTIAL, message)
+            return Refused(self.name, ErrorOwner.CREDENTIAL, detail)
         dead = self._environment.proven
         return Refused(self.name, ErrorOwner.RECIPIENT, reply.summary, dead=dead)
 

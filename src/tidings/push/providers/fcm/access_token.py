@@ -82,14 +82,14 @@ class GoogleAccessTokens:
                 text = decode_text(self._file.read_bytes())
                 self._account = msgspec.json.decode(text, type=ServiceAccountKey)
             except OSError as error:
-                message = (
+                detail = (
                     f"FCM waits for its key: {self._file} cannot be read ({error.strerror}). Put the service "
                     "account's key there; it is found without a restart"
                 )
-                raise CredentialProblem(message, LOOK_AGAIN_SECONDS) from error
+                raise CredentialProblem(detail, LOOK_AGAIN_SECONDS) from error
             except (msgspec.DecodeError, UnicodeDecodeError) as error:
-                message = f"{self._file} is not the key of a service account: {error}"
-                raise CredentialProblem(message, LOOK_AGAIN_SECONDS) from error
+                detail = f"{self._file} is not the key of a service account: {error}"
+                raise CredentialProblem(detail, LOOK_AGAIN_SECONDS) from error
         return self._account
 
     async def token(self) -> str:

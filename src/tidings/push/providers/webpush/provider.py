@@ -98,8 +98,8 @@ class WebPushProvider(PushProvider):
             receiver = self._receiver(outbound.target)
             headers = self._headers(outbound)
         except (ValueError, KeyError, TypeError) as error:
-            message = f"The subscription cannot be used: {error!r}"
-            return Refused(self.name, ErrorOwner.RECIPIENT, message, dead=True, provider_wide=False)
+            detail = f"The subscription cannot be used: {error!r}"
+            return Refused(self.name, ErrorOwner.RECIPIENT, detail, dead=True, provider_wide=False)
         try:
             plaintext = push.fitted(outbound, self._payload, MAX_PLAINTEXT_BYTES)
         except push.PushTooLarge as error:
@@ -148,8 +148,8 @@ class WebPushProvider(PushProvider):
                 seconds=self._seconds,
             )
         except ForbiddenAddress as error:
-            message = f"The subscription's endpoint may not be asked: {error}"
-            return Refused(self.name, ErrorOwner.RECIPIENT, message, provider_wide=False)
+            detail = f"The subscription's endpoint may not be asked: {error}"
+            return Refused(self.name, ErrorOwner.RECIPIENT, detail, provider_wide=False)
         except (Unreachable, TooLarge) as error:
             owner = ErrorOwner.OUTAGE if isinstance(error, NotConnected) else ErrorOwner.AMBIGUOUS
             return Refused(self.name, owner, str(error), provider_wide=False)

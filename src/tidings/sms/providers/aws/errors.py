@@ -48,11 +48,11 @@ _NUMBER: Final = "DestinationPhoneNumber"
 
 def rejection(code: str, members: Mapping[str, Any]) -> RejectedMessage | None:
     """The meaning of an exception; None if the status decides."""
-    reason, message = text_of(members, "Reason"), text_of(members, "Message") or text_of(members, "message")
+    reason, error = text_of(members, "Reason"), text_of(members, "Message") or text_of(members, "message")
     owner = _BY_CODE.get(code)
     if owner is None:
         return None
-    text = ": ".join(part for part in (code, reason, message) if part)
+    text = ": ".join(part for part in (code, reason, error) if part)
     if reason == _OPTED_OUT:
         return RejectedMessage(ErrorOwner.RECIPIENT, text, opted_out=True)
     if reason in _OUT_OF_REACH:

@@ -52,7 +52,7 @@ class References:
         try:
             values = await self._redis.mget([self._prefix + one for one in references])
         except _UNREACHABLE as error:
-            message = "Redis is not responding. Send the webhook again"
-            raise Unavailable(message, code="cache_unavailable", retry_after=5) from error
+            detail = "Redis is not responding. Send the webhook again"
+            raise Unavailable(detail, code="cache_unavailable", retry_after=5) from error
         pairs = zip(references, values, strict=True)
         return {one: UUID(cast("bytes", value).decode()) for one, value in pairs if value}

@@ -60,9 +60,9 @@ _REPORTED: Final = {
 }
 
 
-def rejection(code: int | None, status: int, message: str) -> RejectedMessage | None:
+def rejection(code: int | None, status: int, error: str) -> RejectedMessage | None:
     """The meaning of an error; None if its status decides."""
-    text = f"{code}: {message}" if code else message
+    text = f"{code}: {error}" if code else error
     if code == OPTED_OUT:
         return RejectedMessage(ErrorOwner.RECIPIENT, text, opted_out=True)
     if code in WRONG_NUMBERS:

@@ -99,8 +99,8 @@ class TwilioProvider(HttpSmsProvider):
             paid = f"{price.removeprefix('-')} {text_of(members, 'price_unit')}".strip() if price else None
             return accepted(outbound, sid, paid) if sid else None
         code = members.get("code")
-        message = text_of(members, "message") or "no further details"
-        return rejection(code if isinstance(code, int) else None, reply.status, message)
+        error = text_of(members, "message") or "no further details"
+        return rejection(code if isinstance(code, int) else None, reply.status, error)
 
     def _ping(self) -> ApiRequest:
         # A standard API key has no access to the account itself, but to its messages.

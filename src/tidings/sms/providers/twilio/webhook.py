@@ -71,8 +71,8 @@ class TwilioWebhook:
         confirmation = confirmation_of(text := fields.get("Body", ""))
         is_ours = confirmation and keyword_of(text) not in _CONFIRMED and "OptOutType" not in fields
         confirms = is_ours and _country(fields.get("From", "")) in self._countries
-        message = f"<Message>{confirmation}</Message>" if confirms else ""
-        return WebhookResponse(f"<Response>{message}</Response>", "text/xml")
+        element = f"<Message>{confirmation}</Message>" if confirms else ""
+        return WebhookResponse(f"<Response>{element}</Response>", "text/xml")
 
     def _verify(self, request: WebhookRequest, fields: Sequence[tuple[str, str]]) -> None:
         shown = request.headers.get("x-twilio-signature", "").encode()

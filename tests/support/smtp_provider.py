@@ -86,7 +86,7 @@ async def provider_of(
 
 
 @asynccontextmanager
-async def desk(config: SmtpConfig) -> AsyncIterator[Sending]:
+async def smtp_sending(config: SmtpConfig) -> AsyncIterator[Sending]:
     """A provider that counts its claims."""
     async with provider_of(config) as provider:
         yield Sending(provider)

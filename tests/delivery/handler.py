@@ -14,7 +14,7 @@ from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Delivery, Message, Settlement
 
 
-class Desk:
+class EmailHandler:
     """The handler of the email queue."""
 
     def __init__(self, runtime: ChannelRuntime) -> None:
@@ -34,13 +34,13 @@ class Desk:
 
 
 @contextmanager
-def resting(desk: Desk, provider: str, *, seconds: float = 60.0) -> Iterator[None]:
+def resting(handler: EmailHandler, provider: str, *, seconds: float = 60.0) -> Iterator[None]:
     """Failures in the block open the provider's breaker. Its pause starts at the end of the block.
 
     The first pause, of 5 s, could end before a slow machine gets to the test. So a call that started before
     the failures is answered after them, and asks for a longer pause.
     """
-    call = desk.runtime.routes.by_name[provider].breaker.enter()
+    call = handler.runtime.routes.by_name[provider].breaker.enter()
     assert call is not None, "it rests already"
     yield
     assert call.lapsed, "its breaker has not opened"
@@ -48,7 +48,7 @@ def resting(desk: Desk, provider: str, *, seconds: float = 60.0) -> Iterator[Non
 
 
 @asynccontextmanager
-async def open_desk(settings: EmailSettings) -> AsyncIterator[Desk]:
+async def open_handler(settings: EmailSettings) -> AsyncIterator[EmailHandler]:
     """Open everything in the email service with these settings, except for its consumers."""
     async with open_email(settings) as (runtime, _):
-        yield Desk(runtime)
+        yield EmailHandler(runtime)
