@@ -51,8 +51,7 @@ async def shared_simulator(tmp_path_factory: pytest.TempPathFactory) -> AsyncIte
 
 @pytest.fixture
 async def simulator(shared_simulator: Simulator) -> AsyncIterator[Simulator]:
-    """The simulator, without faults before and after the test."""
-    (await shared_simulator.http.delete("/api/faults")).raise_for_status()
+    """The simulator. Its faults end with the test."""
     yield shared_simulator
     (await shared_simulator.http.delete("/api/faults")).raise_for_status()
 
@@ -66,8 +65,7 @@ async def shared_second(tmp_path_factory: pytest.TempPathFactory) -> AsyncIterat
 
 @pytest.fixture
 async def second(shared_second: Simulator) -> AsyncIterator[Simulator]:
-    """The second simulator, without faults before and after the test."""
-    (await shared_second.http.delete("/api/faults")).raise_for_status()
+    """The second simulator. Its faults end with the test."""
     yield shared_second
     (await shared_second.http.delete("/api/faults")).raise_for_status()
 

@@ -27,6 +27,7 @@ from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.queues import topology
 from tidings.contracts.users import FrequencyCap
 from tidings.delivery.frequency import FrequencyCaps
+from tidings.email.app import open_app
 from tidings.email.settings import EmailSettings
 from tidings.gateway.cancel.ledger import CancelLedger
 from tidings.kit.broker import open_broker
@@ -57,14 +58,14 @@ def settings(settings: EmailSettings, rabbit: RabbitNode) -> EmailSettings:
     return msgspec.structs.replace(settings, broker_url=rabbit.url, port=free_port())
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 async def broker(rabbit: RabbitNode) -> AsyncIterator[Broker]:
     """The queues on that node."""
     async with open_broker(rabbit.url, topology(RETRY_DELAYS), publish_limit=PATIENCE) as broker:
         yield broker
 
 
-@pytest.fixture
+@pytest.fixture(scope="module")
 async def reports(broker: Broker) -> AsyncIterator[Reports]:
     """The status events on that node."""
     async with collecting(broker) as reports:
@@ -112,7 +113,7 @@ async def test_each_notification_of_a_bundle_has_its_own_outcome(
         if situation.arrange is not None:
             await situation.arrange(world, user_id)
         expected.append((new_message(**{"user_id": user_id, **situation.changed}), situation.ends))
-    async with service_process("email", settings), open_redis(settings.cache_url) as redis:
+    async with open_app(settings), open_redis(settings.cache_url) as redis:
         await warm_up()
         await misbehave(
             simulator, {"smtp_code": 550, "match": rejected}, {"latency_s": 2, "match": slow, "stage": "data"}
@@ -142,11 +143,12 @@ async def test_worker_killed_during_a_bundle(
     messages = _with_own_names(new_message, 40)
     async with service_process("email", settings) as worker:
         await warm_up()
-        await misbehave(simulator, {"drop_connection": True, "stage": "data", "latency_s": 600, "times": 1})
+        hangs = {"drop_connection": True, "stage": "data", "latency_s": 600}
+        await misbehave(simulator, {**hangs, "times": 1, "match": address})
         await publish(broker, *messages, bundled=True)
         await eventually(lambda: fault_fired(simulator))
         await worker.end(signal.SIGKILL)
-    async with service_process("email", msgspec.structs.replace(settings, port=free_port())):
+    async with open_app(settings):
         ends = await _ends(reports, messages)
     assert {(end.status, end.attempt) for end in ends} == {(Status.SENT, 1)}
     again = [end for end in ends if "sent again" in (end.detail or "")]
@@ -174,7 +176,7 @@ async def test_worker_stopped_during_a_bundle(
         await eventually(partial(_has_received, simulator, address, 5))
         await worker.end(signal.SIGTERM)
     assert len(await emails_to(simulator, address)) < 40
-    async with service_process("email", msgspec.structs.replace(settings, port=free_port())):
+    async with open_app(settings):
         ends = await _ends(reports, messages)
     assert {(end.status, end.attempt) for end in ends} == {(Status.SENT, 1)}
     names = await _subjects(simulator, address)
@@ -193,7 +195,7 @@ async def test_server_with_trouble_during_a_bundle(
 ) -> None:
     """Every email is sent in the end. Only an email without a reply may be sent again."""
     messages = _with_own_names(new_message, 80)
-    async with service_process("email", settings):
+    async with open_app(settings):
         await warm_up()
         await misbehave(
             simulator,
@@ -253,7 +255,7 @@ async def test_ledger_down_during_a_bundle(
     """If Valkey is down for a while, every email is sent once."""
     messages = _with_own_names(new_message, 80)
     changed = msgspec.structs.replace(settings, cache_url=lasting_valkey.url, concurrency=4)
-    async with service_process("email", changed):
+    async with open_app(changed):
         await warm_up()
         await misbehave(simulator, {"latency_s": 0.03, "stage": "data"})
         await publish(broker, *messages, bundled=True)
@@ -280,7 +282,7 @@ async def test_server_that_allows_few_connections(
     """The emails of a bundle use fewer connections then. None fails, and none is sent twice."""
     messages = _with_own_names(new_message, 80)
     limit = {"smtp_code": 451, "text": "4.7.0 Too many concurrent connections", "connections": 2}
-    async with service_process("email", settings):
+    async with open_app(settings):
         await warm_up()
         await misbehave(simulator, {"stage": "rcpt", **limit})
         await publish(broker, *messages, bundled=True)
@@ -311,7 +313,7 @@ async def test_worker_killed_while_the_server_is_slow(
         await publish(broker, *messages, bundled=True)
         await eventually(partial(_has_received, simulator, address, 20))
         await worker.end(signal.SIGKILL)
-    async with service_process("email", msgspec.structs.replace(settings, port=free_port())):
+    async with open_app(settings):
         ends = await _ends(reports, messages)
     assert {end.status for end in ends} == {Status.SENT}
     names = await _subjects(simulator, address)
@@ -339,7 +341,7 @@ async def test_emails_that_leave_a_bundle_use_no_cap(
         (await world.users.http.put(f"/users/{user_id}/preferences", json=wishes)).raise_for_status()
     messages = [new_message(user_id=user_id) for user_id in users]
     pause = {"smtp_code": 451, "stage": "data", "text": "4.7.0 Rate limit exceeded, try again in 600 seconds"}
-    async with service_process("email", settings), open_redis(settings.cache_url) as redis:
+    async with open_app(settings), open_redis(settings.cache_url) as redis:
         await warm_up()
         await misbehave(simulator, pause)
         await publish(broker, *messages, bundled=True)
@@ -368,7 +370,7 @@ async def test_notification_in_two_bundles(
 ) -> None:
     """If the gateway publishes notifications twice, each is sent once."""
     messages = _with_own_names(new_message, 40)
-    async with service_process("email", settings):
+    async with open_app(settings):
         await warm_up()
         await publish(broker, *messages, bundled=True)
         await publish(broker, *reversed(messages), bundled=True)

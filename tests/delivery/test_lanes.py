@@ -11,6 +11,7 @@ from support.serving import service_process
 from support.world import World, fresh_address
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.queues import work_queue
+from tidings.email.app import open_app
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Broker
 
@@ -49,7 +50,7 @@ async def test_bulk_emails_do_not_delay_other_lanes(
         await misbehave(simulator)
         await worker.end(signal.SIGKILL)
 
-    async with service_process("email", settings):
+    async with open_app(settings):
         assert {(await reports.settled(one.notification_id)).status for one in bulk} == {Status.SENT}
     assert len(await emails_to(simulator, slow)) == len(bulk)
 
@@ -67,7 +68,7 @@ async def test_retry_stays_in_its_lane(
     message = new_message(priority=Priority.CRITICAL)
     identity = str(message.notification_id)
     await misbehave(simulator, {"smtp_code": 451, "match": address})
-    async with service_process("email", settings):
+    async with open_app(settings):
         await publish(broker, message)
         await reports.settled(message.notification_id)
         await eventually(lambda: identity in reports.dead_letters)

@@ -8,12 +8,12 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from prometheus_client import REGISTRY
 
 from delivery.conftest import MAX_ATTEMPTS, NewMessage, Ways
 from delivery.handler import EmailHandler, open_handler, resting
 from delivery.outside import emails_to, misbehave, smtp, times_fired
 from simulator.running import Simulator, running, settings_in
+from support.metrics import sample
 from support.polling import eventually
 from support.ports import free_port
 from support.reports import Reports
@@ -29,7 +29,7 @@ FAILURES = 5
 
 
 def waiting() -> float:
-    return REGISTRY.get_sample_value("tidings_gate_waiting", {"channel": "email"}) or 0.0
+    return sample("tidings_gate_waiting", channel="email")
 
 
 @asynccontextmanager

@@ -1,15 +1,13 @@
 """The diagnosis of a channel's providers."""
 
-import httpx
 import msgspec
 
 from delivery.outside import misbehave
 from support.email_providers import KEY
 from support.polling import eventually
-from support.ports import free_port
-from support.servers import PATIENCE
-from support.serving import service_process
+from support.servers import client_of
 from tidings.delivery.diagnosis import MANY_REJECTED
+from tidings.email.app import open_app
 
 
 async def test_diagnosis_of_provider_credentials(settings, simulator, service_token, tmp_path):
@@ -26,17 +24,13 @@ async def test_diagnosis_of_provider_credentials(settings, simulator, service_to
         api_key = "wrong-key-0123456789"
         url = "{url}/resend"
     """)
-    settings = msgspec.structs.replace(settings, port=free_port(), providers_file=str(file))
-    token = {"Authorization": f"Bearer {service_token('email')}"}
+    settings = msgspec.structs.replace(settings, providers_file=str(file))
     found = {}
-    async with (
-        service_process("email", settings),
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{settings.port}", timeout=PATIENCE) as http,
-    ):
+    async with open_app(settings) as app, client_of(app, service_token("email")) as http:
 
         async def looked():
             # A check has five seconds, and a machine that stops for a moment could miss that.
-            answer = await http.get("/diagnosis", headers=token)
+            answer = await http.get("/diagnosis")
             assert "wrong-key" not in answer.text
             found.update({(one["area"], one["subject"]): one for one in answer.json()})
             return found["providers", "bad"]["severity"] == "error" and ("clocks", "good") in found
@@ -50,16 +44,9 @@ async def test_diagnosis_of_provider_credentials(settings, simulator, service_to
 
 async def test_diagnosis_of_relay_that_rejects_all_messages(settings, simulator, service_token):
     """A relay that accepts the login but rejects every message is an error, with its own reply."""
-    settings = msgspec.structs.replace(settings, port=free_port())
-    token = {"Authorization": f"Bearer {service_token('email')}"}
     letter = {"subject": "Hello", "text": "Hello"}
     await misbehave(simulator, {"smtp_code": 550, "text": "5.7.1 Relaying denied for ada@example.com"})
-    async with (
-        service_process("email", settings),
-        httpx.AsyncClient(
-            base_url=f"http://127.0.0.1:{settings.port}", timeout=PATIENCE, headers=token
-        ) as http,
-    ):
+    async with open_app(settings) as app, client_of(app, service_token("email")) as http:
         for number in range(MANY_REJECTED):
             tried = await http.post(
                 "/test-emails", json={"to": f"person{number}@example.com", "email": letter}

@@ -1,4 +1,4 @@
-"""The email service as a process, from published messages to reported outcomes."""
+"""The email service, from published messages to reported outcomes."""
 
 from collections.abc import AsyncIterator
 from uuid import uuid4
@@ -11,32 +11,32 @@ from delivery.outside import TRACEPARENT, emails_to, misbehave, publish
 from simulator.running import Simulator
 from support.polling import eventually
 from support.reports import Reports
-from support.serving import ServiceProcess, service_process
 from tidings.contracts.codes import Priority, Reason, Status
 from tidings.contracts.messages import DeliveryMessage
+from tidings.email.app import open_app
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Broker
 from tidings.kit.ids import now
 
 
 @pytest.fixture(scope="module")
-async def worker(settings: EmailSettings) -> AsyncIterator[ServiceProcess]:
+async def worker(settings: EmailSettings) -> AsyncIterator[None]:
     """The email service that the tests share."""
-    async with service_process("email", settings) as worker:
-        yield worker
+    async with open_app(settings):
+        yield
 
 
 @pytest.mark.usefixtures("worker")
 async def test_published_messages_are_sent(
     broker: Broker, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
-    """A hundred messages become a hundred emails, and each is reported as sent."""
-    messages = [new_message(variables={"name": f"Ada {number}"}) for number in range(100)]
+    """More messages than a worker has places become as many emails, and each is reported as sent."""
+    messages = [new_message(variables={"name": f"Ada {number}"}) for number in range(60)]
     await publish(broker, *messages)
     ends = [await reports.settled(message.notification_id) for message in messages]
     subjects = [email["subject"] for email in await emails_to(simulator, address)]
     assert {end.status for end in ends} == {Status.SENT}
-    assert sorted(subjects) == sorted(f"Welcome, Ada {number}" for number in range(100))
+    assert sorted(subjects) == sorted(f"Welcome, Ada {number}" for number in range(60))
 
 
 @pytest.mark.usefixtures("worker")

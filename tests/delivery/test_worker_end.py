@@ -18,6 +18,7 @@ from support.servers import PATIENCE
 from support.serving import service_process
 from tidings.contracts.codes import Status
 from tidings.delivery.ledger_script import LEASE_SECONDS
+from tidings.email.app import open_app
 from tidings.email.settings import EmailSettings
 from tidings.kit.broker.port import Broker
 from tidings.kit.cache import open_redis
@@ -59,8 +60,7 @@ async def test_stopping_worker_returns_waiting_messages(
 ) -> None:
     """After SIGTERM while the only provider is down, the next worker sends the waiting messages."""
     messages = [new_message() for _ in range(10)]
-    first, second = (msgspec.structs.replace(settings, port=free_port()) for _ in range(2))
-    cut_off = msgspec.structs.replace(first, smtp_port=free_port())
+    cut_off = msgspec.structs.replace(settings, port=free_port(), smtp_port=free_port())
     async with (
         service_process("email", cut_off) as worker,
         httpx.AsyncClient(base_url=f"http://127.0.0.1:{cut_off.port}", timeout=PATIENCE) as http,
@@ -72,7 +72,7 @@ async def test_stopping_worker_returns_waiting_messages(
 
         await eventually(all_wait)
         assert await worker.end(signal.SIGTERM) == 0
-    async with service_process("email", second):
+    async with open_app(settings):
         ends = [await reports.settled(message.notification_id) for message in messages]
     assert {end.status for end in ends} == {Status.SENT}
     assert len(await emails_to(simulator, address)) == len(messages)
@@ -89,8 +89,9 @@ async def test_killed_worker_is_replaced(
 ) -> None:
     """After SIGKILL during several sends, another worker finishes them, and reports what it sends again."""
     message, *others = [new_message(variables={"name": f"Ada {number}"}) for number in range(40)]
-    first, second = (msgspec.structs.replace(settings, port=free_port()) for _ in range(2))
-    await misbehave(simulator, {"drop_connection": True, "stage": "data", "latency_s": 600, "times": 1})
+    first = msgspec.structs.replace(settings, port=free_port())
+    hangs = {"drop_connection": True, "stage": "data", "latency_s": 600}
+    await misbehave(simulator, {**hangs, "times": 1, "match": address})
     async with service_process("email", first) as worker:
         await publish(broker, message, *others)
         # The claim comes before the body. If the worker was killed between the two, the fault would still be
@@ -98,7 +99,7 @@ async def test_killed_worker_is_replaced(
         await eventually(lambda: fault_fired(simulator))
         held = [one for one in (message, *others) if not reports.of(one.notification_id)]
         await worker.end(signal.SIGKILL)
-    async with service_process("email", second):
+    async with open_app(settings):
         for one in held:
             await eventually(lambda one=one: bool(reports.of(one.notification_id)), within=30 + LEASE_SECONDS)
         ends = {one.notification_id: await reports.settled(one.notification_id) for one in (message, *others)}

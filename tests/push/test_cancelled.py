@@ -10,26 +10,25 @@ from redis.asyncio import Redis
 from push.outside import end_of, misbehave, publish, pushes_to
 from simulator.running import Simulator
 from support.polling import eventually
-from support.ports import free_port
 from support.reports import Reports
-from support.serving import ServiceProcess, service_process
 from support.world import World
 from tidings.contracts.codes import Status
 from tidings.gateway.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Broker
 from tidings.kit.cache import open_redis
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 pytestmark = pytest.mark.usefixtures("worker")
 
 
 @pytest.fixture
-async def worker(settings: PushSettings, simulator: Simulator) -> AsyncIterator[ServiceProcess]:
+async def worker(settings: PushSettings, simulator: Simulator) -> AsyncIterator[None]:
     """A separate push service for each test, with closed breakers. It still retries when the cancel comes."""
     del simulator  # without faults before the service starts
-    stubborn = msgspec.structs.replace(settings, port=free_port(), max_attempts=50)
-    async with service_process("push", stubborn) as worker:
-        yield worker
+    stubborn = msgspec.structs.replace(settings, max_attempts=50)
+    async with open_app(stubborn):
+        yield
 
 
 @pytest.fixture(scope="module")

@@ -1,4 +1,4 @@
-"""The push service as a process without its key."""
+"""The push service without its key."""
 
 from pathlib import Path
 from typing import Any
@@ -9,12 +9,11 @@ import msgspec
 from push.outside import end_of, publish, pushes_to
 from simulator.running import Simulator
 from support.polling import eventually
-from support.ports import free_port
 from support.reports import Reports
-from support.servers import PATIENCE
-from support.serving import service_process
+from support.servers import client_of
 from tidings.contracts.codes import Reason, Status
 from tidings.kit.broker.port import Broker
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 
@@ -23,8 +22,8 @@ async def test_messages_are_parked_without_key_file(
 ) -> None:
     """The detail of a parked message names the missing file."""
     missing = tmp_path / "no-such-key.json"
-    blind = msgspec.structs.replace(settings, port=free_port(), fcm_credentials_file=str(missing))
-    async with service_process("push", blind):
+    blind = msgspec.structs.replace(settings, fcm_credentials_file=str(missing))
+    async with open_app(blind):
         message = await publish(broker, user_id)
         parked = await reports.next_of(message.notification_id)
     assert (parked.status, parked.reason, parked.attempt) == (Status.PARKED, Reason.CREDENTIAL_REFUSED, 1)
@@ -44,11 +43,8 @@ async def test_later_key_file_is_found(
 ) -> None:
     """Until the file exists, the health check says what is missing. Then pushes are sent."""
     key = tmp_path / "key.json"
-    blind = msgspec.structs.replace(settings, port=free_port(), fcm_credentials_file=str(key))
-    async with (
-        service_process("push", blind),
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{blind.port}", timeout=PATIENCE) as http,
-    ):
+    blind = msgspec.structs.replace(settings, fcm_credentials_file=str(key))
+    async with open_app(blind) as app, client_of(app) as http:
         # A check has two seconds, and a machine that stops for a moment could miss that.
         before = await _once_answered(http, "broker")
         key.write_bytes(simulator.account_file.read_bytes())

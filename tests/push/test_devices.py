@@ -1,4 +1,4 @@
-"""The push service as a process: users with devices, dead devices, and retries."""
+"""The push service: users with devices, dead devices, and retries."""
 
 from collections.abc import AsyncIterator
 from uuid import uuid4
@@ -10,22 +10,22 @@ from push.outside import end_of, only_these_stay, publish, pushes_to, tokens_of
 from simulator.running import Simulator
 from support.polling import eventually
 from support.reports import Reports
-from support.serving import ServiceProcess, service_process
 from support.world import World
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.contents import INLINE_ID, INLINE_VERSION, MessageContent
 from tidings.contracts.push import RenderedPush
 from tidings.kit.broker.port import Broker, Message
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 pytestmark = pytest.mark.usefixtures("worker")
 
 
 @pytest.fixture(scope="module")
-async def worker(settings: PushSettings) -> AsyncIterator[ServiceProcess]:
+async def worker(settings: PushSettings) -> AsyncIterator[None]:
     """The push service that the tests share."""
-    async with service_process("push", settings) as worker:
-        yield worker
+    async with open_app(settings):
+        yield
 
 
 async def test_push_reaches_device(

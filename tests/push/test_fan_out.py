@@ -11,12 +11,11 @@ import pytest
 from push.outside import end_of, only_these_stay, publish, pushes_to
 from push.ways import Outside
 from simulator.running import Simulator
-from support.ports import free_port
 from support.reports import Reports
-from support.serving import ServiceProcess, service_process
 from support.world import World
 from tidings.contracts.codes import Reason, Status, Step
 from tidings.kit.broker.port import Broker
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 from tidings.simulator.providers.apns.key import KEY_ID, TEAM_ID
 from tidings.simulator.providers.http import API_KEY
@@ -28,15 +27,13 @@ pytestmark = pytest.mark.usefixtures("worker")
 @pytest.fixture(scope="module")
 async def worker(
     settings: PushSettings, outside: Outside, tmp_path_factory: pytest.TempPathFactory
-) -> AsyncIterator[ServiceProcess]:
+) -> AsyncIterator[None]:
     """A push service with four kinds of providers in its file."""
     file = tmp_path_factory.mktemp("providers") / "push.toml"
     write_providers(file, outside)
-    many = msgspec.structs.replace(
-        settings, port=free_port(), fcm_credentials_file=None, providers_file=str(file)
-    )
-    async with service_process("push", many) as worker:
-        yield worker
+    many = msgspec.structs.replace(settings, fcm_credentials_file=None, providers_file=str(file))
+    async with open_app(many):
+        yield
 
 
 def write_providers(file: Path, outside: Outside) -> None:

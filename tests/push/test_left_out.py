@@ -1,31 +1,29 @@
-"""The push service as a process: devices without a provider of their kind."""
+"""The push service: devices without a provider of their kind."""
 
 from collections.abc import AsyncIterator
 from uuid import uuid4
 
-import msgspec
 import pytest
 
 from push.outside import end_of, publish, pushes_to
 from push.ways import Outside
 from simulator.running import Simulator
-from support.ports import free_port
 from support.reports import Reports
-from support.serving import ServiceProcess, service_process
 from support.world import World
 from tidings.contracts.codes import Reason, Status, Step, Verdict
 from tidings.contracts.messages import Decision
 from tidings.kit.broker.port import Broker
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 pytestmark = pytest.mark.usefixtures("worker")
 
 
 @pytest.fixture(scope="module")
-async def worker(settings: PushSettings) -> AsyncIterator[ServiceProcess]:
+async def worker(settings: PushSettings) -> AsyncIterator[None]:
     """A push service with only FCM."""
-    async with service_process("push", msgspec.structs.replace(settings, port=free_port())) as worker:
-        yield worker
+    async with open_app(settings):
+        yield
 
 
 async def add_iphone(world: World, user_id: str) -> str:

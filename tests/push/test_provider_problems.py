@@ -1,33 +1,31 @@
-"""The push service when a provider has problems. Each test has its own process."""
+"""The push service when a provider has problems. Each test has its own service."""
 
 from collections.abc import AsyncIterator
 from datetime import timedelta
 from typing import Any
 from uuid import uuid4
 
-import msgspec
 import pytest
 
 from push.conftest import MAX_ATTEMPTS
 from push.outside import end_of, misbehave, publish, pushes_to, tokens_of
 from simulator.running import Simulator
-from support.ports import free_port
 from support.reports import Reports
-from support.serving import ServiceProcess, service_process
 from support.world import World
 from tidings.contracts.codes import Reason, Status
 from tidings.kit.broker.port import Broker
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 pytestmark = pytest.mark.usefixtures("worker")
 
 
 @pytest.fixture(autouse=True)
-async def worker(settings: PushSettings, simulator: Simulator) -> AsyncIterator[ServiceProcess]:
+async def worker(settings: PushSettings, simulator: Simulator) -> AsyncIterator[None]:
     """A push service with closed breakers."""
     del simulator  # without faults before the service starts
-    async with service_process("push", msgspec.structs.replace(settings, port=free_port())) as worker:
-        yield worker
+    async with open_app(settings):
+        yield
 
 
 @pytest.mark.parametrize(

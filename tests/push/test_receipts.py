@@ -1,10 +1,10 @@
-"""The push service as a process: receipts, which Expo returns minutes after its tickets."""
+"""The push service: receipts, which Expo returns minutes after its tickets."""
 
 from collections.abc import AsyncIterator
 from datetime import timedelta
+from functools import partial
 from uuid import UUID, uuid4
 
-import httpx
 import msgspec
 import pytest
 
@@ -12,16 +12,16 @@ from push.expo import add_expo, asking_at_once, receipts
 from push.outside import end_of, misbehave_as, publish, pushes_to, tokens_of
 from push.ways import Outside
 from simulator.running import Simulator
+from support.metrics import sample
 from support.polling import eventually
 from support.reports import Reports
-from support.servers import PATIENCE
-from support.serving import service_process
 from support.world import World
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
 from tidings.kit.broker.port import Broker, Message
 from tidings.kit.ids import now
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 
@@ -34,13 +34,10 @@ def asking(
 
 
 @pytest.fixture(scope="module")
-async def worker(asking: PushSettings) -> AsyncIterator[httpx.AsyncClient]:
+async def worker(asking: PushSettings) -> AsyncIterator[None]:
     """The push service that most of the tests share."""
-    async with (
-        service_process("push", asking),
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{asking.port}", timeout=PATIENCE) as http,
-    ):
-        yield http
+    async with open_app(asking):
+        yield
 
 
 @pytest.mark.usefixtures("worker")
@@ -170,18 +167,16 @@ async def test_device_registered_after_push_stays(
     assert await tokens_of(world, user_id) == [token]
 
 
-async def test_missing_receipt_is_abandoned(worker: httpx.AsyncClient, broker: Broker) -> None:
+@pytest.mark.usefixtures("worker")
+async def test_missing_receipt_is_abandoned(broker: Broker) -> None:
     """After half a day, an unknown ticket is no longer requested, but counted."""
+    missing = partial(sample, "tidings_push_receipts_total", outcome="missing", provider="expo")
+    before = missing()
     ticket = PushTicket(id="unknown", provider="expo", device_id=uuid4(), at=now() - timedelta(hours=13))
     push = TakenPush(notification_id=uuid4(), user_id=UUID(int=1), tickets=[ticket], devices=1)
     body = msgspec.json.encode(TicketReport(ask_at=now(), pushes=[push]))
     await broker.publish(TICKETS_QUEUE, [Message(str(uuid4()), body)])
-
-    async def given_up() -> bool:
-        metrics = (await worker.get("/metrics")).text
-        return 'tidings_push_receipts_total{outcome="missing",provider="expo"} 1.0' in metrics
-
-    await eventually(given_up)
+    await eventually(lambda: missing() == before + 1)
 
 
 @pytest.mark.usefixtures("worker")

@@ -12,6 +12,7 @@ from support.serving import service_process
 from support.world import World
 from tidings.contracts.codes import Status
 from tidings.kit.broker.port import Broker
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 
@@ -36,6 +37,6 @@ async def test_tickets_survive_restart(
         await worker.end(signal.SIGKILL)
     assert [event for event in reports.of(message.notification_id) if event.attempt == 0] == []
     (await simulator.http.delete("/api/faults")).raise_for_status()
-    async with service_process("push", asking):
+    async with open_app(asking):
         (receipt,) = await receipts(reports, message)
     assert receipt.status is Status.BOUNCED

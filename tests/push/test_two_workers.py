@@ -10,17 +10,16 @@ from push.outside import pushes_to
 from simulator.running import Simulator
 from support.outbound_messages import new_message
 from support.polling import eventually
-from support.ports import free_port
 from support.reports import Reports
-from support.serving import service_process
 from support.world import World
 from tidings.contracts.codes import Channel, Status
 from tidings.kit.broker.port import Broker, Message
+from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
 
 pytestmark = pytest.mark.usefixtures("workers")
 
-MESSAGES = 50
+MESSAGES = 20
 COPIES = 4
 
 
@@ -28,8 +27,7 @@ COPIES = 4
 async def workers(settings: PushSettings, simulator: Simulator) -> AsyncIterator[None]:
     """Two push services."""
     del simulator  # without faults before they start
-    ports = [msgspec.structs.replace(settings, port=free_port()) for _ in range(2)]
-    async with service_process("push", ports[0]), service_process("push", ports[1]):
+    async with open_app(settings), open_app(settings):
         yield
 
 

@@ -6,8 +6,8 @@ from datetime import timedelta
 from itertools import count
 
 import pytest
-from prometheus_client import REGISTRY
 
+from support.metrics import sample
 from support.outbound_messages import new_message, parcel_of
 from support.servers import ValkeyNode
 from tidings.contracts.allowances import NewForecast
@@ -156,10 +156,10 @@ async def test_neighbouring_numbers_are_counted(redis):
     guard, start = SmsGuard(redis, SmsLimits({"GB"}, 0, number_per_hour=100)), british()[:-3]
 
     async def growth(*outbound_messages):
-        before = REGISTRY.get_sample_value("tidings_sms_neighbours_total")
+        before = sample("tidings_sms_neighbours_total")
         for outbound in outbound_messages:
             await guard.refusal(outbound, at=now(), counts=True)
-        return REGISTRY.get_sample_value("tidings_sms_neighbours_total") - before
+        return sample("tidings_sms_neighbours_total") - before
 
     neighbours = [f"{start}{last:03}" for last in range(12)]
     assert await growth(*(sms(f"{start}500") for _ in range(12))) == 0

@@ -16,6 +16,7 @@ import uvicorn
 from litestar import Litestar
 from litestar.types import ASGIApp
 
+from support.connections import http_client
 from support.polling import eventually
 from tidings.cli.processes.forks import Forks
 from tidings.kit.http.shortcuts import connections_of
@@ -126,7 +127,7 @@ async def service_process(
         process = ServiceProcess(await start(service, environment, Path(log.name)))
         try:
             # Use one client for all checks, because creating one takes longer than a request.
-            async with httpx.AsyncClient(base_url=f"http://127.0.0.1:{settings.port}") as http:
+            async with http_client(f"http://127.0.0.1:{settings.port}") as http:
                 await eventually(lambda: _answers(process, http), within=START_SECONDS)
             yield process
         finally:

@@ -10,6 +10,7 @@ from typing import Any
 import httpx
 from litestar import Litestar
 
+from support.connections import http_client
 from support.migrated import create_migrated_database
 from support.ports import free_port
 from support.servers import PATIENCE, SERVICE_SECRET, FreshToken, ValkeyNode, provision
@@ -114,7 +115,7 @@ async def neighbour(app: Litestar, sign: Callable[[], str]) -> AsyncIterator[Nei
     """Run a service on a free port."""
     async with (
         serving(app, free_port()) as url,
-        httpx.AsyncClient(base_url=url, auth=FreshToken(sign), timeout=PATIENCE) as http,
+        http_client(url, auth=FreshToken(sign)) as http,
     ):
         yield Neighbour(app, url, http)
 

@@ -39,6 +39,7 @@ from tidings.delivery.ledger_entries import (
 )
 from tidings.delivery.ledger_script import LedgerScript, Step, lease_key
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
+from tidings.kit.background import background
 from tidings.kit.batching import Batcher
 from tidings.kit.cache import own_connection
 from tidings.kit.redis_servers import redis_reason
@@ -345,9 +346,8 @@ async def open_ledger(redis: Redis, *, patience: float = REDIS_TIMEOUT) -> Async
     async with own_connection(redis) as steps_redis:
         ledger = Ledger(redis, steps_redis=steps_redis, patience=patience)
         await ledger.renew_lease()
-        renewing = asyncio.create_task(ledger.keep_lease())
         try:
-            yield ledger
+            async with background(ledger.keep_lease()):
+                yield ledger
         finally:
-            renewing.cancel()
             await ledger.end_lease()

@@ -7,6 +7,7 @@ from contextlib import asynccontextmanager, suppress
 import structlog
 from prometheus_client import Counter
 from redis.asyncio import BlockingConnectionPool, Redis
+from redis.driver_info import DriverInfo
 from redis.exceptions import RedisError
 
 from tidings.kit.redis_servers import OnceMoreAfterFailover, redis_reason, refuse_cluster
@@ -36,6 +37,9 @@ while tonumber(redis.call('get', KEYS[3]) or 0) > tonumber(ARGV[4]) do
 end
 """
 """One step, so two processes cannot count a value twice. Expired values count until they are the oldest."""
+
+_DRIVER = DriverInfo()
+"""Otherwise each new connection would read the version of the library from the disk."""
 
 log = structlog.get_logger(__name__)
 
@@ -112,6 +116,7 @@ async def open_redis(url: str, *, seconds: float = 0.5) -> AsyncIterator[Redis]:
         socket_timeout=seconds,
         socket_connect_timeout=seconds,
         retry=OnceMoreAfterFailover(),
+        driver_info=_DRIVER,
     )
     redis: Redis = Redis.from_pool(pool)
     try:

@@ -70,29 +70,29 @@ REJECTED_SENDERS = [
 ]
 
 
-@pytest.mark.parametrize("documented", REJECTED_SENDERS, ids=str)
-async def test_rejected_sender_is_recognised(documented: ApiError) -> None:
+@pytest.mark.parametrize("error", REJECTED_SENDERS, ids=str)
+async def test_rejected_sender_is_recognised(error: ApiError) -> None:
     """Each provider has its own way to reject a sender. Other senders can still use it."""
     async with (
-        answering(documented.answer()) as server,
-        sending(config_of(documented.kind, url=server.url)) as client,
+        answering(error.answer()) as server,
+        sending(config_of(error.kind, url=server.url)) as client,
     ):
         refused = await client.refused()
     assert (refused.owner, refused.sender_only) == (CREDENTIAL, True)
 
 
-@pytest.mark.parametrize("documented", DOCUMENTED, ids=str)
-async def test_documented_errors_have_an_owner(documented: ApiError) -> None:
+@pytest.mark.parametrize("error", DOCUMENTED, ids=str)
+async def test_documented_errors_have_an_owner(error: ApiError) -> None:
     """Each error has the right owner, and contains the provider's status and message."""
     async with (
-        answering(documented.answer()) as server,
-        sending(config_of(documented.kind, url=server.url)) as client,
+        answering(error.answer()) as server,
+        sending(config_of(error.kind, url=server.url)) as client,
     ):
         refused = await client.refused()
     # None of these errors is certain enough to suppress the address for all other emails.
-    assert (refused.owner, refused.dead, refused.retry_after) == (documented.owner, False, documented.wait)
+    assert (refused.owner, refused.dead, refused.retry_after) == (error.owner, False, error.wait)
     assert refused.provider == "main"
-    assert refused.detail.startswith(f"HTTP {documented.status}: ")
+    assert refused.detail.startswith(f"HTTP {error.status}: ")
 
 
 @pytest.mark.parametrize("kind", HTTP_KINDS)
@@ -115,13 +115,13 @@ async def test_documented_smtp_replies_have_an_owner(simulator: Simulator, repli
     assert replied.text in refused.detail
 
 
-@pytest.mark.parametrize("documented", documented.TAKEN)
-async def test_documented_successes_return_provider_id(documented: str) -> None:
+@pytest.mark.parametrize("name", documented.TAKEN)
+async def test_documented_successes_return_provider_id(name: str) -> None:
     """An accepted email has the id that the provider's events use."""
-    answer, ref = documented.TAKEN[documented]
+    answer, ref = documented.TAKEN[name]
     async with (
         answering(answer) as server,
-        sending(config_of(documented.split(",", maxsplit=1)[0], url=server.url)) as client,
+        sending(config_of(name.split(",", maxsplit=1)[0], url=server.url)) as client,
     ):
         taken = await client.send()
     assert isinstance(taken, ProviderAccepted), taken

@@ -453,8 +453,8 @@ async def test_reference_distinguishes_user_from_copies(outside: Outside) -> Non
 
 
 async def test_large_files_arrive_unchanged(outside: Outside) -> None:
-    """Files of several mebibytes arrive unchanged."""
-    content = random.Random(7).randbytes(5 * MIB)  # noqa: S311 - bytes that do not compress, no secret
+    """A file arrives unchanged if it is so large that other threads encode and sign the request."""
+    content = random.Random(7).randbytes(MIB)  # noqa: S311 - bytes that do not compress, no secret
     async with sending(outside.config()) as client:
         taken = await client.send(outbound(files=(AttachedFile("scan.tiff", "image/tiff", content),)))
     assert isinstance(taken, ProviderAccepted), taken

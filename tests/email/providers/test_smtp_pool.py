@@ -5,9 +5,9 @@ from collections import Counter
 from collections.abc import AsyncIterator
 
 import pytest
-from prometheus_client import REGISTRY
 
 from simulator.running import Simulator
+from support.metrics import sample
 from support.outbound_messages import ready
 from support.polling import eventually
 from support.ports import free_port
@@ -40,10 +40,6 @@ async def wired(simulator: Simulator) -> AsyncIterator[tuple[SmtpProvider, Wire]
 
 async def send(provider: SmtpProvider, to: str = "ada@example.com") -> Answer:
     return await provider.send(email(to), ready)
-
-
-def sample(name: str, **labels: str) -> float:
-    return REGISTRY.get_sample_value(name, labels) or 0.0
 
 
 async def fired(simulator: Simulator) -> int:

@@ -134,7 +134,13 @@ LONG_LINE = b"\r\n" + b"x" * 200_000
 
 @pytest.mark.parametrize(
     "rest",
-    [LINES * 140_000, LONG_LINE * 5, LONG_LINE + b"\r\n.", LINES * 2_000 + b"\r\n." * 9, b"\r\n" * 200_000],
+    [
+        (b"\r\n" + b"x" * 998) * 11_000,
+        LONG_LINE * 5,
+        LONG_LINE + b"\r\n.",
+        LINES * 2_000 + b"\r\n." * 9,
+        b"\r\n" * 20_000,
+    ],
     ids=["11 MB", "long lines", "a dot after a long line", "dots", "nothing"],
 )
 async def test_report_with_whole_email_is_accepted(

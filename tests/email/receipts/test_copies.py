@@ -5,8 +5,8 @@ from uuid import uuid4
 
 import httpx
 import pytest
-from prometheus_client import REGISTRY
 
+from support.metrics import sample
 from support.polling import eventually
 from support.reports import Reports
 from support.signed_webhooks import OUTCOMES, Happening, Sender
@@ -33,7 +33,7 @@ def report(senders: Mapping[str, Sender], http: httpx.AsyncClient, consumer: Rep
         labels = {"provider": name, "kind": str(kind)}
 
         def applied() -> float:
-            return REGISTRY.get_sample_value("tidings_receipts_total", labels) or 0.0
+            return sample("tidings_receipts_total", **labels)
 
         before = applied()
         posted = senders[name].post(Happening(kind, reference, address, now(), uuid4().hex), now())

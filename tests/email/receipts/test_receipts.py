@@ -7,9 +7,9 @@ from uuid import UUID, uuid4
 
 import pytest
 from msgspec import structs
-from prometheus_client import REGISTRY
 from redis.asyncio import Redis
 
+from support.metrics import sample
 from support.outbound_messages import new_message
 from support.polling import eventually
 from support.reports import Reports
@@ -291,7 +291,7 @@ async def test_receipt_does_not_replace_recorded_send(apply: Apply, ledger: Ledg
     await ledger.record(given.notification_id, "email", known)
     await apply(given)
     assert await taken(ledger, given.notification_id) == known
-    measured = REGISTRY.get_sample_value("tidings_sent_to_delivered_seconds_sum", {"provider": "measured"})
+    measured = sample("tidings_sent_to_delivered_seconds_sum", provider="measured")
     assert measured == 2
 
 
@@ -301,7 +301,7 @@ async def test_bounce_by_email_counts_for_relay(apply: Apply, ledger: Ledger) ->
     await ledger.record(given.notification_id, "email", ProviderAccepted(provider="own-relay", at=given.at))
     await apply(given)
     labels = {"provider": "own-relay", "kind": "hard_bounce"}
-    await eventually(lambda: REGISTRY.get_sample_value("tidings_receipts_total", labels) == 1)
+    await eventually(lambda: sample("tidings_receipts_total", **labels) == 1)
 
 
 @pytest.mark.parametrize(
@@ -317,7 +317,7 @@ async def test_rejected_sender_has_its_own_metric(detail: str, kind: str, apply:
     provider = f"blamed-{uuid4()}"
     await apply(receipt(SOFT, None, provider=provider, detail=detail))
     labels = {"provider": provider, "kind": kind}
-    await eventually(lambda: REGISTRY.get_sample_value("tidings_receipts_total", labels) == 1)
+    await eventually(lambda: sample("tidings_receipts_total", **labels) == 1)
 
 
 async def test_receipt_of_cancelled_notification(world: World, apply: Apply, ledger: Ledger) -> None:

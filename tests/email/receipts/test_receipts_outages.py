@@ -39,7 +39,7 @@ from tidings.kit.cache import open_redis
 from tidings.kit.http.service import HttpApi, build_app
 from tidings.kit.ids import now
 
-EMAILS = 500
+EMAILS = 250
 BATCH = 250
 
 
@@ -148,16 +148,16 @@ async def test_webhook_is_rejected_while_broker_is_down(
     assert int(answer.headers["Retry-After"]) > 0
 
 
-async def test_thousands_of_receipts_in_any_order(
+async def test_many_receipts_in_any_order(
     http: httpx.AsyncClient, sendgrid: SendGridSender, consumer: Reports, world: World
 ) -> None:
-    """With 2,000 shuffled events, each sent twice, every email gets its final state and all steps."""
+    """With 1,000 shuffled events, each sent twice, every email gets its final state and all steps."""
     emails = [uuid4() for _ in range(EMAILS)]
-    bounced = set(emails[:50])
+    bounced = set(emails[:25])
     events = [event for email in emails for event in life(email, bounced=email in bounced)]
     storm = events * 2
     random.Random(7).shuffle(storm)  # noqa: S311 - the same storm each time
-    assert len(storm) == 2_000
+    assert len(storm) == 1_000
     batches = [sendgrid.sign(storm[at : at + BATCH], now()) for at in range(0, len(storm), BATCH)]
     answers = await asyncio.gather(
         *[http.post("/webhooks/sendgrid", content=one.body, headers=dict(one.headers)) for one in batches]

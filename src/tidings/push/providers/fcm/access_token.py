@@ -3,6 +3,7 @@
 import asyncio
 from datetime import UTC, datetime, timedelta
 from email.utils import parsedate_to_datetime
+from functools import lru_cache
 from http import HTTPStatus
 from pathlib import Path
 
@@ -10,6 +11,9 @@ import aiohttp
 import jwt
 import msgspec
 import structlog
+from cryptography.exceptions import UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric.rsa import RSAPrivateKey
+from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
 from tidings.delivery.providers.http import (
     ApiReply,
@@ -162,7 +166,7 @@ class GoogleAccessTokens:
         }
         try:
             key_id = {"kid": account.private_key_id}
-            return jwt.encode(claims, account.private_key, algorithm="RS256", headers=key_id)
+            return jwt.encode(claims, _signing_key(account.private_key), algorithm="RS256", headers=key_id)
         except (ValueError, jwt.PyJWTError) as error:
             raise CredentialProblem(f"The private key in {self._file} cannot be used: {error}") from error
 
@@ -185,3 +189,15 @@ class GoogleAccessTokens:
 _LONG_AGO = datetime.min.replace(tzinfo=UTC)
 _REFUSED = {HTTPStatus.BAD_REQUEST, HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN}
 _TIMEOUT = aiohttp.ClientTimeout(total=10)
+
+
+@lru_cache(maxsize=16)
+def _signing_key(pem: str) -> RSAPrivateKey:
+    # Cached, because checking an RSA key takes 40 ms, and each new access token needs a signature.
+    try:
+        key = load_pem_private_key(pem.encode(), password=None)
+    except (TypeError, UnsupportedAlgorithm) as error:
+        raise ValueError(str(error)) from error
+    if not isinstance(key, RSAPrivateKey):
+        raise ValueError("it is not an RSA key")  # noqa: TRY004 - the file's content is wrong
+    return key
