@@ -35,6 +35,8 @@ class Tidings:
     block, and share its connections. Each attempt of a call may take `seconds`. While the gateway is not
     responding, calls that are safe to repeat are retried, and so are sends. After five failures in a row,
     calls to that part of the API fail immediately for five seconds.
+
+    A call raises `RemoteProblem` if it is rejected, and `RemoteUnavailable` if it gets no response.
     """
 
     notifications: NotificationsClient

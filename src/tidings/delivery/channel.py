@@ -236,8 +236,4 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         """Process the outcomes of one attempt, by key. This may be called twice."""
 
     async def recipient_refused(self, outbound: OutboundMessage[Content, Target], refused: Refused) -> None:
-        """Store that the address or device no longer works.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Store that the address or device no longer works."""

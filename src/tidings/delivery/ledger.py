@@ -99,11 +99,7 @@ class Ledger:
     async def history(
         self, notification_id: UUID
     ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled:
-        """All confirmed and unconfirmed sends, by the key of the address or device; or `Cancelled`.
-
-        Raises:
-            LedgerUnavailable: Redis is not responding.
-        """
+        """All confirmed and unconfirmed sends, by the key of the address or device; or `Cancelled`."""
         answer = await self._ask(lambda: self._redis.hgetall(ledger_key(notification_id)))
         fields = {field.decode(): state for field, state in cast("dict[bytes, bytes]", answer).items()}
         cancelled = fields.pop(CANCELLED, None)
@@ -113,11 +109,7 @@ class Ledger:
     async def claim(
         self, notification_id: UUID, target: str, provider: str, before: UnconfirmedSend | None = None
     ) -> ClaimResponse:
-        """Claim a send just before its body is sent. `before` is the entry in its `history`.
-
-        Raises:
-            LedgerUnavailable: Redis is not responding.
-        """
+        """Claim a send just before its body is sent. `before` is the entry in its `history`."""
         place = ledger_key(notification_id), target
         known = self._own.get(place, before)
         if isinstance(known, ProviderAccepted):

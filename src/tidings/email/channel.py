@@ -106,11 +106,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         return ComposedEmail(email, sender, files, template.category, left_out)
 
     async def recipient_refused(self, outbound: OutboundEmail, refused: Refused) -> None:
-        """Add the address to the suppression list, if the server is sure that it no longer exists.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Add the address to the suppression list, if the server is sure that it no longer exists."""
         if refused.dead:
             source = f"{refused.provider}: {refused.detail}"
             await self._users.suppress(

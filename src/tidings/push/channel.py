@@ -112,11 +112,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
             log.warning("receipts_not_awaited", error=str(error))
 
     async def recipient_refused(self, outbound: OutboundPush, refused: Refused) -> None:
-        """Remove the device, if the provider is sure that its token no longer works.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Remove the device, if the provider is sure that its token no longer works."""
         if not refused.dead:
             return
         await self._users.remove_token(

@@ -126,9 +126,6 @@ class SmsChannel(DeliveryChannel[ComposedSms, str]):
         """Add the number to the suppression list if the recipient has opted out.
 
         Other numbers are only added after a delivery report, because a sender may be the reason.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
         """
         if refused.opted_out:
             await self._users.suppress(

@@ -18,12 +18,7 @@ class ProvidersClient:
         self._http = http
 
     async def read(self) -> ProviderStates:
-        """The current state of every provider.
-
-        Raises:
-            RemoteProblem: rejected.
-            RemoteUnavailable: no response.
-        """
+        """The current state of every provider."""
         return await self._http.read(ProviderStates, "/v1/providers")
 
 
@@ -34,12 +29,7 @@ class LimitsClient:
         self._http = http
 
     async def read(self) -> Limits:
-        """Each limit, and what is left of it. This call counts as a request.
-
-        Raises:
-            RemoteProblem: rejected.
-            RemoteUnavailable: no response.
-        """
+        """Each limit, and what is left of it. This call counts as a request."""
         return await self._http.read(Limits, "/v1/limits")
 
 
@@ -50,12 +40,7 @@ class DiagnosisClient:
         self._http = http
 
     async def read(self) -> Diagnosis:
-        """A diagnosis that is at most ten seconds old.
-
-        Raises:
-            RemoteProblem: rejected.
-            RemoteUnavailable: no response.
-        """
+        """A diagnosis that is at most ten seconds old."""
         return await self._http.read(Diagnosis, "/v1/diagnosis")
 
 

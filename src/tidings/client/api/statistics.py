@@ -34,10 +34,6 @@ class StatisticsClient:
         `by` adds counts for each hour or day. Days begin at midnight in `time_zone`, by default in UTC.
         `split` selects what is counted separately, by default the states. The other parameters are filters;
         `sandbox` counts notifications sent with test keys instead of the others.
-
-        Raises:
-            RemoteProblem: rejected.
-            RemoteUnavailable: no response.
         """
         params = query(
             since=since,
@@ -54,12 +50,7 @@ class StatisticsClient:
         return await self._http.read(Statistics, "/v1/statistics", params=params)
 
     async def backlog(self) -> Backlog:
-        """The notifications that are due but not sent yet, by channel, with the cause if there is an outage.
-
-        Raises:
-            RemoteProblem: rejected.
-            RemoteUnavailable: no response.
-        """
+        """The notifications that are due but not sent yet, by channel, with the cause of any outage."""
         return await self._http.read(Backlog, "/v1/statistics/backlog")
 
     async def rejections(self, template_id: str) -> RejectedRequests:

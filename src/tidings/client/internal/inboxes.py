@@ -26,22 +26,14 @@ class InboxesClient:
         self._http = http
 
     async def counts(self, owners: Sequence[InboxOwner]) -> list[InboxCounts]:
-        """The counts of several inboxes, in the same order.
-
-        Raises:
-            RemoteUnavailable: the service is not responding.
-        """
+        """The counts of several inboxes, in the same order."""
         answer = await self._http.call(
             "POST", "/inboxes/counts", body=InboxOwners(owners=list(owners)), attempts=3
         )
         return answer.read(CountedInboxes).counts
 
     async def messages(self, owner: InboxOwner) -> list[InboxItem]:
-        """All messages in an inbox, including archived ones, latest arrival first.
-
-        Raises:
-            RemoteUnavailable: the service is not responding.
-        """
+        """All messages in an inbox, including archived ones, latest arrival first."""
         messages: list[InboxItem] = []
         query = {"sandbox": str(owner.sandbox).lower()}
         while True:

@@ -80,11 +80,7 @@ class TemplatesClient:
             return seen.template
 
     async def draft(self, template_id: str) -> Template | None:
-        """The draft of a template; None if it has none.
-
-        Raises:
-            RemoteUnavailable: the template service is not responding.
-        """
+        """The draft of a template; None if it has none."""
         if not is_slug(template_id):
             return None
         try:

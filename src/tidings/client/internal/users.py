@@ -92,19 +92,11 @@ class UsersClient:
         )
 
     async def contact(self, user_id: str) -> Contact | None:
-        """A user's addresses, devices and preferences; None if there is no such user.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """A user's addresses, devices and preferences; None if there is no such user."""
         return await self._lookups.submit(user_id)
 
     async def contacts(self, user_ids: Sequence[str]) -> Sequence[Contact | None]:
-        """The contacts of at most 500 users, from one look-up. None for users who do not exist.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """The contacts of at most 500 users, from one look-up. None for users who do not exist."""
         return await self._look_up(user_ids)
 
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
@@ -118,11 +110,7 @@ class UsersClient:
         return answer.read(Contacts).contacts.get(str(query.user_id))
 
     async def exists(self, user_id: str) -> bool:
-        """Whether there is such a user. Users who were found are remembered for a minute.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Whether there is such a user. Users who were found are remembered for a minute."""
         if user_id in self._existing:
             return True
         found = await self.contact(user_id) is not None
@@ -134,9 +122,6 @@ class UsersClient:
         """A category; None if there is no such category. Changes are seen within about two seconds.
 
         New categories are seen immediately, because emails would otherwise come from another sender.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
         """
         await self._refresh()
         known = self.categories.get(category_id)
@@ -145,11 +130,7 @@ class UsersClient:
         return await self.stored_category(category_id)
 
     async def stored_category(self, category_id: str) -> Category | None:
-        """A category as the user service has it at this moment; None if there is no such category.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """A category as the user service has it at this moment; None if there is no such category."""
         if not is_slug(category_id):
             return None
         try:
@@ -187,20 +168,13 @@ class UsersClient:
         """Find the recipient of a notification. New users are stored, and changed details are updated.
 
         A `dry_run` stores and updates nothing.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
         """
         if dry_run:
             return (await self._find_recipients([wanted], dry_run=True))[0]
         return await self._recipients.submit(wanted)
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
-        """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder."""
         query = RecipientQuery(recipients=[wanted])
         answer = await self._http.call(
             "POST", "/recipients", body=query, params={"for_token": "true"}, attempts=3
@@ -257,38 +231,22 @@ class UsersClient:
                 await self._http.call("DELETE", f"/suppressions/{entry.id}", attempts=3)
 
     async def suppressed(self, emails: Sequence[str]) -> frozenset[str]:
-        """The addresses that are on the suppression list, for any reason, out of at most 100.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """The addresses that are on the suppression list, for any reason, out of at most 100."""
         query = SuppressionCheck(emails=list(emails))
         answer = await self._http.call("POST", "/suppressions/check", body=query, attempts=3)
         return frozenset(answer.read(SuppressionFindings).suppressed)
 
     async def succeeded(self, **address: str | None) -> None:
-        """Report that an address got a message. This ends a suppression that was only presumed.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Report that an address got a message. This ends a suppression that was only presumed."""
         report = SuccessReport(**address)
         await self._http.call("POST", "/suppressions/success", body=report, attempts=3)
 
     async def erasures(self, *, after: int) -> Erasures:
-        """Users who were erased after the erasure with this number; 0 for the first page.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Users who were erased after the erasure with this number; 0 for the first page."""
         return await self._http.read(Erasures, "/erasures", params={"after": str(after)})
 
     async def moves(self, *, after: int) -> Moves:
-        """Users whose time zone changed after the change with this number; 0 for the first page.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Users whose time zone changed after the change with this number; 0 for the first page."""
         return await self._http.read(Moves, "/moves", params={"after": str(after)})
 
     async def audience_slice(self, audience_id: str, query: AudienceSliceQuery) -> AudienceSlice:

@@ -64,11 +64,7 @@ class SignInProvider:
         return self._provider.issuer
 
     async def address(self, begun: PendingSignIn, back_to: str) -> str:
-        """The provider's address for the sign-in.
-
-        Raises:
-            Unavailable: the provider is not responding.
-        """
+        """The provider's address for the sign-in."""
         endpoint = (await self._provider.metadata()).authorization_endpoint
         query = {
             "response_type": "code",

@@ -47,11 +47,7 @@ class AddressNotes:
         self._rules = rules
 
     async def note(self, receipts: Sequence[Receipt]) -> None:
-        """Apply receipts, sorted by time. Each address is handled in order.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Apply receipts, sorted by time. Each address is handled in order."""
         by_address: defaultdict[str, list[Receipt]] = defaultdict(list)
         for receipt in receipts:
             if receipt.address:
@@ -59,11 +55,7 @@ class AddressNotes:
         await concurrently(ADDRESSES_AT_ONCE, self._note_one, by_address.values())
 
     async def note_subscription(self, change: SubscriptionChange) -> None:
-        """Suppress an address that unsubscribed at a provider, or end that suppression.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Suppress an address that unsubscribed at a provider, or end that suppression."""
         if await self._memory.note_subscription(change):
             await self._apply(change)
         if change.wanted and change.event_id:

@@ -80,11 +80,7 @@ class TemplateChecks:
         return CheckedTemplate(template.version, _secrets(template, variables), template.category)
 
     async def uses(self, template_id: str, name: str) -> bool:
-        """Whether the newest version of a template prints a variable on any channel.
-
-        Raises:
-            Unavailable: the template service is not responding.
-        """
+        """Whether the newest version of a template prints a variable on any channel."""
         try:
             template = await self._template(template_id, None, surely=True)
         except (RemoteUnavailable, RemoteProblem) as error:

@@ -44,9 +44,6 @@ class RunningChecks:
 
         None if the user service belongs to a release that cannot say. The service also caches the contacts.
         Otherwise, workers would request them in small groups, which costs five times as much.
-
-        Raises:
-            Unavailable: the user service or the template service is not responding.
         """
         category = await self._category_of(message)
         if isinstance(category, Unfit):
@@ -72,11 +69,7 @@ class RunningChecks:
         return {user_id: digest_of(key) for user_id, key in found.address_keys.items()}
 
     async def _category_of(self, message: DeliveryMessage) -> str | Unfit:
-        """The id of the category of a broadcast's message, unless its template cannot be sent.
-
-        Raises:
-            Unavailable: the template service is not responding.
-        """
+        """The id of the category of a broadcast's message, unless its template cannot be sent."""
         if message.content is not None:
             return message.content.category
         template = await self._templates.compiled(message.template_id, message.template_version)

@@ -38,8 +38,7 @@ class CountStore:
 
     async def add_up(self) -> None:
         """Add recent changes to the numbers. If another gateway is doing it, this does nothing."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            taken = BATCH if await connection.fetchval(_ANY_CHANGES) else 0
+        taken = BATCH if await self._database.fetchval(_ANY_CHANGES, limit=BATCH_TIMEOUT) else 0
         while taken == BATCH:
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
                 if not await connection.fetchval(_ALONE):

@@ -40,18 +40,12 @@ class BroadcastHalter:
         self._ending = ending
 
     async def work(self) -> bool:
-        """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due.
-
-        Raises:
-            Unavailable: the database is not responding.
-        """
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            row = await connection.fetchrow(_CLAIM, LEASE_SECONDS)
+        """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due."""
+        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BATCH_TIMEOUT)
         if row is None:
             return False
         status = BroadcastStatus(row["status"])
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_UNSENT, row["id"], WAITING)
+        rows = await self._database.fetch(_UNSENT, row["id"], WAITING, limit=BATCH_TIMEOUT)
         await self._canceller.cancel_queued([one["id"] for one in rows], _REASONS[status])
         await self._settle(row["id"], status)
         return True

@@ -55,13 +55,8 @@ class AudienceLister:
         self._users = users
 
     async def work(self) -> bool:
-        """Read the next part of an audience; returns whether there was any.
-
-        Raises:
-            Unavailable: the database is not responding.
-        """
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            row = await connection.fetchrow(_CLAIM, LEASE_SECONDS)
+        """Read the next part of an audience; returns whether there was any."""
+        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BATCH_TIMEOUT)
         if row is None:
             return False
         part = _Part(**row)

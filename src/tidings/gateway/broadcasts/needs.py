@@ -31,8 +31,7 @@ class BroadcastNeeds:
             raise Conflict(message, code="sender_in_use")
 
     async def _ids(self, statement: str, needed: str) -> str:
-        async with self._database.connection() as connection:
-            return ", ".join(str(row["id"]) for row in await connection.fetch(statement, needed))
+        return ", ".join(str(row["id"]) for row in await self._database.fetch(statement, needed))
 
 
 _NEED_AUDIENCE = """

@@ -109,11 +109,7 @@ class BroadcastPlanner:
         )
 
     async def count(self, planned: PlannedBroadcast, providers: ProviderReader) -> BroadcastPlan:
-        """Count the users who would get the broadcast now, and why others would not, for about 5 seconds.
-
-        Raises:
-            Unavailable: the user service is not responding.
-        """
+        """Count the users who would get the broadcast now, and why others would not, for about 5 seconds."""
         recipients, skipped = 0, dict.fromkeys(("no_address", "suppressed", "opted_out"), 0)
         needs, lacking = await self._needs(planned.message), Counter[str]()
         query = AudienceReachQuery(

@@ -45,13 +45,13 @@ class RecipientStore:
         ]
         stopped = status is BroadcastStatus.STOPPED
         pending = BroadcastOutcome.SKIPPED if stopped else BroadcastOutcome.WAITING
-        async with self._database.connection(limit=TIMEOUT) as connection:
-            rows = await connection.fetch(
-                _PAGE,
-                *(broadcast_id, statuses, after or UUID(int=0), limit, reason),
-                *(outcome in (None, BroadcastOutcome.SKIPPED), outcome in (None, pending)),
-                SkipReason.STOPPED if stopped else None,
-            )
+        rows = await self._database.fetch(
+            _PAGE,
+            *(broadcast_id, statuses, after or UUID(int=0), limit, reason),
+            *(outcome in (None, BroadcastOutcome.SKIPPED), outcome in (None, pending)),
+            SkipReason.STOPPED if stopped else None,
+            limit=TIMEOUT,
+        )
         return [_recipient(row) for row in rows]
 
 

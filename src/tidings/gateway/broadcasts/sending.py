@@ -61,11 +61,7 @@ class BroadcastSender:
         self._acceptance = acceptance
 
     async def work(self) -> bool:
-        """Create the next notifications of a running broadcast, or finish it; False if none is due.
-
-        Raises:
-            Unavailable: the database is not responding.
-        """
+        """Create the next notifications of a running broadcast, or finish it; False if none is due."""
         with suppress(_OthersAreDue):
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
                 broadcast = await connection.fetchrow(_NEXT)

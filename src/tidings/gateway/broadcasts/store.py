@@ -90,8 +90,7 @@ class BroadcastStore:
 
     async def by_key(self, owner: str, key: str) -> StoredBroadcast | None:
         """The broadcast that an earlier request with this key has created."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_BY_KEY, owner, key)
+        row = await self._database.fetchrow(_BY_KEY, owner, key)
         return None if row is None else await self._whole(row)
 
     async def page(
@@ -110,8 +109,7 @@ class BroadcastStore:
 
     async def message(self, broadcast_id: UUID) -> DeliveryMessage | None:
         """The common parts of the notifications of a broadcast; None if it has ended."""
-        async with self._database.connection() as connection:
-            return msgspec.convert(await connection.fetchval(_MESSAGE, broadcast_id), DeliveryMessage | None)
+        return msgspec.convert(await self._database.fetchval(_MESSAGE, broadcast_id), DeliveryMessage | None)
 
     async def pause(self, broadcast_id: UUID, *, actor: str) -> bool:
         """Pause a broadcast; returns whether it was scheduled or running."""

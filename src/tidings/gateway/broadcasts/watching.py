@@ -45,9 +45,8 @@ class RefusalWatch:
 
     async def look(self) -> None:
         """Pause the broadcasts whose limit is exceeded."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            if not await connection.fetchval(_ANY_WATCHED):
-                return
+        if not await self._database.fetchval(_ANY_WATCHED, limit=BATCH_TIMEOUT):
+            return
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
             rows = await connection.fetch(_REFUSED, REFUSALS, TRIED, WATCHED)

@@ -36,8 +36,7 @@ class NamedEndpoints:
         secret = wanted.secret or new_secret()
         if added := await self._add(owner, name, wanted, secret):
             return await self._shown(owner, added, None if wanted.secret else secret), True
-        async with self._database.connection() as connection:
-            known = await connection.fetchval(_KNOWN, owner, name)
+        known = await self._database.fetchval(_KNOWN, owner, name)
         if known is None:
             return None
         present = await self._shown(owner, known)

@@ -63,25 +63,21 @@ class EndpointStore:
 
     async def knows(self, owner: str) -> bool:
         """Whether an API key has this id."""
-        async with self._database.connection() as connection:
-            return bool(await connection.fetchval(_KNOWS, UUID(owner)))
+        return bool(await self._database.fetchval(_KNOWS, UUID(owner)))
 
     async def page(self, owner: str | None, *, before: UUID | None, limit: int) -> list[CallbackEndpoint]:
         """Endpoints, newest first, from the one that follows `before`."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, owner, before, limit)
+        rows = await self._database.fetch(_PAGE, owner, before, limit)
         return [_endpoint(row) for row in rows]
 
     async def find(self, endpoint_id: UUID, owner: str | None) -> CallbackEndpoint | None:
         """One endpoint."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ, endpoint_id, owner)
+        row = await self._database.fetchrow(_READ, endpoint_id, owner)
         return None if row is None else _endpoint(row)
 
     async def keys(self, endpoint_id: UUID) -> tuple[str, tuple[str, ...]] | None:
         """The endpoint's URL, and the secrets to sign with, newest first."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_KEYS, endpoint_id)
+        row = await self._database.fetchrow(_KEYS, endpoint_id)
         return None if row is None else (row["url"], secrets_of(row))
 
     async def change(
@@ -127,8 +123,7 @@ class EndpointStore:
 
     async def subscriptions(self) -> list[Subscription]:
         """The subscriptions of all endpoints."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_SUBSCRIPTIONS)
+        rows = await self._database.fetch(_SUBSCRIPTIONS)
         return [
             Subscription(row["id"], row["owner"], frozenset(row["events"]), frozenset(row["channels"]))
             for row in rows

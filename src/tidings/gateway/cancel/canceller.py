@@ -48,11 +48,7 @@ class Canceller:
             raise problem
 
     async def cancel_many(self, wanted: NewCancels, caller: Principal) -> CancelAnswer:
-        """Cancel up to 1,000 of the selected notifications, independently of each other.
-
-        Raises:
-            Unavailable: PostgreSQL is not responding.
-        """
+        """Cancel up to 1,000 of the selected notifications, independently of each other."""
         if wanted.dry_run:
             waiting = await self._store.count(wanted, caller)
             return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[])
@@ -73,9 +69,6 @@ class Canceller:
         """Cancel these notifications, unless a worker is already sending them. The audit log gets no entries.
 
         The delivery ledger bars them first, which takes about a second for 100,000. Then their states change.
-
-        Raises:
-            Unavailable: PostgreSQL is not responding.
         """
         told = await self._ledger.bar(ids)
         barred = [one for one, is_barred in told.items() if is_barred]

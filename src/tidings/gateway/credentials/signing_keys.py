@@ -34,14 +34,12 @@ class SigningStore:
 
     async def in_use(self) -> StoredKey | None:
         """The key that signs; None before the first one is created."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(f"{_READ} where retired_at is null")
+        row = await self._database.fetchrow(f"{_READ} where retired_at is null")
         return None if row is None else StoredKey(**row)
 
     async def trusted(self, *, retired_after: datetime) -> list[StoredKey]:
         """The key in use, and those retired after the given time, newest first."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_TRUSTED, retired_after)
+        rows = await self._database.fetch(_TRUSTED, retired_after)
         return [StoredKey(**row) for row in rows]
 
     async def replace(self, old: StoredKey | None, new: StoredKey, *, actor: str, keep: timedelta) -> bool:
@@ -100,11 +98,7 @@ class SigningKeys:
         self._remembered: TTLCache[None, SigningKey] = TTLCache(1, REMEMBERED_SECONDS)
 
     async def current(self) -> SigningKey:
-        """The key to sign with. If it is 30 days old or cannot be decrypted, a new one replaces it first.
-
-        Raises:
-            Unavailable: the database is not responding.
-        """
+        """The key to sign with. If it is 30 days old or cannot be decrypted, a new one replaces it first."""
         remembered = self._remembered.get(None)
         if remembered is not None:
             return remembered

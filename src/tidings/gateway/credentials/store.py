@@ -44,27 +44,23 @@ class KeyStore:
 
     async def holders(self, digests: Sequence[bytes]) -> dict[bytes, Holder]:
         """The valid keys with these digests, without revoked and expired ones."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_HOLDERS, list(digests), now())
+        rows = await self._database.fetch(_HOLDERS, list(digests), now())
         return {row["digest"]: _holder(row) for row in rows}
 
     async def holders_by_id(self, ids: Sequence[UUID]) -> dict[UUID, Holder]:
         """The valid keys with these ids, without revoked and expired ones."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_HOLDERS_BY_ID, list(ids), now())
+        rows = await self._database.fetch(_HOLDERS_BY_ID, list(ids), now())
         return {row["id"]: _holder(row) for row in rows}
 
     async def note_uses(self, uses: Mapping[UUID, datetime]) -> None:
         """Store when keys were last used, unless a later time is stored."""
-        async with self._database.connection() as connection:
-            await connection.execute(_NOTE_USES, list(uses), list(uses.values()))
+        await self._database.execute(_NOTE_USES, list(uses), list(uses.values()))
 
     async def add_first(self, key_id: UUID, secret: Secret) -> None:
         """Store a key with all scopes, unless its secret belongs or belonged to a key."""
-        async with self._database.connection() as connection:
-            await connection.execute(
-                _INSERT_FIRST, key_id, secret.prefix, secret.digest, [Scope.EVERYTHING], secret.sandbox, now()
-            )
+        await self._database.execute(
+            _INSERT_FIRST, key_id, secret.prefix, secret.digest, [Scope.EVERYTHING], secret.sandbox, now()
+        )
 
     async def add(self, key: ApiKey, secret: Secret, *, actor: str) -> None:
         """Store a new key."""
@@ -98,37 +94,31 @@ class KeyStore:
 
     async def key(self, key_id: UUID) -> ApiKey | None:
         """A key, even if it was revoked or has expired."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ_ONE, key_id)
+        row = await self._database.fetchrow(_READ_ONE, key_id)
         return None if row is None else _key(row)
 
     async def names(self, ids: Iterable[UUID]) -> dict[str, str]:
         """The names of API keys by id, including revoked keys."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch("select id, name from api_keys where id = any($1)", list(ids))
+        rows = await self._database.fetch("select id, name from api_keys where id = any($1)", list(ids))
         return {str(row["id"]): row["name"] for row in rows}
 
     async def naming_sender(self, sender_id: str) -> list[str]:
         """The names of the valid keys that are limited to this sender and others."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_NAMING_SENDER, sender_id, now())
+        rows = await self._database.fetch(_NAMING_SENDER, sender_id, now())
         return [row["name"] for row in rows]
 
     async def naming_category(self, category_id: str) -> list[str]:
         """The names of the valid keys whose emails over SMTP have this category by default."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_NAMING_CATEGORY, category_id, now())
+        rows = await self._database.fetch(_NAMING_CATEGORY, category_id, now())
         return [row["name"] for row in rows]
 
     async def first_key_in_use(self) -> bool:
         """Whether a live key from the environment is over a week old and was used within a day."""
-        async with self._database.connection() as connection:
-            return bool(await connection.fetchval(_FIRST_IN_USE))
+        return bool(await self._database.fetchval(_FIRST_IN_USE))
 
     async def page(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[ApiKey]:
         """Keys, newest first, starting after `before`."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, before, limit, only_tests)
+        rows = await self._database.fetch(_PAGE, before, limit, only_tests)
         return [_key(row) for row in rows]
 
     async def replace_secret(

@@ -109,8 +109,7 @@ class DeadLetterStore:
 
         Returns how many. Later ones are left out, because a report may still arrive.
         """
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            return len(await connection.fetch(_NOTE_PROVIDERS, before, limit))
+        return len(await self._database.fetch(_NOTE_PROVIDERS, before, limit, limit=BATCH_TIMEOUT))
 
     async def page(
         self, wanted: DeadLetterFilter, *, before: UUID | None, limit: int, only_tests: bool
@@ -124,8 +123,7 @@ class DeadLetterStore:
             before=len(values) + 1,
             limit=len(values) + 2,
         )
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(statement, *values, before, limit)
+        rows = await self._database.fetch(statement, *values, before, limit, limit=BATCH_TIMEOUT)
         return [_summary(row) for row in rows]
 
     async def groups(

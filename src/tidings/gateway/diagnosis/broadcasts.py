@@ -17,8 +17,7 @@ def look_at_broadcasts(database: Database) -> DiagnosticCheck:
     """The check for broadcasts that were not paused by request."""
 
     async def examine() -> Iterable[Finding]:
-        async with database.connection() as connection:
-            return [_paused(*row) for row in await connection.fetch(_PAUSED, BY_REQUEST, NEWEST)]
+        return [_paused(*row) for row in await database.fetch(_PAUSED, BY_REQUEST, NEWEST)]
 
     return DiagnosticCheck(Subject(Area.DATABASE, "broadcasts"), examine)
 

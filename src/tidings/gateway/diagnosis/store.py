@@ -40,8 +40,7 @@ class ExpectedStore:
 
     async def by_queue(self, grace: timedelta) -> list[Expected]:
         """The counts for each queue, without notifications that are due within `grace` of now."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_EXPECTED, grace, OLDEST, NEWEST, list(Reason))
+        rows = await self._database.fetch(_EXPECTED, grace, OLDEST, NEWEST, list(Reason))
         return [
             Expected(
                 Channel(row["channel"]),

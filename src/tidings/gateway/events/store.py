@@ -59,13 +59,11 @@ class StepStore:
 
     async def present(self) -> Position:
         """A position that comes before every event committed from now on."""
-        async with self._database.connection() as connection:
-            return Position(await connection.fetchval(_PRESENT), 0)
+        return Position(await self._database.fetchval(_PRESENT), 0)
 
     async def after(self, position: Position, *, limit: int) -> Reading:
         """The events after a position, oldest first."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_AFTER, position.transaction, position.number, limit)
+        rows = await self._database.fetch(_AFTER, position.transaction, position.number, limit)
         settled = [row for row in rows if row["settled"]]
         steps = [PlacedStep(Position(row["transaction"], row["number"]), _step(row)) for row in settled]
         return Reading(steps, behind=len(settled) < len(rows) or len(rows) == limit)
@@ -76,8 +74,7 @@ class StepStore:
         Their transactions have higher numbers. When this server reaches those numbers, the events would look
         new.
         """
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            return len(await connection.fetch(_LEAVE_OUT_RESTORED, limit))
+        return len(await self._database.fetch(_LEAVE_OUT_RESTORED, limit, limit=BATCH_TIMEOUT))
 
     async def life(self, notification_id: UUID, *, after: int) -> TimelineSlice | None:
         """A notification with its events after the number `after`; None if the id is unknown."""

@@ -69,10 +69,9 @@ class ExplainingStore:
 
     async def ahead(self, found: Notification) -> int:
         """The number of notifications in the queue before this one, at most 10,000; 0 if that takes long."""
-        async with self._database.connection() as connection:
-            count: int = await connection.fetchval(
-                _COUNT_AHEAD, found.id, found.channel, found.priority, MOST_AHEAD, MOST_READ
-            )
+        count: int = await self._database.fetchval(
+            _COUNT_AHEAD, found.id, found.channel, found.priority, MOST_AHEAD, MOST_READ
+        )
         return count
 
 

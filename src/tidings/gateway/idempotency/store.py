@@ -66,24 +66,22 @@ class ResponseStore:
     async def renew(self, claims: Collection[WriteClaim]) -> None:
         """Extend claims for another lease, except for those that have a response or another holder."""
         columns = zip(*((one.owner, one.key, one.id) for one in claims), strict=True)
-        async with self._database.connection(limit=RENEW_TIMEOUT) as connection:
-            await connection.execute(_RENEW, *map(list, columns), now() + self.lease)
+        await self._database.execute(_RENEW, *map(list, columns), now() + self.lease, limit=RENEW_TIMEOUT)
 
     async def keep(self, claim: WriteClaim, sealed: bytes) -> bool:
         """Store the response; returns False if the lease had ended and another request claimed the key."""
-        async with self._database.connection(limit=STORE_TIMEOUT) as connection:
-            kept = await connection.fetchval(_KEEP, claim.owner, claim.key, claim.id, sealed)
+        kept = await self._database.fetchval(
+            _KEEP, claim.owner, claim.key, claim.id, sealed, limit=STORE_TIMEOUT
+        )
         return kept is not None
 
     async def release(self, claim: WriteClaim) -> None:
         """Release the key of a request that changed nothing, so that any request can use it."""
-        async with self._database.connection(limit=STORE_TIMEOUT) as connection:
-            await connection.execute(_RELEASE, claim.owner, claim.key, claim.id)
+        await self._database.execute(_RELEASE, claim.owner, claim.key, claim.id, limit=STORE_TIMEOUT)
 
     async def drop_expired(self, *, before: datetime, limit: int) -> int:
         """Delete expired responses; returns how many."""
-        async with self._database.connection(limit=DROP_TIMEOUT) as connection:
-            return len(await connection.fetch(_DROP_EXPIRED, before, limit))
+        return len(await self._database.fetch(_DROP_EXPIRED, before, limit, limit=DROP_TIMEOUT))
 
 
 _CLAIM = """

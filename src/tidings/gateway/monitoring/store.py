@@ -38,14 +38,12 @@ class MonitoringStore:
 
     async def waits(self) -> list[Wait]:
         """The longest wait of each priority among notifications that wait for their first attempt."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_WAITS, OLDEST, list(Priority))
+        rows = await self._database.fetch(_WAITS, OLDEST, list(Priority))
         return [Wait(Channel(row["channel"]), Priority(row["priority"]), row["seconds"]) for row in rows]
 
     async def held(self) -> list[Held]:
         """The longest wait of each priority, state and reason, for notifications on hold or being retried."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_HELD, OLDEST, list(Reason))
+        rows = await self._database.fetch(_HELD, OLDEST, list(Reason))
         return [
             Held(
                 Channel(one["channel"]),
@@ -59,8 +57,7 @@ class MonitoringStore:
 
     async def callbacks_fail_for(self) -> float:
         """Seconds since the first failure of the callback endpoint that has failed longest; 0 without one."""
-        async with self._database.connection() as connection:
-            seconds: float = await connection.fetchval(_CALLBACKS_FAIL)
+        seconds: float = await self._database.fetchval(_CALLBACKS_FAIL)
         return seconds
 
 

@@ -82,8 +82,7 @@ class AttachmentStore:
 
     async def content(self, attachment_id: UUID) -> bytes | None:
         """The content of a file; None if the file does not exist."""
-        async with self._database.connection(limit=READ_TIMEOUT) as connection:
-            content: bytes | None = await connection.fetchval(_READ, attachment_id)
+        content: bytes | None = await self._database.fetchval(_READ, attachment_id, limit=READ_TIMEOUT)
         return content
 
 

@@ -7,5 +7,4 @@ async def are_bundled(chosen: bool | None, database: Database) -> bool:  # noqa:
     """The setting, or by default whether no earlier release, which cannot read bundles, used the database."""
     if chosen is not None:
         return chosen
-    async with database.connection() as connection:
-        return bool(await connection.fetchval("select by_default from bundling"))
+    return bool(await database.fetchval("select by_default from bundling"))

@@ -185,8 +185,7 @@ class OutboxStore:
 
     async def _look_up(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
         owners, names = [owner for owner, _ in keys], [key for _, key in keys]
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_READ_KEYS + " where k.expires_at > $3", owners, names, now())
+        rows = await self._database.fetch(_READ_KEYS + " where k.expires_at > $3", owners, names, now())
         found = _by_key(rows)
         return [found.get(key) for key in keys]
 
@@ -196,8 +195,7 @@ class OutboxStore:
             return set()
         rows = [row for one in ordered for row in one.rows]
         keys = _key_columns(ordered, self.lifetime)
-        async with self._database.connection() as connection:
-            added = await connection.fetch(_TAKE, *_notification_columns(rows), *keys)
+        added = await self._database.fetch(_TAKE, *_notification_columns(rows), *keys)
         return {row["id"] for row in added}
 
     async def _take_in_steps(

@@ -16,15 +16,13 @@ async def waiting_broadcasts(
     database: Database, user_id: UUID, *, only_tests: bool
 ) -> list[WaitingBroadcast]:
     """The broadcasts that have listed the user and have not ended, oldest first."""
-    async with database.connection() as connection:
-        rows = await connection.fetch(_WAITING, user_id, only_tests)
+    rows = await database.fetch(_WAITING, user_id, only_tests)
     return [msgspec.convert(dict(row), WaitingBroadcast) for row in rows]
 
 
 async def contents_of(database: Database, ids: Sequence[UUID]) -> list[ExportedContent]:
     """The variables and the content that notifications came with, newest first, with dots for secrets."""
-    async with database.connection() as connection:
-        rows = await connection.fetch(_MESSAGES, *span_of(ids))
+    rows = await database.fetch(_MESSAGES, *span_of(ids))
     return [
         ExportedContent(
             notification_id=row["id"],

@@ -44,9 +44,6 @@ class UserExports:
 
         Responses other than an export do not change. The notifications are read while they are sent, page by
         page.
-
-        Raises:
-            Unavailable: the database or the inbox service is not responding.
         """
         asked = _EXPORT.fullmatch(request.url.path)
         is_export = asked and request.method == "GET" and answer.status_code == HTTPStatus.OK

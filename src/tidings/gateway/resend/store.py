@@ -39,8 +39,7 @@ class ResendStore:
 
     async def read(self, notification_id: UUID, *, only_tests: bool) -> StoredNotification | None:
         """A whole notification; None if it does not exist, or if `only_tests` excludes it."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ, notification_id, only_tests)
+        row = await self._database.fetchrow(_READ, notification_id, only_tests)
         if row is None:
             return None
         message = msgspec.convert(row["message"], DeliveryMessage)

@@ -44,11 +44,7 @@ class HeldWork:
 
 
 async def hold_work(database: Database) -> HeldWork:
-    """Pause all broadcasts that have not ended, and overdue schedules. Repeating this changes nothing.
-
-    Raises:
-        Unavailable: PostgreSQL is not responding.
-    """
+    """Pause all broadcasts that have not ended, and overdue schedules. Repeating this changes nothing."""
     subscriptions = Subscriptions(EndpointStore(database))
     await subscriptions.refresh()
     outbox = CallbackOutbox(subscriptions, lambda: None)
@@ -81,8 +77,7 @@ async def leave_out_restored_steps(database: Database) -> None:
 
 async def _cancel_unsent(database: Database, outbox: CallbackOutbox) -> None:
     """Cancel the notifications of halted broadcasts, which a starting gateway would publish first."""
-    async with database.connection() as connection:
-        ids = [row["id"] for row in await connection.fetch(_UNSENT, WAITING)]
+    ids = [row["id"] for row in await database.fetch(_UNSENT, WAITING)]
     store = CancelStore(database, outbox)
     for start in range(0, len(ids), MAX_CANCELS):
         some = ids[start : start + MAX_CANCELS]

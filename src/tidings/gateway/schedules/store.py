@@ -83,20 +83,17 @@ class ScheduleStore:
         limit: int,
     ) -> list[Schedule]:
         """A page of schedules, newest first, starting after `before`."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, owner, status, before, limit, template_id)
+        rows = await self._database.fetch(_PAGE, owner, status, before, limit, template_id)
         return [_kept(row).schedule for row in rows]
 
     async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[Schedule]:
         """The schedules of all owners for one recipient, oldest first."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_READ_OF_USER, list(spellings_of(user_id)), only_tests)
+        rows = await self._database.fetch(_READ_OF_USER, list(spellings_of(user_id)), only_tests)
         return [_kept(row).schedule for row in rows]
 
     async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:
         """A schedule, if it exists."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ, schedule_id, owner)
+        row = await self._database.fetchrow(_READ, schedule_id, owner)
         return None if row is None else _kept(row)
 
     async def pause(self, schedule_id: UUID, *, actor: str) -> bool:

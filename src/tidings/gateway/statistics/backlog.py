@@ -51,8 +51,7 @@ class BacklogStore:
 
     async def read(self, *, sandbox: bool) -> dict[str, WaitingCount]:
         """The counts by channel, of notifications sent with test keys or of the others."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_statement(sandbox=sandbox))
+        rows = await self._database.fetch(_statement(sandbox=sandbox))
         return {row["channel"]: WaitingCount(row["count"], row["more"], row["oldest_due_at"]) for row in rows}
 
 

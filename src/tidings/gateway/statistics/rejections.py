@@ -79,10 +79,9 @@ class PastRequests:
         )
 
     async def _batch(self, template_id: str, before: UUID, *, sandbox: bool) -> Sequence[asyncpg.Record]:
-        async with self._database.connection() as connection:
-            rows: Sequence[asyncpg.Record] = await connection.fetch(
-                _READ, template_id, before, BATCH, LARGE, sandbox
-            )
+        rows: Sequence[asyncpg.Record] = await self._database.fetch(
+            _READ, template_id, before, BATCH, LARGE, sandbox
+        )
         return rows
 
 

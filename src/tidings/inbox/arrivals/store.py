@@ -42,14 +42,9 @@ class ArrivalStore:
         await self._database.ping()
 
     async def add(self, arrivals: Sequence[Arrival]) -> list[Arrived]:
-        """Add messages to inboxes, and notify all open streams. Returns the inboxes that changed.
-
-        Raises:
-            Unavailable: PostgreSQL is not responding.
-        """
+        """Add messages to inboxes, and notify all open streams. Returns the inboxes that changed."""
         columns = [list(column) for column in zip(*arrivals, strict=True)]
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_ADD, *columns)
+        rows = await self._database.fetch(_ADD, *columns, limit=BATCH_TIMEOUT)
         return [
             Arrived(Person(row["user_id"], row["sandbox"]), row["latest"], row["revision"]) for row in rows
         ]

@@ -63,8 +63,7 @@ class ItemStore:
 
     async def version(self, person: Person) -> Version:
         """The version of an inbox, without reading its messages."""
-        async with self._database.connection() as connection:
-            [row] = await connection.fetch(_VERSION, *person)
+        [row] = await self._database.fetch(_VERSION, *person)
         return Version(*row)
 
     async def counts(self, people: Sequence[Person]) -> list[InboxCounts]:
@@ -88,10 +87,9 @@ class ItemStore:
         which include their links to unsubscribe.
         """
         statement = _PAGE.format(selected="true" if selection is None else _SELECTED[selection])
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(
-                statement, [person.user_id], [person.sandbox], category, before, limit + 1
-            )
+        rows = await self._database.fetch(
+            statement, [person.user_id], [person.sandbox], category, before, limit + 1
+        )
         found = [row for row in rows if row["id"] is not None]
         following = str(found[limit - 1]["arrived"]) if len(found) > limit else None
         items = [_item(row, with_secrets=with_secrets) for row in found[:limit]]

@@ -61,8 +61,7 @@ class AuditLog:
     async def page(self, wanted: AuditFilter, *, before: UUID | None, limit: int) -> AuditEntries:
         """At most `limit` matching entries, newest first, starting after `before`."""
         statement, values = _page(wanted, before)
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(statement, limit + 1, *values)
+        rows = await self._database.fetch(statement, limit + 1, *values)
         found = [AuditEntry(**row) for row in rows[:limit]]
         return AuditEntries(entries=found, next_cursor=str(found[-1].id) if len(rows) > limit else None)
 

@@ -173,18 +173,10 @@ class Broker(Protocol):
         """Messages that wait in the queue now, without delivered or delayed ones."""
 
     async def delayed(self, queue: str) -> int:
-        """Messages that return to the queue when their `Delay` is over.
-
-        Raises:
-            BrokerUnavailable: the broker is not responding.
-        """
+        """Messages that return to the queue when their `Delay` is over."""
 
     async def counts(self, queue: str) -> QueueCounts:
-        """The depth, the consumers in all processes, and the queue's limit.
-
-        Raises:
-            BrokerUnavailable: the broker is not responding.
-        """
+        """The depth, the consumers in all processes, and the queue's limit."""
 
     async def ping(self) -> None:
         """Raise unless the broker responds."""

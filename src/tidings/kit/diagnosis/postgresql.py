@@ -38,8 +38,7 @@ def look_at_database(
     async def settings() -> Iterable[Finding]:
         asked_at = now()
         try:
-            async with database.connection() as connection:
-                (row,) = await connection.fetch(_STATE)
+            (row,) = await database.fetch(_STATE)
         except Unavailable:
             message = "It is not responding, or has no connection left"
             return [server.error(message, "Check its log, its disk and `max_connections`")]

@@ -58,11 +58,7 @@ class DeviceNotes:
         self._users = users
 
     async def note(self, user_id: UUID, ticket: PushTicket, refused: Refused) -> None:
-        """Remove the device, unless it was registered again after the push.
-
-        Raises:
-            RemoteUnavailable: the user service is not responding.
-        """
+        """Remove the device, unless it was registered again after the push."""
         if not refused.dead:
             return
         contact = await self._users.contact(str(user_id))

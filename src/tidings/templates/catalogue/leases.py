@@ -33,16 +33,14 @@ class NewestLeases:
         if template_id in self._recorded:
             return True
         lasting = timedelta(seconds=2 * RECORDED_SECONDS)
-        async with self._database.connection() as connection:
-            recorded = bool(await connection.fetchval(_RECORD, template_id, lasting))
+        recorded = bool(await self._database.fetchval(_RECORD, template_id, lasting))
         if recorded:
             self._recorded[template_id] = True
         return recorded
 
     async def run_out(self, template_id: str) -> None:
         """Wait until no service uses an earlier newest version. Call this after the commit."""
-        async with self._database.connection() as connection:
-            in_use = await connection.fetchval(_IN_USE, template_id)
+        in_use = await self._database.fetchval(_IN_USE, template_id)
         if in_use:
             await asyncio.sleep(NEWEST_SECONDS + MARGIN_SECONDS)
 

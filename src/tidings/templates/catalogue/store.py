@@ -37,8 +37,7 @@ class TemplateStore:
 
     async def installation(self) -> UUID:
         """The id of this installation. It separates installations that share a cache."""
-        async with self._database.connection() as connection:
-            found: UUID = await connection.fetchval("select id from installation")
+        found: UUID = await self._database.fetchval("select id from installation")
         return found
 
     async def version(self, template_id: str, version: int | None) -> Source | None:
@@ -57,14 +56,12 @@ class TemplateStore:
         """A compiled version, ready to be rendered."""
         if version > MAX_VERSION:
             return None
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_COMPILED, template_id, version)
+        row = await self._database.fetchrow(_COMPILED, template_id, version)
         return None if row is None else convert(dict(row), CompiledTemplate)
 
     async def pointer(self, template_id: str) -> Pointer | None:
         """The newest version's number and the state; None if the template does not exist."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_POINTER, template_id)
+        row = await self._database.fetchrow(_POINTER, template_id)
         return None if row is None else msgspec.convert(dict(row), Pointer)
 
     async def page(
@@ -79,14 +76,12 @@ class TemplateStore:
         limit: int,
     ) -> list[TemplateSummary]:
         """At most `limit` templates by id. `search` finds text in ids, subjects and titles."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, archived, after, category, channel, search, limit, partial)
+        rows = await self._database.fetch(_PAGE, archived, after, category, channel, search, limit, partial)
         return [_summary(row) for row in rows]
 
     async def without_secrets(self) -> dict[str, set[str]]:
         """The variables of templates in use whose schema marks none of them as secret or not secret."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_WITHOUT_SECRETS)
+        rows = await self._database.fetch(_WITHOUT_SECRETS)
         return {row["id"]: {name for names in row["variables"].values() for name in names} for row in rows}
 
     async def sources(self, template_ids: Sequence[str], *, limit_bytes: int) -> dict[str, Source]:
@@ -94,14 +89,12 @@ class TemplateStore:
 
         At least the first; others as far as they fit.
         """
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_SOURCES, template_ids, limit_bytes)
+        rows = await self._database.fetch(_SOURCES, template_ids, limit_bytes)
         return {row["id"]: source_of(row) for row in rows}
 
     async def history(self, template_id: str, *, before: int | None, limit: int) -> list[TemplateVersion]:
         """At most `limit` versions older than `before`, newest first."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_HISTORY, template_id, before, limit)
+        rows = await self._database.fetch(_HISTORY, template_id, before, limit)
         return [msgspec.convert(dict(row), TemplateVersion) for row in rows]
 
 

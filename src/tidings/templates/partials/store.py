@@ -54,19 +54,16 @@ class PartialStore:
 
     async def sources(self) -> dict[str, str]:
         """The sources of all partials by name."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_SOURCES)
+        rows = await self._database.fetch(_SOURCES)
         return {row["name"]: row["source"] for row in rows}
 
     async def find(self, name: str) -> Partial | None:
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_FIND, name)
+        row = await self._database.fetchrow(_FIND, name)
         return None if row is None else msgspec.convert(dict(row), Partial)
 
     async def page(self, *, after: str | None, limit: int) -> list[Partial]:
         """At most `limit` partials by name."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, after, limit)
+        rows = await self._database.fetch(_PAGE, after, limit)
         return [msgspec.convert(dict(row), Partial) for row in rows]
 
     @asynccontextmanager

@@ -120,8 +120,10 @@ class AudienceSlices:
     async def address_keys(self, query: AddressKeysQuery) -> dict[str, str]:
         """The key that a user with each of these addresses would have."""
         statement = _KEYS_OF.format(key=_DIGEST.format(address="address"))
-        async with self._database.connection(limit=KEYS_TIMEOUT) as connection:
-            return {row[0]: row[1] for row in await connection.fetch(statement, query.addresses)}
+        return {
+            row[0]: row[1]
+            for row in await self._database.fetch(statement, query.addresses, limit=KEYS_TIMEOUT)
+        }
 
     async def reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
         """Count how many of the next users of an audience can get a notification, and why others cannot.
@@ -177,8 +179,7 @@ class AudienceSlices:
         )
 
     async def _greatest(self) -> UUID:
-        async with self._database.connection() as connection:
-            return await connection.fetchval(_GREATEST) or FIRST
+        return await self._database.fetchval(_GREATEST) or FIRST
 
 
 def _key(channel: Channel) -> str:

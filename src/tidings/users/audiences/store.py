@@ -44,8 +44,7 @@ class AudienceStore:
 
     async def page(self, *, after: str | None, limit: int) -> list[Audience]:
         """Audiences by id, from the one that follows `after`."""
-        async with self._database.connection() as connection:
-            return [_audience(row) for row in await connection.fetch(_PAGE, after, limit)]
+        return [_audience(row) for row in await self._database.fetch(_PAGE, after, limit)]
 
     async def read(self, audience_id: str) -> Audience:
         """One audience.
@@ -53,8 +52,7 @@ class AudienceStore:
         Raises:
             NotFound: there is no such audience.
         """
-        async with self._database.connection() as connection:
-            return _audience(AUDIENCE.found(await connection.fetchrow(_READ, audience_id), audience_id))
+        return _audience(AUDIENCE.found(await self._database.fetchrow(_READ, audience_id), audience_id))
 
     async def put(self, audience_id: str, new: NewAudience, *, actor: str) -> tuple[Audience, bool]:
         """Add or replace an audience; returns whether it is new.
@@ -147,8 +145,7 @@ class AudienceStore:
             NotFound: one of its lists has been deleted since.
         """
         lists = {one.number: name for name, one in snapshot.items() if one.filter is None}
-        async with self._database.connection() as connection:
-            gone = lists.keys() - {row["number"] for row in await connection.fetch(_LISTS, list(lists))}
+        gone = lists.keys() - {row["number"] for row in await self._database.fetch(_LISTS, list(lists))}
         if gone:
             raise NotFound(f"The list {lists[min(gone)]} has been deleted", code="unknown_audience")
         return selection_of(member_of(audience_id), _read(snapshot))

@@ -65,8 +65,7 @@ async def warnings_about(
             check.example = check.example or example
     names: list[str] = []
     if not all(check.present for check in checks):
-        async with database.connection() as connection:
-            names = [row[0] for row in await connection.fetch(_NAMES)]
+        names = [row[0] for row in await database.fetch(_NAMES)]
     nobody = "No user" if is_all else f"None of the newest {seen:,} users"
     found = [
         _unreadable(check, is_all=is_all) if check.present else _unknown(check, nobody, names)

@@ -51,19 +51,16 @@ class CategoryStore:
 
     async def translated(self) -> list[Category]:
         """All categories with their translations."""
-        async with self._database.connection() as connection:
-            return [_category(row) for row in await connection.fetch(_READ_TRANSLATED)]
+        return [_category(row) for row in await self._database.fetch(_READ_TRANSLATED)]
 
     async def page(self, *, after: str | None, limit: int) -> list[Category]:
         """Categories by id, from the one that follows `after`."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, after, limit)
+        rows = await self._database.fetch(_PAGE, after, limit)
         return [_category(row) for row in rows]
 
     async def find(self, category_id: str) -> Category | None:
         """One category."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ, category_id)
+        row = await self._database.fetchrow(_READ, category_id)
         return None if row is None else _category(row)
 
     async def put(self, category_id: str, new: NewCategory, caller: Principal) -> tuple[Category, bool]:

@@ -78,8 +78,7 @@ class ContactStore:
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """A user's contact with another address, and with the suppressions and opt-outs of that address."""
         addresses = [getattr(query, name) for name in SINGLE_FIELDS]
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(SELECT_ADDRESSED, query.user_id, self._opt_outs.keys, *addresses)
+        row = await self._database.fetchrow(SELECT_ADDRESSED, query.user_id, self._opt_outs.keys, *addresses)
         return None if row is None else _contact(row)
 
     async def read(self, connection: Connection, user_ids: Collection[UUID]) -> dict[UUID, Contact]:

@@ -32,8 +32,7 @@ class ErasureStore:
 
     async def after(self, number: int, *, limit: int) -> list[Erasure]:
         """Erasures with greater numbers, oldest first."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(SELECT_ERASURES, number, limit)
+        rows = await self._database.fetch(SELECT_ERASURES, number, limit)
         return [msgspec.convert(dict(row), Erasure) for row in rows]
 
 

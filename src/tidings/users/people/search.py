@@ -29,8 +29,7 @@ class UserFinder:
 
     async def find(self, text: str, *, limit: int) -> list[UUID]:
         """The ids of matching users: first by external id, then by phone number, address and name."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_FIND, " ".join(text.split()), limit, self._phones.beginnings(text))
+        rows = await self._database.fetch(_FIND, " ".join(text.split()), limit, self._phones.beginnings(text))
         return [*dict.fromkeys(row["id"] for row in rows)][:limit]
 
 

@@ -186,8 +186,7 @@ class UserStore:
                 operands = value if isinstance(value, tuple | list) else (value,)
                 conditions.append(condition.format(*range(len(values) + 1, len(values) + 1 + len(operands))))
                 values += operands
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(SELECT_PAGE.format(" and ".join(conditions)), *values)
+        rows = await self._database.fetch(SELECT_PAGE.format(" and ".join(conditions)), *values)
         return [_user(row) for row in rows]
 
     async def change_user(self, user_id: UUID, patch: UserPatch, *, actor: str) -> User:

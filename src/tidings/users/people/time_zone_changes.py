@@ -26,8 +26,7 @@ class MoveStore:
 
     async def after(self, number: int, *, limit: int) -> Moves:
         """Changes with greater numbers, oldest first."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(SELECT_MOVES, number, limit)
+        rows = await self._database.fetch(SELECT_MOVES, number, limit)
         user_ids: list[UUID] = [row["user_id"] for row in rows]
         return Moves(user_ids=user_ids, up_to=rows[-1]["number"] if rows else number)
 

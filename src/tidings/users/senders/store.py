@@ -34,13 +34,11 @@ class SenderStore:
 
     async def all(self) -> dict[str, Sender]:
         """All senders by id; there are at most 100."""
-        async with self._database.connection() as connection:
-            return {row["id"]: _sender(row) for row in await connection.fetch(_READ_ALL)}
+        return {row["id"]: _sender(row) for row in await self._database.fetch(_READ_ALL)}
 
     async def find(self, sender_id: str) -> Sender | None:
         """One sender."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ, sender_id)
+        row = await self._database.fetchrow(_READ, sender_id)
         return None if row is None else _sender(row)
 
     async def put(self, sender_id: str, new: NewSender, *, actor: str) -> tuple[Sender, bool]:

@@ -148,14 +148,12 @@ class SuppressionStore:
     ) -> list[Suppression]:
         """Entries, newest first, from the one that follows `before`."""
         statement, values = _page(wanted, before, limit)
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(statement, *values)
+        rows = await self._database.fetch(statement, *values)
         return [_suppression(row) for row in rows]
 
     async def read(self, suppression_id: UUID) -> Suppression | None:
         """An entry, even if it has expired."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_READ, suppression_id)
+        row = await self._database.fetchrow(_READ, suppression_id)
         return None if row is None else _suppression(row)
 
     async def among(self, written: Mapping[str, str | None]) -> list[str]:
@@ -163,8 +161,7 @@ class SuppressionStore:
 
         `written` contains each with the stored form of its phone number, if it is one.
         """
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_AMONG, list(written), list(written.values()), now())
+        rows = await self._database.fetch(_AMONG, list(written), list(written.values()), now())
         return [row["written"] for row in rows]
 
     async def remove(self, suppression_id: UUID, *, why: str | None = None, actor: str) -> None:

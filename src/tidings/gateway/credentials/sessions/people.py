@@ -48,13 +48,11 @@ class PeopleStore:
 
     async def refuse(self, identity: Identity) -> None:
         """Record that the provider no longer gives a person a role."""
-        async with self._database.connection() as connection:
-            await connection.execute(_REFUSE, identity.issuer, identity.subject)
+        await self._database.execute(_REFUSE, identity.issuer, identity.subject)
 
     async def renamed(self, owners: Iterable[str]) -> dict[str, str]:
         """The current names of people who were renamed, by owner."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_RENAMED, list(owners))
+        rows = await self._database.fetch(_RENAMED, list(owners))
         return {row["owner"]: row["name"] for row in rows}
 
 

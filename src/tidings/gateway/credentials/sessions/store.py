@@ -56,8 +56,7 @@ class SessionStore:
 
     async def holder(self, digest: bytes) -> SignedIn | None:
         """The session with this digest; None if it has ended."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(_HOLDER, digest, now())
+        row = await self._database.fetchrow(_HOLDER, digest, now())
         if row is None:
             return None
         role = Role(row["role"]) if row["role"] else None
@@ -73,14 +72,12 @@ class SessionStore:
 
     async def session(self, session_id: UUID) -> Session | None:
         """A session that has not ended."""
-        async with self._database.connection() as connection:
-            row = await connection.fetchrow(f"{_READ} and s.id = $2", now(), session_id)
+        row = await self._database.fetchrow(f"{_READ} and s.id = $2", now(), session_id)
         return None if row is None else _session(row)
 
     async def page(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[Session]:
         """Sessions that have not ended, newest first, starting after `before`."""
-        async with self._database.connection() as connection:
-            rows = await connection.fetch(_PAGE, now(), before, limit, only_tests)
+        rows = await self._database.fetch(_PAGE, now(), before, limit, only_tests)
         return [_session(row) for row in rows]
 
     async def end(self, session_id: UUID, *, actor: str) -> None:

@@ -35,11 +35,7 @@ class References:
             log.warning("sms_reference_not_kept", error=redis_reason(error))
 
     async def find(self, references: list[str]) -> dict[str, UUID]:
-        """The notifications of those ids that are ours.
-
-        Raises:
-            Unavailable: Redis is not responding.
-        """
+        """The notifications of those ids that are ours."""
         found = await self._read(references) if references else {}
         for pause in PAUSES:
             if found.keys() >= set(references):
