@@ -6,6 +6,7 @@ from collections import Counter
 import httpx
 import pytest
 
+from journeys.ledger_of_all import emails
 from support.stack import Stack
 
 pytestmark = pytest.mark.journey
@@ -24,11 +25,6 @@ async def cancelled(world: Stack, notification_id: str) -> bool:
     return False
 
 
-async def emails(world: Stack) -> Counter[str]:
-    """The number of arrivals of each notification."""
-    return Counter(email["message_id"].strip("<>").split("@")[0] for email in await world.inbox())
-
-
 async def test_each_is_sent_or_cancelled(world: Stack) -> None:
     """Of 100 notifications that are cancelled while they are sent, each arrives or is cancelled."""
 
@@ -41,4 +37,4 @@ async def test_each_is_sent_or_cancelled(world: Stack) -> None:
     cancels = dict(await asyncio.gather(*map(one, range(MANY))))
     ends = {each: str((await world.wait_settled(each))["status"]) for each in cancels}
     assert ends == {each: "cancelled" if was else "sent" for each, was in cancels.items()}
-    assert await emails(world) == Counter(each for each, was in cancels.items() if not was)
+    assert await emails(world) == Counter((each, "person") for each, was in cancels.items() if not was)

@@ -28,24 +28,24 @@ def peak_bytes(process: Process) -> int:
 
 
 @pytest.mark.parametrize(
-    "head",
+    ("start", "repeated"),
     [
-        pytest.param(b"GET /" + b"a" * MANY, id="path"),
-        pytest.param(b"GET /health/live?" + b"a=b&" * (MANY // 4), id="query"),
-        pytest.param(LINE + HOST + b"X-Line: value\r\n" * (MANY // 15), id="lines"),
-        pytest.param(LINE + HOST + b"X-Line: " + b"v" * MANY, id="value"),
-        pytest.param(LINE + HOST + b"n" * MANY, id="name"),
-        pytest.param(LINE + HOST + b"\r\n" + LINE + b"X: y\r\n" * (MANY // 6), id="second request"),
-        pytest.param(b"\r\n" * (MANY // 2), id="nothing"),
+        pytest.param(b"GET /", b"a", id="path"),
+        pytest.param(b"GET /health/live?", b"a=b&", id="query"),
+        pytest.param(LINE + HOST, b"X-Line: value\r\n", id="lines"),
+        pytest.param(LINE + HOST + b"X-Line: ", b"v", id="value"),
+        pytest.param(LINE + HOST, b"n", id="name"),
+        pytest.param(LINE + HOST + b"\r\n" + LINE, b"X: y\r\n", id="second request"),
+        pytest.param(b"", b"\r\n", id="nothing"),
     ],
 )
 async def test_endless_head_is_rejected_early(
-    service: tuple[Process, httpx.AsyncClient], head: bytes
+    service: tuple[Process, httpx.AsyncClient], start: bytes, repeated: bytes
 ) -> None:
     """The 431 comes long before the end, its sender can read it, and nothing is stored."""
     process, client = service
     before = peak_bytes(process)
-    answer = await heard(client.base_url, at_once=head)
+    answer = await heard(client.base_url, at_once=start + repeated * (MANY // len(repeated)))
     assert problem_in(answer[answer.rindex(b"HTTP/1.1") :], 431)["code"] == "headers_too_large"
     assert peak_bytes(process) - before < MANY / 4
 
