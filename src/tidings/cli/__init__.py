@@ -1,8 +1,14 @@
 """The command line. `app.py` lists all commands."""
 
+import gc
+
+COLLECT_AT_START_EVERY = 50_000
+"""New objects between two garbage collections while modules are imported, which leaves little garbage."""
+
 
 def main() -> None:
     """Entry point of the `tidings` command."""
+    gc.set_threshold(COLLECT_AT_START_EVERY)
     from tidings.cli.app import app  # noqa: PLC0415 - forked services import this module again, and need no more
 
     app(prog_name="tidings")

@@ -13,6 +13,7 @@ from importlib import import_module
 
 import msgspec
 
+from tidings.cli import COLLECT_AT_START_EVERY
 from tidings.cli.errors import CannotContinue
 from tidings.cli.processes.entry_point import run_service
 from tidings.cli.processes.messages import Ended, Event, Forked, Request, Result, RunJob
@@ -80,6 +81,7 @@ def preload() -> None:
     _make_an_application()
     # These objects are never deleted, and garbage collection would copy every page that it visits.
     gc.freeze()
+    gc.set_threshold(COLLECT_AT_START_EVERY)
     gc.enable()
 
 
