@@ -220,7 +220,7 @@ def service_database(module_database: str) -> Callable[[str], Awaitable[str]]:
 @pytest.fixture(scope="session")
 def valkey_url() -> Iterator[str]:
     """A Valkey server's URL. A test that stops its server runs a `ValkeyNode` of its own."""
-    node = ValkeyNode()
+    node = ValkeyNode(hz="1")
     yield node.url
     node.stop()
 

@@ -94,7 +94,7 @@ def postgres_node() -> Iterator[PostgresNode]:
 @pytest.fixture(scope="session")
 def cache() -> Iterator[ValkeyNode]:
     """A Valkey server for `real_world`."""
-    node = ValkeyNode()
+    node = ValkeyNode(hz="1")
     yield node
     node.stop()
 

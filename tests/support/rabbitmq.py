@@ -217,6 +217,6 @@ def _speaks_amqp(port: int) -> bool:
     try:
         with socket.create_connection(("127.0.0.1", port), timeout=1) as connection:
             connection.sendall(b"AMQP\x00\x00\x09\x01")
-            return bool(connection.recv(1))
+            return connection.recv(1) == b"\x01"  # the type of the first frame
     except OSError:
         return False

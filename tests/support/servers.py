@@ -70,7 +70,8 @@ _CACHE_LIMITS = ("timeout", "socket_timeout", "socket_connect_timeout")
 class ValkeyNode:
     """A Valkey server that keeps its port, so a test can stop and start it.
 
-    `config` are settings of Valkey. With `appendonly="yes"`, it keeps its data, as in production.
+    `config` are settings of Valkey. With `appendonly="yes"`, it keeps its data, as in production. With
+    `hz="1"`, it needs less CPU time while it is idle, but up to a second to stop.
     """
 
     def __init__(self, **config: str) -> None:

@@ -235,7 +235,7 @@ async def default_stack(**env: str) -> AsyncIterator[Stack]:
     With the embedded one, services give up after half a second, and then correctly send without a claim, or
     park messages. `env` contains additional variables.
     """
-    valkey = ValkeyNode()
+    valkey = ValkeyNode(hz="1")
     with folder_for_homes() as folder:
         (folder / ".venv").symlink_to(Path(sys.prefix))
         variables = {**QUICK_RETRIES, **env}
