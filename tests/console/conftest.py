@@ -3,11 +3,10 @@
 from collections.abc import AsyncIterator, Awaitable, Callable
 
 import pytest
-from axe_playwright_python.async_playwright import Axe
-from playwright.async_api import Browser, BrowserContext, Page, expect
+from playwright.async_api import Browser, BrowserContext, Page, StorageState, expect
 
 from console.callback_receiver import Receiver, callback_receiver
-from support.browsers import SECONDS, open_browser
+from support.browsers import SECONDS, assert_accessible, open_browser
 from support.openid_provider import CLIENT, OpenIdProviderProcess, openid_provider
 from support.ports import free_port
 from support.stack import Stack, default_stack
@@ -78,25 +77,29 @@ async def browser() -> AsyncIterator[Browser]:
 
 
 @pytest.fixture(scope="session")
-async def signed_in(stack: Stack, browser: Browser) -> AsyncIterator[BrowserContext]:
-    """A browser whose user has signed in with the key that `make up` prints."""
-    context = await open_context(stack, browser)
-    page = await context.new_page()
-    await sign_in(page, str(stack.ready["api_key"]))
-    await page.close()
-    yield context
-    await context.close()
+async def signed_in(stack: Stack, browser: Browser) -> StorageState:
+    """The cookies of a user who has signed in with the key that `make up` prints."""
+    async with await open_context(stack, browser) as context:
+        await sign_in(await context.new_page(), str(stack.ready["api_key"]))
+        return await context.storage_state()
 
 
 @pytest.fixture
-async def page(stack: Stack, browser: Browser, signed_in: BrowserContext) -> AsyncIterator[Page]:
+async def page(stack: Stack, browser: Browser, signed_in: StorageState) -> AsyncIterator[Page]:
     """A page for that user. An error in a script fails the test."""
-    context = await open_context(stack, browser, storage_state=await signed_in.storage_state())
-    page, errors = await context.new_page(), []
-    page.on("pageerror", errors.append)
-    yield page
-    await context.close()  # a page that is still loading may never close otherwise
+    async with await open_context(stack, browser, storage_state=signed_in) as context:
+        page, errors = await context.new_page(), []
+        page.on("pageerror", errors.append)
+        yield page
     assert errors == []
+
+
+@pytest.fixture
+async def plain_page(stack: Stack, browser: Browser, signed_in: StorageState) -> AsyncIterator[Page]:
+    """A page for that user that runs no scripts."""
+    context = await open_context(stack, browser, storage_state=signed_in, java_script_enabled=False)
+    async with context:
+        yield await context.new_page()
 
 
 @pytest.fixture
@@ -105,8 +108,7 @@ def check(page: Page) -> Callable[[], Awaitable[None]]:
 
     async def find_nothing() -> None:
         await expect(page.locator("[aria-busy]")).to_have_count(0)
-        results = await Axe().run(page)
-        assert results.violations_count == 0, results.generate_report()
+        await assert_accessible(page)
         assert await page.evaluate(_RAW_NAMES) == []
 
     return find_nothing
@@ -124,6 +126,12 @@ async def open_context(stack: Stack, browser: Browser, **options: object) -> Bro
     context = await browser.new_context(base_url=stack.ready["console"]["url"], **options)
     context.set_default_timeout(SECONDS * 1_000)
     return context
+
+
+async def start_session(context: BrowserContext, key: str) -> None:
+    """Sign in without loading a page."""
+    answer = await context.request.post("/sign-in", form={"key": key}, max_redirects=0)
+    assert answer.status == 303
 
 
 async def sign_in(page: Page, key: str) -> None:

@@ -6,7 +6,6 @@ from uuid import uuid4
 import pytest
 from playwright.async_api import expect
 
-from console.conftest import open_context
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.contracts.audiences import NewAudience
@@ -34,10 +33,7 @@ async def audience(stack):
 
 
 async def write(page, audience):
-    """Fill in the first two steps."""
-    await page.goto("/")
-    await page.get_by_role("link", name="Broadcasts", exact=True).click()
-    await page.get_by_role("link", name="New broadcast").click()
+    """Fill in the first two steps of the open form."""
     await page.get_by_label("Audience", exact=True).select_option(audience)
     await page.get_by_label("Name", exact=True).fill(f"News for {audience}")
     await page.get_by_role("button", name="Continue").click()
@@ -46,6 +42,9 @@ async def write(page, audience):
 
 async def test_sending_a_broadcast(stack, page, check, audience):
     """The form has three steps, a test and a confirmation with the number of people. Each gets one email."""
+    await page.goto("/")
+    await page.get_by_role("link", name="Broadcasts", exact=True).click()
+    await page.get_by_role("link", name="New broadcast").click()
     await write(page, audience)
     await page.get_by_label("Name", exact=True).fill("all of you")
     await page.get_by_role("button", name="Send test").click()
@@ -76,12 +75,10 @@ async def test_sending_a_broadcast(stack, page, check, audience):
     await expect(page.locator("tbody tr")).to_have_count(2)
 
 
-async def test_writing_a_broadcast_without_scripts(stack, browser, signed_in, audience):
+async def test_writing_a_broadcast_without_scripts(stack, plain_page, audience):
     """Each step is a page, which keeps what was typed in the others and names what is missing."""
-    context = await open_context(
-        stack, browser, storage_state=await signed_in.storage_state(), java_script_enabled=False
-    )
-    page = await context.new_page()
+    page = plain_page
+    await page.goto("/broadcasts/new")
     await write(page, audience)
     await page.get_by_role("button", name="Update the form").click()
     await page.get_by_role("button", name="Continue").click()
@@ -108,9 +105,8 @@ async def test_writing_a_broadcast_without_scripts(stack, browser, signed_in, au
     typed = {f"$.variables.{name}": value for name, value in WELCOME.items()}
     typed |= {"key": key, "audience": audience, "template": "welcome", "made_for": "welcome", "do": "send"}
     origin = {"Origin": stack.ready["console"]["url"]}
-    again = await context.request.post("/broadcasts/new", form=typed, headers=origin)
+    again = await page.request.post("/broadcasts/new", form=typed, headers=origin)
     assert "This form has already sent a broadcast." in await again.text()
-    await context.close()
 
 
 async def test_pausing_and_stopping_a_broadcast(stack, page, audience):
@@ -171,6 +167,7 @@ async def test_preview_is_in_the_language_of_its_reader(stack, page):
 
 async def test_confirmation_says_for_whom_the_time_has_passed(page, audience):
     """A local time that has passed in some time zones is announced. After the last one, it is rejected."""
+    await page.goto("/broadcasts/new")
     await write(page, audience)
     for label, value in (("Name", "all"), ("Link", "https://example.com/start")):
         await page.get_by_label(label, exact=True).fill(value)

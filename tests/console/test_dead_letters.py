@@ -1,9 +1,10 @@
 """Correcting and replaying dead letters in the console."""
 
+import httpx
 import pytest
 from playwright.async_api import expect
 
-from console.conftest import open_context, sign_in, tab_to
+from console.conftest import SECONDS, tab_to
 from support.polling import eventually
 from tidings.client.sdk import Tidings
 from tidings.console.dead_letters.causes import causes_of
@@ -274,12 +275,10 @@ async def test_two_people_correct_one_dead_letter(tidings, die, page):
     assert (await tidings.dead_letters.read(letter.id)).edits.variables["order"] == "A-18"
 
 
-async def test_without_scripts(stack, tidings, die, browser):
+async def test_without_scripts(stack, tidings, die, plain_page):
     """A dead letter is corrected, previewed and sent without scripts. Test keys do not see it."""
     (letter,) = await die("plain")
-    context = await open_context(stack, browser, java_script_enabled=False)
-    page = await context.new_page()
-    await sign_in(page, stack.ready["api_key"])
+    page = plain_page
     await page.goto(f"/dead-letters/{letter.id}")
     await page.get_by_role("button", name="Remove Items 1").click()
     await page.get_by_role("button", name="Add to Items").click()
@@ -291,11 +290,9 @@ async def test_without_scripts(stack, tidings, die, browser):
     await expect(shown.get_by_text("Cups: 2")).to_be_visible()
     await page.get_by_role("button", name="Save and replay").click()
     assert len((await tidings.dead_letters.read(letter.id)).replays) == 1
-    await context.clear_cookies()
-    await sign_in(page, stack.ready["test_api_key"])
-    answer = await page.goto(f"/dead-letters/{letter.id}")
-    assert answer.status == 404
-    await context.close()
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=SECONDS) as client:
+        await client.post("/sign-in", data={"key": stack.ready["test_api_key"]})
+        assert (await client.get(f"/dead-letters/{letter.id}")).status_code == 404
 
 
 async def test_correcting_a_dead_letter_keeps_secrets(stack, tidings, page):

@@ -6,7 +6,7 @@ from contextlib import asynccontextmanager
 
 from playwright.async_api import expect
 
-from console.conftest import open_context, sign_in
+from console.conftest import open_context, sign_in, start_session
 from support.polling import eventually
 from support.stack import READY_SECONDS
 from tidings.client.sdk import Tidings
@@ -94,7 +94,7 @@ async def test_missing_permission(stack, browser):
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         key = await tidings.api_keys.create(NewApiKey(name="Only looks", role=Role.VIEWER))
     context = await open_context(stack, browser)
-    await context.request.post("/sign-in", form={"key": key.key})
+    await start_session(context, key.key)
     answer = await context.request.get("/access")
     assert answer.status == 403
     assert "Your role does not allow you to read API keys" in await answer.text()
@@ -105,7 +105,7 @@ async def test_session_expires_while_a_form_is_open(stack, browser):
     """The form keeps its text and offers to sign in. Then it can be sent."""
     context = await open_context(stack, browser)
     page = await context.new_page()
-    await sign_in(page, stack.ready["api_key"])
+    await start_session(context, stack.ready["api_key"])
     await page.goto(SEND)
     await page.get_by_label("Link", exact=True).fill("https://example.com/start")
     await page.get_by_label("Name", exact=True).fill("Typed before the end")
@@ -125,7 +125,7 @@ async def test_without_javascript(stack, browser):
     """The same works without the script: after signing in, the page offers the typed text again."""
     context = await open_context(stack, browser, java_script_enabled=False)
     page = await context.new_page()
-    await sign_in(page, stack.ready["api_key"])
+    await start_session(context, stack.ready["api_key"])
     await page.goto(SEND)
     await page.get_by_label("Link", exact=True).fill("https://example.com/start")
     await page.get_by_label("Name", exact=True).fill("Typed without a script")

@@ -9,7 +9,7 @@ from uuid import uuid4
 import httpx
 from playwright.async_api import expect
 
-from console.conftest import open_context, sign_in, tab_to
+from console.conftest import tab_to
 from support.polling import eventually
 from tidings.kit.ids import now
 
@@ -26,9 +26,9 @@ async def is_settled(stack, notification_id):
 
 
 async def search(page, text):
-    """Type into the search box, which `/` selects."""
+    """Paste a text into the search box, which `/` selects."""
     await page.keyboard.press("/")
-    await page.keyboard.type(text)
+    await page.keyboard.insert_text(text)
     await page.keyboard.press("Enter")
 
 
@@ -271,11 +271,9 @@ async def test_cancelling_all_waiting_notifications(stack, page, check):
     assert (await stack.notification(other))["status"] == "scheduled"
 
 
-async def test_without_javascript(stack, browser):
+async def test_without_javascript(stack, plain_page):
     """Without scripts, links and buttons filter the list, send a notification again, and cancel one."""
-    context = await open_context(stack, browser, java_script_enabled=False)
-    page = await context.new_page()
-    await sign_in(page, stack.ready["api_key"])
+    page = plain_page
     later = (now() + timedelta(hours=1)).isoformat()
     waiting = await stack.accept(send_at=later)
     await page.goto("/notifications")
@@ -288,7 +286,6 @@ async def test_without_javascript(stack, browser):
     await page.get_by_text("Send again").click()
     await page.get_by_role("button", name="Send this notification again").click()
     await page.wait_for_url(lambda url: waiting not in url)
-    await context.close()
 
 
 async def test_secrets_are_typed_again(stack, page, check):

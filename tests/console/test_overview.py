@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 from playwright.async_api import expect
 
-from console.conftest import SECONDS, open_context, sign_in
+from console.conftest import SECONDS, open_context, start_session
 from tidings.client.sdk import Tidings
 from tidings.console.layout.pages import Pages
 from tidings.console.overview.attention import (
@@ -71,10 +71,14 @@ async def test_chart_links_to_notifications(stack, page, check):
 
 
 async def test_overview_of_a_new_installation(stack, browser):
-    """Before the first notification, the page shows how to send one. Then it starts to count."""
+    """Before the first notification, the page shows how to send one. Then it starts to count.
+
+    No other test of the console sends with a test key.
+    """
     context = await open_context(stack, browser)
     page = await context.new_page()
-    await sign_in(page, stack.ready["test_api_key"])
+    await start_session(context, stack.ready["test_api_key"])
+    await page.goto("/")
     await expect(page.get_by_role("heading", level=1)).to_have_text("No notifications yet")
     await expect(page.locator("code").get_by_text("/v1/notifications")).to_be_visible()
     await send(stack, "test_api_key")

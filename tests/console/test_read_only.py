@@ -7,7 +7,7 @@ from uuid import uuid4
 import pytest
 from playwright.async_api import Page, expect
 
-from console.conftest import open_context, sign_in
+from console.conftest import open_context, start_session
 from tidings.client.sdk import Tidings
 from tidings.console.app import PAGES
 from tidings.contracts.broadcasts import BroadcastNotification, NewBroadcast
@@ -22,11 +22,9 @@ async def viewer(stack, browser) -> AsyncIterator[Page]:
     """The browser of a person with the role `viewer`."""
     async with Tidings(stack.gateway, stack.ready["api_key"]) as tidings:
         key = await tidings.api_keys.create(NewApiKey(name=f"Mona {uuid4().hex}", role=Role.VIEWER))
-    context = await open_context(stack, browser)
-    page = await context.new_page()
-    await sign_in(page, key.key)
-    yield page
-    await context.close()
+    async with await open_context(stack, browser) as context:
+        await start_session(context, key.key)
+        yield await context.new_page()
 
 
 async def test_pages_with_forms_say_at_once_who_can_use_them(viewer):

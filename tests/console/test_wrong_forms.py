@@ -1,7 +1,4 @@
-"""Forms that are incomplete or damaged.
-
-This file runs after `test_overview.py`, which needs a test key that has not sent anything.
-"""
+"""Forms that are incomplete or damaged."""
 
 import re
 from pathlib import Path
@@ -26,17 +23,17 @@ HALF_A_CHARACTER = '{"a": "\\ud800"}'
 
 @pytest.fixture
 async def console(stack):
-    """The console with a test key, which cannot stop or replay the notifications of other tests."""
+    """The console, signed in with all permissions."""
     url = stack.ready["console"]["url"]
     async with httpx.AsyncClient(base_url=url, headers={"Origin": url}, timeout=PATIENCE) as client:
-        await client.post("/sign-in", data={"key": stack.ready["test_api_key"]})
+        await client.post("/sign-in", data={"key": stack.ready["api_key"]})
         yield client
 
 
 @pytest.fixture
 async def own(stack):
     """New records for the parameters of paths."""
-    name, key = f"bad-{uuid4().hex}", {"Authorization": f"Bearer {stack.ready['test_api_key']}"}
+    name, key = f"bad-{uuid4().hex}", {"Authorization": f"Bearer {stack.ready['api_key']}"}
     async with httpx.AsyncClient(base_url=stack.gateway, headers=key, timeout=PATIENCE) as api:
         content = {"en": {"email": {"subject": "Hi", "text": "Hi"}}}
         await api.post("/v1/templates", json={"id": name, "content": content})

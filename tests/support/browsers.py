@@ -5,15 +5,19 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
 import pytest
-from playwright.async_api import Browser, async_playwright, expect
+from axe_playwright_python.base import AXE_SCRIPT, AxeResults
+from playwright.async_api import Browser, Page, async_playwright, expect
 
-from push.browser.chromium import lean_chromium
+from push.browser.chromium import CHEAP_FLAGS, COSTLY_FEATURES, lean_chromium
 
 SECONDS = 30.0
 """How long a page may take until it shows what a test expects."""
 
-# Pages that a test answers itself may use the servers on this machine.
-FLAGS = ("--disable-gpu", "--disable-features=LocalNetworkAccessChecks")
+DISABLED_FEATURES = (
+    "LocalNetworkAccessChecks",  # pages that a test answers itself may use the servers on this machine
+    *COSTLY_FEATURES,
+)
+FLAGS = (*CHEAP_FLAGS, f"--disable-features={','.join(DISABLED_FEATURES)}")
 
 
 @asynccontextmanager
@@ -28,3 +32,14 @@ async def open_browser(tested: str) -> AsyncIterator[Browser]:
         browser = await playwright.chromium.launch(executable_path=command, args=FLAGS)
         yield browser
         await browser.close()
+
+
+async def assert_accessible(page: Page) -> None:
+    """Fails if axe-core finds a problem on the page."""
+    if not await page.evaluate("'axe' in window"):
+        # `page.evaluate` uses `eval`, which would compile the script again for each page.
+        session = await page.context.new_cdp_session(page)
+        await session.send("Runtime.evaluate", {"expression": f"{AXE_SCRIPT}\n;undefined"})
+        await session.detach()
+    results = AxeResults(await page.evaluate("axe.run({ reporter: 'no-passes' })"))
+    assert results.violations_count == 0, results.generate_report()

@@ -20,7 +20,7 @@ addEventListener("pointed", count);  // a click in the preview of an email, whic
 
 
 class Visit:
-    """A person does a task, which starts on the overview or in its search box.
+    """A person does a task, which starts on the overview or in the search box.
 
     The pages count the clicks themselves. Typing is free, and so is moving to the field to type in.
     """
@@ -29,10 +29,10 @@ class Visit:
         self._page = page
 
     async def search(self, text: str) -> None:
-        """Type a text into the search box, and press Enter."""
-        await self._page.goto("/")
+        """Paste a text into the search box, and press Enter."""
+        await self._page.goto("/senders")  # every page has the box, and the overview costs the most
         await self._page.keyboard.press("/")
-        await self._page.keyboard.type(text)
+        await self._page.keyboard.insert_text(text)
         await self._page.keyboard.press("Enter")
 
     async def open(self, name: str) -> None:

@@ -9,7 +9,6 @@ from uuid import uuid4
 
 import playwright
 import pytest
-from axe_playwright_python.async_playwright import Axe
 from playwright.async_api import Browser, BrowserContext, Locator, Page, Route, expect
 
 from docs.markdown import ROOT
@@ -122,12 +121,6 @@ _FOCUSED = """() => {
   const element = document.activeElement.shadowRoot?.activeElement ?? document.activeElement;
   return element.ariaLabel ?? element.textContent;
 }"""
-
-
-async def accessible(page: Page) -> None:
-    """Fails if axe-core finds a problem on the page."""
-    results = await Axe().run(page)
-    assert results.violations_count == 0, results.generate_report()
 
 
 def without_signature(token: str) -> str:

@@ -4,7 +4,8 @@ import re
 
 from playwright.async_api import APIResponse, Route, expect
 
-from inbox.browser.conftest import SITE, Site, accessible, bell_of, focus_in, opened
+from inbox.browser.conftest import SITE, Site, bell_of, focus_in, opened
+from support.browsers import assert_accessible
 from support.polling import eventually
 
 TITLES = {
@@ -37,15 +38,15 @@ async def test_inbox_is_accessible(site: Site) -> None:
     await site.ring("Your password was changed")
     page = await site.open()
     await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 2")
-    await accessible(page)
+    await assert_accessible(page)
     await opened(page)
-    await accessible(page)
+    await assert_accessible(page)
     await page.set_viewport_size({"width": 390, "height": 800})
     await page.emulate_media(color_scheme="dark")
-    await accessible(page)
+    await assert_accessible(page)
     await page.evaluate("document.querySelector('tidings-inbox').lang = 'ar'")
     await opened(page)
-    await accessible(page)
+    await assert_accessible(page)
 
 
 async def test_keyboard_is_enough(site: Site) -> None:

@@ -3,7 +3,8 @@
 import pytest
 from playwright.async_api import Locator, Page, Route, expect
 
-from inbox.browser.conftest import SITE, Site, accessible, bell_of, focus_in, opened
+from inbox.browser.conftest import SITE, Site, bell_of, focus_in, opened
+from support.browsers import assert_accessible
 from support.polling import eventually
 
 PHONE = {"width": 390, "height": 780}
@@ -101,7 +102,7 @@ async def test_long_text_can_be_read(site: Site, content: dict, button: str) -> 
     await page.get_by_role("button", name=button).click()
     await expect(page.get_by_role("button", name="Show less")).to_be_visible()
     assert await part(page, "body").first.evaluate("(body) => body.scrollHeight === body.clientHeight")
-    await accessible(page)
+    await assert_accessible(page)
     await page.keyboard.press("Escape")
     await expect(bell_of(page)).to_have_text("1")
 

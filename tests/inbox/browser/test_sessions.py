@@ -25,7 +25,7 @@ OWN_LIST = """async () => {
 
 
 async def with_open_list(site: Site) -> Page:
-    """A page that shows a message for Ada, and notes the counts that it is told."""
+    """A page that shows a message for Ada, and notes the counts that it gets."""
     await site.ring("For Ada")
     await site.context.add_init_script(NOTE_COUNTS)
     page = await site.open()

@@ -16,10 +16,28 @@ import aiohttp
 from support.polling import eventually
 
 COMMANDS = ("chromium", "chromium-browser", "google-chrome")
+CHEAP_FLAGS = (
+    "--disable-gpu",
+    "--disable-site-isolation-trials",
+    "--process-per-site",
+    "--js-flags=--max-opt=1 --single-threaded --no-flush-bytecode",  # optimising never pays off in a test
+)
+COSTLY_FEATURES = (
+    "BackForwardCache",
+    "IsolateSandboxedIframes",
+    "OriginKeyedProcessesByDefault",
+    "PaintHolding",
+    "RenderDocument",
+    "SpareRendererForSitePerProcess",
+)
+"""Without these, all tabs and frames of a site share one process, and a new page reuses more of the last."""
+WINDOW_FEATURES = ("InitialWebUI", "WebUIOmniboxAimPopup", "WebUIOmniboxPopup", "WebUIReloadButton")
+"""Parts of the browser's window that are web pages themselves."""
 FLAGS = (
+    *CHEAP_FLAGS,
+    f"--disable-features={','.join((*COSTLY_FEATURES, *WINDOW_FEATURES))}",
     "--headless",
     "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE *.localhost, EXCLUDE 127.0.0.1",
-    "--disable-gpu",
     "--disable-quic",
     "--no-first-run",
     "--disable-background-networking",
@@ -27,7 +45,9 @@ FLAGS = (
     "--disable-dev-shm-usage",
     "--disable-sync",
     "--remote-debugging-port=0",
-    "--window-size=1000,900",
+    "--window-size=500,300",
+    "--animation-duration-scale=0",
+    "--force-prefers-reduced-motion",
 )
 
 Answer = dict[str, Any]
@@ -74,12 +94,13 @@ class Browser:
         result: Answer = response["result"]
         return result
 
-    @asynccontextmanager
-    async def tab(self) -> AsyncIterator["Tab"]:
-        """An empty page, closed on leaving."""
-        target = (await self.ask("Target.createTarget", url="about:blank"))["targetId"]
-        yield Tab(self, await self.attach(target))
-        await self.ask("Target.closeTarget", targetId=target)
+    async def tab(self) -> "Tab":
+        """An empty page, which reports service workers and their notifications."""
+        session = await self.attach((await self.ask("Target.createTarget", url="about:blank"))["targetId"])
+        await self.ask("ServiceWorker.enable", session)
+        await self.ask("BackgroundService.startObserving", session, service="notifications")
+        await self.ask("BackgroundService.setRecording", session, shouldRecord=True, service="notifications")
+        return Tab(self, session)
 
     async def attach(self, target: str) -> str:
         """Open a session with a page or a worker."""
@@ -111,14 +132,9 @@ class Tab:
 
     async def open(self, url: str) -> None:
         """Open a site that has permission to show notifications."""
+        self.browser.events.clear()
         self.origin = "/".join(url.split("/")[:3])
         await self.browser.ask("Browser.grantPermissions", permissions=["notifications"], origin=self.origin)
-        await self.browser.ask("ServiceWorker.enable", self.session)
-        of_notifications = {"service": "notifications"}
-        await self.browser.ask("BackgroundService.startObserving", self.session, **of_notifications)
-        await self.browser.ask(
-            "BackgroundService.setRecording", self.session, shouldRecord=True, **of_notifications
-        )
         await self.visit(url)
 
     async def visit(self, url: str) -> None:

@@ -80,10 +80,6 @@ class Site:
         """Register the service worker, without a subscription."""
         await self.tab.evaluate(_START % f"{WORKER}{query}")
 
-    async def visit_the_shop(self) -> None:
-        """Leave the demo for a normal page of the same origin."""
-        await self.tab.visit(f"{self.url}/shop")
-
     async def push(self, **fields: object) -> None:
         """Deliver a push message from Tidings."""
         message = {"title": "Order 7", "body": "It is on its way", "notification_id": "n-7", "tag": "n-7"}
@@ -135,14 +131,27 @@ async def other_push_url() -> AsyncIterator[str]:
         yield url
 
 
+@pytest.fixture(scope="session")
+async def tab(browser: Browser) -> Tab:
+    """One tab for the suite."""
+    return await browser.tab()
+
+
 @pytest.fixture
-async def site(browser: Browser, demo: Simulator) -> AsyncIterator[Site]:
-    """A new origin for each test, without any permission, worker or notification."""
-    name = f"site-{uuid4().hex[:8]}"
-    async with browser.tab() as tab:
-        site = Site(name, tab, demo)
-        await tab.open(f"{site.url}/demo/")
-        yield site
+def first_page() -> str:
+    """The path at which a test begins."""
+    return "/demo/"
+
+
+@pytest.fixture
+async def site(tab: Tab, demo: Simulator, first_page: str) -> Site:
+    """A new origin for each test, without any permission, worker or notification.
+
+    All origins are below one domain, so that the browser runs them in one process.
+    """
+    site = Site(f"site-{uuid4().hex[:8]}.shops", tab, demo)
+    await tab.open(f"{site.url}{first_page}")
+    return site
 
 
 @asynccontextmanager

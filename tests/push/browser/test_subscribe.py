@@ -56,10 +56,15 @@ UNSUBSCRIBE = """
 """
 
 
+@pytest.fixture
+def first_page() -> str:
+    """A normal page, which loads the script from Tidings."""
+    return "/shop"
+
+
 @pytest.fixture(autouse=True)
 async def vendor(site: Site) -> None:
-    """A push service for the browser, on a page that loads the script from Tidings."""
-    await site.visit_the_shop()
+    """A push service for the browser."""
     await site.tab.evaluate(VENDOR)
 
 
