@@ -22,10 +22,16 @@ FCM_DOWN = {"provider": "fcm", "status": 503}
 
 
 @pytest.fixture
-async def world(real_world: Stack) -> AsyncIterator[Stack]:
-    """The system on real servers. The next test gets a new worker, which has paused no provider."""
-    yield real_world
-    await real_world.restart("push")
+def world(real_world: Stack) -> Stack:
+    """The system on real servers."""
+    return real_world
+
+
+@pytest.fixture
+async def new_worker_afterwards(world: Stack) -> AsyncIterator[None]:
+    """The next test gets a new worker, which has paused no provider."""
+    yield
+    await world.restart("push")
 
 
 @pytest.fixture
@@ -49,6 +55,7 @@ async def test_one_of_two_firebase_projects_down(world: Stack, owner: str) -> No
     assert end["provider"] == "firebase"
 
 
+@pytest.mark.usefixtures("new_worker_afterwards")
 async def test_push_providers_with_rate_limit(world: Stack, owner: str) -> None:
     """After a 429, with or without `Retry-After`, providers are paused. Then everything is sent."""
     traveller = await person_with(world, tablet())
@@ -64,6 +71,7 @@ async def test_push_providers_with_rate_limit(world: Stack, owner: str) -> None:
     assert await fired(world) == [1, 1]
 
 
+@pytest.mark.usefixtures("new_worker_afterwards")
 async def test_unreadable_responses(world: Stack, owner: str) -> None:
     """After malformed JSON or a response that is too slow, only those notifications are sent again."""
     await world.faults(
@@ -75,6 +83,7 @@ async def test_unreadable_responses(world: Stack, owner: str) -> None:
     assert await fired(world) == [3, 3]
 
 
+@pytest.mark.usefixtures("new_worker_afterwards")
 async def test_token_endpoint_down(world: Stack, owner: str) -> None:
     """Without an access token, nothing is sent. Afterwards, every push notification is sent once."""
     await world.faults({"provider": "google_token", "status": 503})
@@ -145,6 +154,7 @@ async def test_sandbox_devices(world: Stack, owner: str) -> None:
 
 @under_load
 @pytest.mark.timeout(900)
+@pytest.mark.usefixtures("new_worker_afterwards")
 async def test_outage_of_fcm(world: Stack, owner: str, per_second: int, seconds: int) -> None:
     """While new push notifications arrive, all wait and are sent once afterwards."""
     await world.faults(FCM_DOWN)

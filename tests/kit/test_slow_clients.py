@@ -103,5 +103,5 @@ async def test_slow_clients_do_not_delay_others() -> None:
         answers = await asyncio.gather(*(service.post("/take", content=b"quick") for _ in range(50)))
         assert {answer.text for answer in answers} == {"5 bytes"}
         async with asyncio.timeout(30):
-            said = await asyncio.gather(*(reader.read() for reader in slow))
-        assert {problem_in(answer)["code"] for answer in said} == {"too_slow"}
+            responses = await asyncio.gather(*(reader.read() for reader in slow))
+        assert {problem_in(answer)["code"] for answer in responses} == {"too_slow"}

@@ -82,11 +82,11 @@ def test_spellings_of_language_tags(written: str, tag: str) -> None:
 
 def test_spellings_in_nested_values() -> None:
     """Lists, and mappings with their keys, are searched. Other texts and types stay unchanged."""
-    said: dict[str, Any] = {
+    body: dict[str, Any] = {
         "sheets": [{"at": "2027-01-31T09:00", "title": "pt_BR"}, 7],
         "by_language": {"pt_BR": {"words": "\ufeffOlá"}, "en": None},
     }
-    assert respelled(said, Binder | None) == {
+    assert respelled(body, Binder | None) == {
         "sheets": [{"at": "2027-01-31T09:00:00", "title": "pt_BR"}, 7],
         "by_language": {"pt-BR": {"words": "Olá"}, "en": None},
     }
@@ -95,5 +95,5 @@ def test_spellings_in_nested_values() -> None:
 
 def test_two_spellings_of_one_key_stay() -> None:
     """It is unclear which of the two counts, so both stay."""
-    said = {"by_language": {"pt_BR": {}, "pt-BR": {}}}
-    assert respelled(said, Binder) == {"by_language": {"pt_BR": {}, "pt-BR": {}}}
+    body = {"by_language": {"pt_BR": {}, "pt-BR": {}}}
+    assert respelled(body, Binder) == {"by_language": {"pt_BR": {}, "pt-BR": {}}}

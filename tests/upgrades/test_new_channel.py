@@ -34,15 +34,15 @@ LINES = (
     ("contracts/channels.py", "    Channel.PUSH: push.DEFINITION,\n", "    Channel.FAX: fax.DEFINITION,\n"),
 )
 """Lines of the recipe "Add a channel" in CONTRIBUTING.md: the file, the line before, and what is added."""
-SAID = """
+PREVIEW = """
 import msgspec
 from tidings.contracts.contents import RENDERED
 from tidings.contracts.templates import TemplateContent
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.rendered import preview
 
-said = {"content": {"en": {"fax": {"title": "Dear {{ name }}"}}}, "sample": {"name": "Ada"}}
-content = msgspec.convert(said, TemplateContent)
+fields = {"content": {"en": {"fax": {"title": "Dear {{ name }}"}}}, "sample": {"name": "Ada"}}
+content = msgspec.convert(fields, TemplateContent)
 template = compile_checked(content, {}).template("letter", 1, content)
 print(preview(template, content.sample, None).fax.title)
 """
@@ -175,7 +175,7 @@ async def test_a_new_channel_delays_no_email(settings, next_release, process_of_
 def test_a_template_on_a_new_channel(tmp_path):
     """Templates are checked, compiled and previewed on a channel that nothing but the recipe knows."""
     run = subprocess.run(
-        [sys.executable, "-c", SAID],
+        [sys.executable, "-c", PREVIEW],
         env={"PYTHONPATH": str(tmp_path / "next")},
         capture_output=True,
         text=True,
