@@ -1,5 +1,6 @@
 """The command line. `app.py` lists all commands."""
 
+import atexit
 import gc
 
 COLLECT_AT_START_EVERY = 50_000
@@ -9,6 +10,7 @@ COLLECT_AT_START_EVERY = 50_000
 def main() -> None:
     """Entry point of the `tidings` command."""
     gc.set_threshold(COLLECT_AT_START_EVERY)
+    atexit.register(gc.freeze)  # the last collections would take a quarter of a short command
     from tidings.cli.app import app  # noqa: PLC0415 - forked services import this module again, and need no more
 
     app(prog_name="tidings")

@@ -72,11 +72,7 @@ class Forks:
                 return fork
 
     async def run(self, job: Job, log: Path) -> str | None:
-        """Run a job and return its result. Its output is appended to `log`.
-
-        Raises:
-            CannotContinue: the job has failed.
-        """
+        """Run a job and return its result. Its output is appended to `log`."""
         fork = await self._ask(RunJob(id=next(self._numbers), job=job, log=str(log)))
         ends: list[asyncio.Future[Any]] = [fork.result, fork.code]
         await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)

@@ -64,11 +64,7 @@ class Stack:
         return {name: process.pid for name, process in self._services.items()}
 
     async def run_job(self, job: Job) -> str | None:
-        """Run a short job outside this process, so that its libraries are not loaded here.
-
-        Raises:
-            CannotContinue: the job has failed.
-        """
+        """Run a short job outside this process, so that its libraries are not loaded here."""
         return await self._forks.run(job, self._home.log_file("setup"))
 
     async def prepare_forks(self) -> None:

@@ -34,9 +34,11 @@ def main() -> None:
     answers = os.fdopen(os.dup(1), "wb")
     os.dup2(2, 1)  # for the output of libraries
     os.nice(5)  # delivering messages has priority
+    gc.disable()  # imports leave little garbage
     for name in modules:
         import_module(name)
     gc.freeze()  # the memory that all forks share
+    gc.enable()
     while True:
         forked = os.fork()
         if forked == 0:
