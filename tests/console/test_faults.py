@@ -136,6 +136,6 @@ async def test_without_javascript(stack, browser):
     await page.get_by_role("button", name="Sign in").click()
     await page.get_by_role("button", name="Submit").click()
     await page.wait_for_url("**/notifications/*")
-    (email, *_) = await stack.inbox()
-    assert "Typed without a script" in email["subject"]
+    await stack.wait_settled(page.url.rpartition("/")[2])
+    assert any("Typed without a script" in email["subject"] for email in await stack.inbox())
     await context.close()
