@@ -26,10 +26,10 @@ from tidings.simulator.phones.replies import ReplyJournal
 from tidings.simulator.providers.apns.server import serve_apns
 from tidings.simulator.providers.aws.sns import Sns, SnsKey, sns_routes
 from tidings.simulator.providers.fcm.service_account import ServiceAccount, open_service_account
-from tidings.simulator.providers.http import ProviderDesk
+from tidings.simulator.providers.http import ApiResponder
 from tidings.simulator.providers.registry import provider_memories, provider_routes
 from tidings.simulator.providers.sendgrid.webhook import SendGridKey
-from tidings.simulator.providers.sms import SmsDesk
+from tidings.simulator.providers.sms import SmsResponder
 from tidings.simulator.providers.smtp.server import serve_smtp
 from tidings.simulator.pushes import PushJournal
 from tidings.simulator.settings import SimulatorSettings
@@ -134,8 +134,8 @@ def _build(
             OptOuts(),
             PushService(settings.push_url),
             settings,
-            ProviderDesk(emails, faults, webhooks.sender.announce),
-            SmsDesk(text_messages, faults, SmsReports(webhooks.sender)),
+            ApiResponder(emails, faults, webhooks.sender.announce),
+            SmsResponder(text_messages, faults, SmsReports(webhooks.sender)),
             *webhooks.provides,
             *provider_memories(account),
             InboxPages(f"{settings.host}:{settings.smtp_port}"),

@@ -167,7 +167,7 @@ class TakenEmail:
     tags: tuple[str, ...] = ()
 
 
-class ProviderDesk:
+class ApiResponder:
     """Accepts emails for every API. `announce` is called with each accepted email and its id."""
 
     def __init__(

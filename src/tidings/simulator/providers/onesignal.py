@@ -18,7 +18,7 @@ from tidings.simulator.faults import ApiFault
 from tidings.simulator.providers.http import (
     API_KEY,
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     json_reply,
     phrase,
@@ -81,7 +81,7 @@ def onesignal_routes() -> Router:
 async def create(
     *,
     request: Request[Any, Any, Any],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
     sent_before: NamedDependency[SentBefore],
     pushes: Pushes,
 ) -> Response[bytes]:
@@ -98,7 +98,7 @@ async def create(
         sent_before.keep(asked.idempotency_key, reply)
         return reply
 
-    return await desk.serve(
+    return await responder.serve(
         request, OneSignalFault, asked.include_subscription_ids, refuse=_fault_error, take=take
     )
 
@@ -106,7 +106,7 @@ async def create(
 @get("/notifications", summary="OneSignal: view messages")
 async def view(
     request: Request[Any, Any, Any],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
     app_id: FromQuery[str] = "",
     limit: FromQuery[int] = 50,
 ) -> Response[bytes]:
@@ -115,7 +115,7 @@ async def view(
     if app_id != APP_ID:
         raise _error(400, "app_id not found")
     answer = {"total_count": 0, "offset": 0, "limit": limit, "notifications": []}
-    return await desk.serve(
+    return await responder.serve(
         request, OneSignalFault, [], refuse=_fault_error, take=lambda: json_reply(200, answer)
     )
 

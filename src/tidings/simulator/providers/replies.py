@@ -16,7 +16,7 @@ from tidings.simulator.phones.opt_outs import OptOuts
 from tidings.simulator.phones.replies import ReplyJournal, SmsReply
 from tidings.simulator.providers.aws.sns import Sns
 from tidings.simulator.providers.aws_sms.webhook import aws_sms_reply
-from tidings.simulator.providers.sms import SmsDesk, SmsEvent
+from tidings.simulator.providers.sms import SmsEvent, SmsResponder
 from tidings.simulator.providers.sms_gateway.webhook import gateway_reply
 from tidings.simulator.providers.twilio.webhook import twilio_reply
 
@@ -50,7 +50,7 @@ async def reply(
     replies: NamedDependency[ReplyJournal],
     opt_outs: NamedDependency[OptOuts],
     sns: NamedDependency[Sns],
-    sms_desk: NamedDependency[SmsDesk],
+    sms_responder: NamedDependency[SmsResponder],
 ) -> SentReply:
     """Send the reply in the background. Providers block numbers that send STOP, until they send START."""
     phone = digits(data.phone)
@@ -70,7 +70,7 @@ async def reply(
         raise Conflict(message, code="no_number_to_answer")
     sent = SmsReply(sent_at=now(), phone=answered.to, text=data.text, reference=uuid4().hex, answers=answered)
     replies.add(sent)
-    receiver = sms_desk.receive(_event(sent, opt_outs, sns))
+    receiver = sms_responder.receive(_event(sent, opt_outs, sns))
     return SentReply(
         provider=answered.provider, to=answered.sender, reference=sent.reference, receiver=receiver
     )

@@ -44,7 +44,7 @@ class SmsReporter(Protocol):
         """Do the same in the background."""
 
 
-class SmsDesk:
+class SmsResponder:
     """Accepts text messages for every API, and reports their events."""
 
     def __init__(self, messages: SmsJournal, faults: Faults, reporter: SmsReporter) -> None:

@@ -33,7 +33,7 @@ class ConnectionEnd(Enum):
     GOAWAY_PROCESSED = auto()
 
 
-Desk = Callable[[Mapping[str, str], bytes], Awaitable[ApnsAnswer | ConnectionEnd]]
+Responder = Callable[[Mapping[str, str], bytes], Awaitable[ApnsAnswer | ConnectionEnd]]
 
 
 @dataclass(slots=True)
@@ -45,8 +45,8 @@ class _Request:
 class ApnsConnection(asyncio.Protocol):
     """Serves parallel requests. While it is open, it is in `alive`."""
 
-    def __init__(self, desk: Desk, alive: set["ApnsConnection"]) -> None:
-        self._desk = desk
+    def __init__(self, responder: Responder, alive: set["ApnsConnection"]) -> None:
+        self._responder = responder
         self._alive = alive
         self._h2 = h2.connection.H2Connection(
             h2.config.H2Configuration(client_side=False, header_encoding="utf-8")
@@ -108,7 +108,7 @@ class ApnsConnection(asyncio.Protocol):
         task.add_done_callback(self._tasks.discard)
 
     async def _serve(self, stream: int, request: _Request) -> None:
-        answer = await self._desk(request.headers, bytes(request.body))
+        answer = await self._responder(request.headers, bytes(request.body))
         if answer is ConnectionEnd.ABORT:
             self.abort()
         elif isinstance(answer, ApnsAnswer):

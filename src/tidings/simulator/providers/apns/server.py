@@ -34,12 +34,14 @@ async def serve_apns(
         return
     if settings.apns_key_file is None:
         raise SettingsError("TIDINGS_SIMULATOR_APNS_PORT needs TIDINGS_SIMULATOR_APNS_KEY_FILE beside it")
-    desk = _Desk(pushes, faults, await asyncio.to_thread(open_signing_key, Path(settings.apns_key_file)))
+    responder = _Responder(
+        pushes, faults, await asyncio.to_thread(open_signing_key, Path(settings.apns_key_file))
+    )
     loop = asyncio.get_running_loop()
     connections: set[ApnsConnection] = set()
     try:
         server = await loop.create_server(
-            lambda: ApnsConnection(desk.answer, connections), settings.host, settings.apns_port
+            lambda: ApnsConnection(responder.answer, connections), settings.host, settings.apns_port
         )
     except OSError as error:
         raise SettingsError(f"TIDINGS_SIMULATOR_APNS_PORT cannot be used: {error}") from error
@@ -52,7 +54,7 @@ async def serve_apns(
         await server.wait_closed()
 
 
-class _Desk:
+class _Responder:
     def __init__(self, pushes: Journal[ArrivedPush], faults: Faults, key: ec.EllipticCurvePublicKey) -> None:
         self._pushes = pushes
         self._faults = faults

@@ -22,7 +22,7 @@ from tidings.simulator.providers.aws_sms.errors import AwsSmsError, aws_sms_erro
 from tidings.simulator.providers.aws_sms.request import SendTextMessage, read
 from tidings.simulator.providers.aws_sms.webhook import OPT_OUT_LIST, PRICE_OF_PART, aws_sms_events
 from tidings.simulator.providers.http import ApiError, Reply, json_reply, provider_api, wait_header
-from tidings.simulator.providers.sms import SmsDesk
+from tidings.simulator.providers.sms import SmsResponder
 
 _TARGET: Final = "PinpointSMSVoiceV2."
 _BY_STATUS: Final[dict[int, AwsSmsError]] = {
@@ -57,7 +57,7 @@ def aws_sms_routes() -> Router:
 @post("/", status_code=200, operation_id="sendWithAws", summary="AWS End User Messaging: all operations")
 async def operate(
     request: Request[Any, Any, Any],
-    sms_desk: NamedDependency[SmsDesk],
+    sms_responder: NamedDependency[SmsResponder],
     opt_outs: NamedDependency[OptOuts],
     sns: NamedDependency[Sns],
 ) -> Response[bytes]:
@@ -87,7 +87,7 @@ async def operate(
     def take() -> Reply:
         return reply
 
-    return await sms_desk.serve(
+    return await sms_responder.serve(
         request,
         AwsSmsFault,
         sms,

@@ -24,7 +24,7 @@ from tidings.simulator.providers.expo.errors import (
     refused,
 )
 from tidings.simulator.providers.expo.receipts import ExpoTickets, get_receipts
-from tidings.simulator.providers.http import ProviderDesk, Reply, json_reply, provider_api
+from tidings.simulator.providers.http import ApiResponder, Reply, json_reply, provider_api
 from tidings.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 from tidings.simulator.pushes import ArrivedPush, Pushes
 
@@ -59,7 +59,7 @@ def expo_routes() -> Router:
 async def send(
     *,
     request: Request[Any, Any, Any],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
     expo_tickets: NamedDependency[ExpoTickets],
     pushes: Pushes,
 ) -> Response[bytes]:
@@ -77,7 +77,7 @@ async def send(
         ]
         return json_reply(200, {"data": tickets[0] if alone else tickets})
 
-    return await desk.serve(
+    return await responder.serve(
         request, ExpoFault, [message.to for message in messages], refuse=fault_error, take=take
     )
 

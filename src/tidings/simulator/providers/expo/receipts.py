@@ -17,7 +17,7 @@ from tidings.simulator.providers.expo.errors import (
     fault_error,
     push_error,
 )
-from tidings.simulator.providers.http import ProviderDesk, Reply, json_reply
+from tidings.simulator.providers.http import ApiResponder, Reply, json_reply
 from tidings.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 
 MAX_IDS = 1000
@@ -76,7 +76,7 @@ class ExpoTickets:
 @post("/push/getReceipts", status_code=200, summary="Expo: what became of pushes")
 async def get_receipts(
     request: Request[Any, Any, Any],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
     expo_tickets: NamedDependency[ExpoTickets],
 ) -> Response[bytes]:
     """Receipts by ticket. Unknown tickets are left out."""
@@ -86,7 +86,7 @@ async def get_receipts(
     def take() -> Reply:
         return json_reply(200, {"data": expo_tickets.receipts(asked.ids)})
 
-    return await desk.serve(
+    return await responder.serve(
         request, ExpoReceiptsFault, expo_tickets.tokens(asked.ids), refuse=fault_error, take=take
     )
 

@@ -28,7 +28,7 @@ from tidings.simulator.providers.fcm.errors import (
 )
 from tidings.simulator.providers.fcm.oauth import OAuthTokens
 from tidings.simulator.providers.fcm.request import FcmRequest, read_request
-from tidings.simulator.providers.http import ProviderDesk, Reply, json_reply
+from tidings.simulator.providers.http import ApiResponder, Reply, json_reply
 from tidings.simulator.pushes import ArrivedPush, Pushes
 
 
@@ -75,7 +75,7 @@ async def send(
     project: FromPath[str],
     access_tokens: NamedDependency[OAuthTokens],
     devices: NamedDependency[Devices],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
     pushes: Pushes,
 ) -> Response[bytes]:
     """FCM HTTP v1 `projects.messages.send`.
@@ -89,7 +89,7 @@ async def send(
         return json_reply(200, {"name": _take(asked, project, devices, pushes)})
 
     refuse = partial(_fault_error, project)
-    return await desk.serve(request, FcmFault, [asked.target], refuse=refuse, take=take)
+    return await responder.serve(request, FcmFault, [asked.target], refuse=refuse, take=take)
 
 
 def _take(asked: FcmRequest, project: str, devices: Devices, pushes: Journal[ArrivedPush]) -> str:

@@ -17,7 +17,7 @@ from tidings.simulator.providers.fcm.errors import unauthenticated, wrong_projec
 from tidings.simulator.providers.fcm.service_account import ServiceAccount
 from tidings.simulator.providers.http import (
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     json_reply,
     phrase,
@@ -143,7 +143,7 @@ def oauth_routes() -> Router:
 async def exchange(
     request: Request[Any, Any, Any],
     access_tokens: NamedDependency[OAuthTokens],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
 ) -> Response[bytes]:
     """RFC 7523; form-encoded `grant_type` and `assertion`."""
     form = await request.form()
@@ -158,7 +158,7 @@ async def exchange(
         lifetime = int(LIFETIME.total_seconds())
         return json_reply(200, {"access_token": token, "expires_in": lifetime, "token_type": "Bearer"})
 
-    return await desk.serve(request, GoogleTokenFault, [], refuse=_fault_error, take=grant)
+    return await responder.serve(request, GoogleTokenFault, [], refuse=_fault_error, take=grant)
 
 
 def _fault_error(fault: GoogleTokenFault, status: int) -> Exception:

@@ -22,7 +22,7 @@ from tidings.simulator.faults import ApiFault
 from tidings.simulator.providers.http import (
     API_KEY,
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     TakenEmail,
     json_reply,
@@ -55,18 +55,18 @@ def mailgun_routes() -> Router:
     summary="Mailgun: send an email",
 )
 async def send(
-    request: Request[Any, Any, Any], domain: FromPath[str], desk: NamedDependency[ProviderDesk]
+    request: Request[Any, Any, Any], domain: FromPath[str], responder: NamedDependency[ApiResponder]
 ) -> Response[bytes]:
     """Send an email in parts."""
     form = await _form(request, domain)
     files = [file async for file in _files(form)]
     email = await asyncio.to_thread(_in_parts, form, files, domain)
-    return await _serve(request, desk, email, form)
+    return await _serve(request, responder, email, form)
 
 
 @post("/{domain:str}/messages.mime", status_code=200, summary="Mailgun: send an email as MIME")
 async def send_mime(
-    request: Request[Any, Any, Any], domain: FromPath[str], desk: NamedDependency[ProviderDesk]
+    request: Request[Any, Any, Any], domain: FromPath[str], responder: NamedDependency[ApiResponder]
 ) -> Response[bytes]:
     """Send an email as MIME, in the field `message`."""
     form = await _form(request, domain)
@@ -79,7 +79,7 @@ async def send_mime(
         raise _bad("to parameter is missing")
     found = _MESSAGE_ID.search(raw)
     reference = found[1].decode("latin-1") if found else _new_message_id(domain)
-    return await _serve(request, desk, _taken(form, reference, recipients, raw, domain), form)
+    return await _serve(request, responder, _taken(form, reference, recipients, raw, domain), form)
 
 
 async def _form(request: Request[Any, Any, Any], domain: str) -> FormMultiDict:
@@ -99,17 +99,17 @@ def _may_send(authorization: str) -> bool:
 
 
 async def _serve(
-    request: Request[Any, Any, Any], desk: ProviderDesk, email: TakenEmail, form: FormMultiDict
+    request: Request[Any, Any, Any], responder: ApiResponder, email: TakenEmail, form: FormMultiDict
 ) -> Response[bytes]:
     # Test mode: the request is checked, but no email is sent.
     rehearses = form.get("o:testmode") in {"yes", "true", "True"}
 
     def take() -> Reply:
         if not rehearses:
-            desk.keep("mailgun", email)
+            responder.keep("mailgun", email)
         return json_reply(200, {"id": f"<{email.reference}>", "message": "Queued. Thank you."})
 
-    return await desk.serve(
+    return await responder.serve(
         request, MailgunFault, email.recipients, refuse=_fault_error, take=take, email=email.raw
     )
 

@@ -20,7 +20,7 @@ from tidings.simulator.faults import ApiFault
 from tidings.simulator.providers.http import (
     API_KEY,
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     TakenEmail,
     json_reply,
@@ -109,7 +109,7 @@ def postmark_routes() -> Router:
 
 
 @post("/email", status_code=200, operation_id="sendWithPostmark", summary="Postmark: send an email")
-async def send(request: Request[Any, Any, Any], desk: NamedDependency[ProviderDesk]) -> Response[bytes]:
+async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiResponder]) -> Response[bytes]:
     """Send a single email. The server token is in X-Postmark-Server-Token."""
     _check_token(request)
     if request.content_type[0] != "application/json":
@@ -118,10 +118,10 @@ async def send(request: Request[Any, Any, Any], desk: NamedDependency[ProviderDe
     email, answer = await asyncio.to_thread(_read, body)
 
     def take() -> Reply:
-        desk.keep("postmark", email)
+        responder.keep("postmark", email)
         return json_reply(200, answer)
 
-    return await desk.serve(
+    return await responder.serve(
         request, PostmarkFault, email.recipients, refuse=_fault_error, take=take, email=email.raw
     )
 

@@ -23,7 +23,7 @@ from tidings.simulator.faults import ApiFault
 from tidings.simulator.providers.http import (
     API_KEY,
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     TakenEmail,
     json_reply,
@@ -172,7 +172,7 @@ def resend_routes() -> Router:
 @post("/emails", status_code=200, operation_id="sendWithResend", summary="Resend: send an email")
 async def send(
     request: Request[Any, Any, Any],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
     idempotency_keys: NamedDependency[IdempotencyKeys],
 ) -> Response[bytes]:
     """Send Email."""
@@ -189,13 +189,13 @@ async def send(
         if known:
             return known
         if sendable:
-            desk.keep("resend", email)
+            responder.keep("resend", email)
         reply = json_reply(200, {"id": email.reference})
         if key:
             idempotency_keys.keep(key, fingerprint, reply)
         return reply
 
-    return await desk.serve(
+    return await responder.serve(
         request, ResendFault, email.recipients, refuse=_fault_error, take=take, email=email.raw
     )
 

@@ -16,7 +16,7 @@ from tidings.simulator.faults import ApiFault
 from tidings.simulator.providers.http import (
     API_KEY,
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     TakenEmail,
     json_reply,
@@ -65,7 +65,7 @@ def sendgrid_routes() -> Router:
 
 
 @post("/mail/send", status_code=202, operation_id="sendWithSendGrid", summary="SendGrid: send an email")
-async def send(request: Request[Any, Any, Any], desk: NamedDependency[ProviderDesk]) -> Response[bytes]:
+async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiResponder]) -> Response[bytes]:
     """Send an email. The response has no body, but the id in X-Message-Id."""
     _check_key(request)
     if request.content_type[0] != "application/json":
@@ -78,11 +78,11 @@ async def send(request: Request[Any, Any, Any], desk: NamedDependency[ProviderDe
         if asked.rehearses:
             return Reply(200, b"")
         for email in emails:
-            desk.keep("sendgrid", email)
+            responder.keep("sendgrid", email)
         return Reply(202, b"", {"X-Message-Id": message_id})
 
     recipients = [address for email in emails for address in email.recipients]
-    return await desk.serve(
+    return await responder.serve(
         request, SendGridFault, recipients, refuse=_fault_error, take=take, email=emails[0].raw
     )
 

@@ -23,7 +23,7 @@ from tidings.simulator.faults import ApiFault
 from tidings.simulator.providers.aws.sigv4 import NotSigned, signed_body
 from tidings.simulator.providers.http import (
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     TakenEmail,
     json_reply,
@@ -112,16 +112,16 @@ def ses_routes() -> Router:
 
 
 @post("/outbound-emails", status_code=200, operation_id="sendWithSes", summary="SES: send an email")
-async def send(request: Request[Any, Any, Any], desk: NamedDependency[ProviderDesk]) -> Response[bytes]:
+async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiResponder]) -> Response[bytes]:
     """SendEmail. The request must be signed (Signature Version 4)."""
     body = await _signed_body(request)
     email = await asyncio.to_thread(_read, body)
 
     def take() -> Reply:
-        desk.keep("ses", email)
+        responder.keep("ses", email)
         return json_reply(200, {"MessageId": email.reference}, _request_id())
 
-    return await desk.serve(
+    return await responder.serve(
         request, SesFault, email.recipients, refuse=_fault_error, take=take, email=email.raw
     )
 

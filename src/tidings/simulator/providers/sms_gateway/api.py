@@ -26,7 +26,7 @@ from tidings.simulator.providers.http import (
     wait_header,
 )
 from tidings.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
-from tidings.simulator.providers.sms import SmsDesk, SmsEvent
+from tidings.simulator.providers.sms import SmsEvent, SmsResponder
 from tidings.simulator.providers.sms_gateway.webhook import gateway_posting, report_fields
 
 LONGEST = 1600
@@ -68,7 +68,9 @@ def sms_gateway_routes() -> Router:
 
 
 @post("/gateway", status_code=200, operation_id="sendWithSmsGateway", summary="SMS gateway: send a message")
-async def send(request: Request[Any, Any, Any], sms_desk: NamedDependency[SmsDesk]) -> Response[bytes]:
+async def send(
+    request: Request[Any, Any, Any], sms_responder: NamedDependency[SmsResponder]
+) -> Response[bytes]:
     """Send a text message.
 
     The fields are `to`, `from`, `text`, `id` (your own id, which reports repeat) and `report_url`. With
@@ -99,7 +101,7 @@ async def send(request: Request[Any, Any, Any], sms_desk: NamedDependency[SmsDes
     event = SmsEvent(
         provider="sms-gateway", kind=outcome, phone=sms.to, reference=sms.reference, prepare=report
     )
-    return await sms_desk.serve(
+    return await sms_responder.serve(
         request,
         SmsGatewayFault,
         sms,

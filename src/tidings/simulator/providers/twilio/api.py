@@ -19,7 +19,7 @@ from tidings.simulator.phones.messages import OWN_NUMBER, ArrivedSms
 from tidings.simulator.phones.opt_outs import OptOuts
 from tidings.simulator.providers.events import EventPosting, EventTarget
 from tidings.simulator.providers.http import API_KEY, ApiError, Reply, json_reply, provider_api, wait_header
-from tidings.simulator.providers.sms import SmsDesk, SmsEvent
+from tidings.simulator.providers.sms import SmsEvent, SmsResponder
 from tidings.simulator.providers.twilio.errors import CODES, status_of, twilio_error
 from tidings.simulator.providers.twilio.listing import page_of
 from tidings.simulator.providers.twilio.messages import (
@@ -71,7 +71,7 @@ def twilio_routes() -> Router:
 async def create(
     request: Request[Any, Any, Any],
     account_sid: FromPath[str],
-    sms_desk: NamedDependency[SmsDesk],
+    sms_responder: NamedDependency[SmsResponder],
     twilio_messages: NamedDependency[TwilioMessages],
     opt_outs: NamedDependency[OptOuts],
 ) -> Response[bytes]:
@@ -96,7 +96,7 @@ async def create(
         twilio_messages.add(message)
         return json_reply(201, message.resource())
 
-    return await sms_desk.serve(
+    return await sms_responder.serve(
         request,
         TwilioFault,
         _sms(message, asked),

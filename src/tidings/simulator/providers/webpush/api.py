@@ -23,7 +23,7 @@ from tidings.kit.ids import now
 from tidings.simulator.faults import ApiFault
 from tidings.simulator.providers.http import (
     ApiError,
-    ProviderDesk,
+    ApiResponder,
     Reply,
     json_reply,
     phrase,
@@ -56,7 +56,7 @@ async def push(
     *,
     request: Request[Any, Any, Any],
     name: FromPath[str],
-    desk: NamedDependency[ProviderDesk],
+    responder: NamedDependency[ApiResponder],
     subscriptions: NamedDependency[Browsers],
     pushes: Pushes,
 ) -> Response[bytes]:
@@ -93,7 +93,7 @@ async def push(
         )
         return Reply(201, b"", {"Location": f"{origin}/webpush/m/{message_id}", "TTL": str(ttl)})
 
-    return await desk.serve(request, WebPushFault, [endpoint], refuse=_fault_error, take=take)
+    return await responder.serve(request, WebPushFault, [endpoint], refuse=_fault_error, take=take)
 
 
 def _browser(name: str, subscriptions: Browsers) -> Browser:
