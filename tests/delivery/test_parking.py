@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from datetime import timedelta
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -12,7 +11,7 @@ import pytest
 from delivery.conftest import MAX_ATTEMPTS, NewMessage, Ways
 from delivery.handler import EmailHandler, open_handler, resting
 from delivery.outside import emails_to, misbehave, smtp, times_fired
-from simulator.running import Simulator, running, settings_in
+from simulator.running import Simulator
 from support.metrics import sample
 from support.polling import eventually
 from support.ports import free_port
@@ -62,21 +61,18 @@ def down(ways: Ways) -> EmailSettings:
 
 
 async def test_outage_uses_up_no_attempt(
-    *, ways: Ways, tmp_path: Path, reports: Reports, new_message: NewMessage, address: str
+    *, ways: Ways, simulator: Simulator, reports: Reports, new_message: NewMessage, address: str
 ) -> None:
     """With an open breaker, messages wait on their last attempt. When the provider is back, all are sent."""
     messages = [new_message() for _ in range(20)]
-    async with (
-        running(settings_in(tmp_path)) as relay,
-        open_handler(ways(smtp("relay", relay.smtp_port))) as handler,
-    ):
-        await misbehave(relay, {"stage": "connect", "drop_connection": True})
+    async with open_handler(ways(smtp("relay", simulator))) as handler:
+        await misbehave(simulator, {"stage": "connect", "drop_connection": True})
         await fail(handler, new_message, rest=10)
         # The provider is back before the first probe. Otherwise that probe would use up a message's attempt.
         async with at_the_gate(handler, *messages) as tasks:
-            await misbehave(relay)
+            await misbehave(simulator)
             assert await asyncio.gather(*tasks) == [Acknowledge()] * len(messages)
-            assert len(await emails_to(relay, address)) == len(messages)
+            assert len(await emails_to(simulator, address)) == len(messages)
         for message in messages:
             await reports.settled(message.notification_id)
     assert all(reports.steps(one.notification_id) == [(Status.SENT, MAX_ATTEMPTS)] for one in messages)

@@ -4,7 +4,7 @@ import asyncio
 import json
 
 import pytest
-from hypothesis import HealthCheck, example, given, settings
+from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
 from support.answering import answering, http
@@ -83,23 +83,24 @@ async def test_echoed_secrets_are_hidden(kind):
             assert login not in (await client.refused()).detail
 
 
-@pytest.mark.parametrize("kind", KINDS)
-@settings(max_examples=15, suppress_health_check=[HealthCheck.function_scoped_fixture])
+@settings(max_examples=15)
 @given(status=st.sampled_from([200, 201, 202, 302, 400, 500]), body=VALUES.map(json.dumps))
 @example(status=201, body="[" * 5_000)
 @example(status=200, body='{"messages": {"*": 1}}')
 @example(status=400, body=f'{{"message": "{"x" * 600}{SECRET}\\u0000"}}')
-async def test_unexpected_response_never_raises(kind, status, body):
+async def test_unexpected_response_never_raises(status, body):
     """A response with any status and body only counts as a success if it is one."""
-    async with answering(http(status, body)) as server, sending(config_of(kind, url=server.url)) as client:
-        answer = await client.send(outbound())
-    if isinstance(answer, ProviderAccepted):
-        assert kind in {"twilio", "aws"}
-        assert status == (201 if kind == "twilio" else 200)
-        assert answer.provider_ref
-    else:
-        assert SECRET not in answer.detail
-        assert answer.owner is ErrorOwner.AMBIGUOUS or status >= 300
+    async with answering(http(status, body)) as server:
+        for kind in KINDS:
+            async with sending(config_of(kind, url=server.url)) as client:
+                answer = await client.send(outbound())
+            if isinstance(answer, ProviderAccepted):
+                assert kind in {"twilio", "aws"}
+                assert status == (201 if kind == "twilio" else 200)
+                assert answer.provider_ref, kind
+            else:
+                assert SECRET not in answer.detail, kind
+                assert answer.owner is ErrorOwner.AMBIGUOUS or status >= 300, kind
 
 
 @pytest.mark.parametrize("kind", [kind for kind in KINDS if kind not in {"kannel", "jasmin"}])
