@@ -19,7 +19,7 @@ from support.load_balancer import load_balancer
 from support.polling import eventually
 from support.ports import free_port
 from support.servers import PATIENCE, ValkeyNode
-from tidings.kit.cache import Cache, open_redis
+from tidings.kit.cache import Cache, open_redis, own_connection
 from tidings.kit.settings import SettingsError
 
 
@@ -189,3 +189,12 @@ async def test_redis_cluster_is_rejected_at_start() -> None:
                 raise AssertionError("it was taken")
     finally:
         server.stop(timeout=PATIENCE)
+
+
+async def test_own_connection_stays_closed(valkey_url):
+    """A task that outlives the block gets an error, and takes no new connection."""
+    async with open_redis(valkey_url) as redis:
+        async with own_connection(redis) as own:
+            assert await own.ping()
+        with pytest.raises(RedisError, match="closed"):
+            await own.ping()

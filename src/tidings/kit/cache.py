@@ -3,6 +3,7 @@
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from typing import Self
 
 import structlog
 from prometheus_client import Counter
@@ -127,17 +128,32 @@ async def open_redis(url: str, *, seconds: float = 0.5) -> AsyncIterator[Redis]:
             await redis.aclose()
 
 
+class _OwnConnection(Redis):
+    """A client that stays closed. Otherwise a late call would take a connection that is never released."""
+
+    is_closed = False
+
+    async def initialize(self) -> Self:
+        if not self.is_closed:
+            await super().initialize()
+        if self.is_closed:  # perhaps while it was connecting
+            await self.aclose()
+            raise RedisError("The client is closed")
+        return self
+
+
 @asynccontextmanager
 async def own_connection(redis: Redis) -> AsyncIterator[Redis]:
     """A client with a connection of its own, for frequent calls that are made one after the other.
 
     Taking a connection from the pool for each call needs about as much of the processor as the call. The
-    first call after the server closed the connection fails.
+    first call after the server closed the connection fails, and so does every call after the block.
     """
-    own = Redis(connection_pool=redis.connection_pool, single_connection_client=True)
+    own = _OwnConnection(connection_pool=redis.connection_pool, single_connection_client=True)
     try:
         yield own
     finally:
+        own.is_closed = True
         await own.aclose()
 
 
