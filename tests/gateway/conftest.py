@@ -14,6 +14,7 @@ import pytest
 from litestar import Litestar
 
 from delivery.situations import add_templates
+from support.migrated import create_migrated_database
 from support.servers import PATIENCE, SERVICE_SECRET, provision
 from support.world import World, fresh_address, open_world
 from tidings.contracts.codes import Reason, Status
@@ -84,6 +85,12 @@ async def world(postgres_admin_url: str, service_token: Callable[..., str]) -> A
         yield world
 
 
+@pytest.fixture(scope="module")
+async def module_database(postgres_admin_url: str) -> str:
+    """The superuser's DSN of a database that this test module has to itself, with empty tables."""
+    return await create_migrated_database(postgres_admin_url)
+
+
 @pytest.fixture(scope="session")
 async def written_world(world: World) -> World:
     """The same, with the templates that the test situations need."""
@@ -129,7 +136,7 @@ def open_gateway(settings: GatewaySettings) -> OpenGateway:
 
 @pytest.fixture(scope="session")
 async def shared_app(settings: GatewaySettings) -> AsyncIterator[Litestar]:
-    """The gateway that all tests share."""
+    """The gateway that all tests share. No other gateway on its database outlives its test module."""
     async with open_app(settings) as app:
         yield app
 

@@ -46,8 +46,11 @@ async def users_settings(service_database: ServiceDatabase, valkey_url: str) -> 
 async def users(
     users_settings: UsersSettings, service_token: Callable[..., str]
 ) -> AsyncIterator[httpx.AsyncClient]:
-    """A client of the running service with all scopes."""
-    async with open_app(users_settings) as app, client_of(app, partial(service_token, "users")) as client:
+    """A client of the service with all scopes. The service runs no background jobs."""
+    async with (
+        open_app(users_settings, background=False) as app,
+        client_of(app, partial(service_token, "users")) as client,
+    ):
         yield client
 
 

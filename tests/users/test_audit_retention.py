@@ -75,8 +75,6 @@ async def test_old_entries_are_deleted(opened: Opened, database_url: str) -> Non
 
 async def test_audit_log_is_kept_by_default(opened: Opened, database_url: str) -> None:
     """Without the setting, nothing is deleted, and incomplete days are always kept."""
-    async with opened():
-        pass
     await add_old_entries(database_url, "users", days=10_000)
     async with opened() as client:
         assert await subjects(client) == ["1"]
@@ -92,8 +90,6 @@ async def _one_drop(client: httpx.AsyncClient) -> bool:
 
 async def test_concurrent_deletion_in_batches(opened: Opened, database_url: str) -> None:
     """Two processes delete each entry once, and the entries about it add up."""
-    async with opened():
-        pass
     await add_old_entries(database_url, "users", days=40, count=2 * BATCH + 1)
     async with AsyncExitStack() as stack:
         client, _ = await asyncio.gather(*(stack.enter_async_context(opened(days=30)) for _ in range(2)))
@@ -103,8 +99,6 @@ async def test_concurrent_deletion_in_batches(opened: Opened, database_url: str)
 
 async def test_deletion_waits_for_writers(opened: Opened, database_url: str) -> None:
     """While a transaction writes to the log, nothing is deleted, and others can write."""
-    async with opened():
-        pass
     await add_old_entries(database_url, "users", days=40)
     writer = await asyncpg.connect(database_url, server_settings={"search_path": "users"})
     try:
@@ -121,8 +115,6 @@ async def test_deletion_waits_for_writers(opened: Opened, database_url: str) -> 
 
 async def test_deletion_keeps_the_log_protected(opened: Opened, database_url: str) -> None:
     """Afterwards, PostgreSQL still rejects deletions, even by a superuser."""
-    async with opened():
-        pass
     await add_old_entries(database_url, "users", days=40)
     async with opened(days=30) as client:
         await eventually(lambda: is_clear(client))

@@ -11,7 +11,7 @@ import httpx
 import msgspec
 import pytest
 
-from gateway.conftest import OpenGateway, step
+from gateway.conftest import Gateway, OpenGateway, step
 from support.polling import eventually
 from support.servers import PATIENCE
 from support.world import World, fresh_address
@@ -75,7 +75,7 @@ async def audience(world: World) -> Audience:
 class Caster:
     """Sends broadcasts, and reports events as workers do."""
 
-    http: httpx.AsyncClient
+    http: Gateway
     broker: Broker
 
     async def post(self, group: Audience, /, **changed: object) -> httpx.Response:
@@ -104,6 +104,12 @@ class Caster:
         answer = await self.http.post(f"/v1/broadcasts/{broadcast_id}/{change}")
         assert answer.is_success, answer.text
         return dict(answer.json())
+
+    async def erase(self, world: World, *user_ids: str) -> None:
+        """Erase users, and let the gateway receive their erasures."""
+        for user_id in user_ids:
+            assert (await world.users.http.delete(f"/users/{user_id}")).is_success
+        await self.http.run("receive_erasures")
 
     async def wait_for(
         self, broadcast_id: str, status: str | None = None, **progress: object
@@ -138,6 +144,19 @@ class Caster:
         await eventually(are_there)
         return found
 
+    async def send_all(self, broadcast_id: str) -> None:
+        """Report the notifications of a broadcast as sent, until it has finished."""
+        reported: set[str] = set()
+
+        async def is_finished() -> bool:
+            waiting = await self.notifications(broadcast_id, status=["accepted", "queued"])
+            if new := [one for one in waiting if one["id"] not in reported]:
+                reported.update(one["id"] for one in new)
+                await self.report(new)
+            return not waiting and (await self.read(broadcast_id))["status"] == "finished"
+
+        await eventually(is_finished)
+
     async def recipients(self, broadcast_id: str, **wanted: object) -> list[dict[str, Any]]:
         """The recipients of a broadcast."""
         answer = await self.http.get(f"/v1/broadcasts/{broadcast_id}/recipients", params=wanted)
@@ -167,7 +186,7 @@ async def caster(open_gateway: OpenGateway, world: World) -> AsyncIterator[Caste
         open_redis(world.cache_url) as redis,
         open_ledger(redis),  # marks the ledger as used by a worker
         open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker,
-        open_gateway(cache_url=world.cache_url, erasure_seconds=0.5) as http,
+        open_gateway(cache_url=world.cache_url) as http,
     ):
         yield Caster(http, broker)
 
@@ -178,3 +197,15 @@ async def nothing_goes_on(caster: Caster, admin: asyncpg.Connection) -> AsyncIte
     del caster  # its gateway makes the tables
     yield
     await admin.execute("delete from broadcasts")
+
+
+@pytest.fixture(autouse=True)
+async def _end_the_work(admin: asyncpg.Connection) -> AsyncIterator[None]:
+    """Lets the gateways stop checking the unfinished broadcasts of a test, which they do twice a second."""
+    yield
+    await admin.execute(
+        """
+        update broadcasts set due_at = null
+        where id in (select id from broadcasts where due_at is not null for no key update skip locked)
+        """
+    )

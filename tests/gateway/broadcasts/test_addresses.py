@@ -108,7 +108,7 @@ async def test_holder_of_a_shared_address_is_erased(
     erased, other = await audience.join(*[{"email": fresh_address()}] * 2)
     broadcast_id = await listed(caster, audience)
     await make_due(admin, broadcast_id, other)
-    assert (await world.users.http.delete(f"/users/{erased}")).is_success
+    await caster.erase(world, erased)
     (made,) = await caster.created(broadcast_id, 1)
     await caster.report([made])
     await caster.wait_for(broadcast_id, "finished", people=2, sent=1, skipped=1)
@@ -175,8 +175,7 @@ async def test_holders_are_erased_after_their_notifications_were_created(
     await caster.report([capped], Status.SUPPRESSED, Reason.FREQUENCY_CAPPED)
     await caster.report([waiting], Status.PARKED, Reason.QUIET_HOURS)
     await caster.wait_for(broadcast_id, sent=1, on_hold=1, skipped=4)
-    for user_id in holders:
-        assert (await world.users.http.delete(f"/users/{user_id}")).is_success
+    await caster.erase(world, *holders)
     forgotten = "select not exists (select from broadcast_recipients where user_id = any($1::uuid[]))"
     await eventually(lambda: admin.fetchval(forgotten, holders))
     await caster.report([waiting], Status.FAILED, Reason.UNKNOWN_USER)

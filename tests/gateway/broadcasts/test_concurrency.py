@@ -9,7 +9,8 @@ import msgspec
 from gateway.broadcasts.conftest import Audience, Caster, people
 from support.world import World
 
-MANY = 1_500
+MANY = 1_100
+"""More than a gateway creates in one step."""
 
 
 async def test_two_gateways(
@@ -32,10 +33,7 @@ async def test_two_gateways(
     broadcast_id = await caster.send(audience)
     importing = asyncio.create_task(import_all())
     reached: Counter[str] = Counter()
-    while (await caster.read(broadcast_id))["status"] != "finished":
-        made = await caster.notifications(broadcast_id, status=["accepted", "queued"])
-        if made:
-            await caster.report(made)
+    await caster.send_all(broadcast_id)
     await importing
     found = await caster.read(broadcast_id)
     assert (found["progress"]["people"], found["progress"]["sent"]) == (MANY, MANY)

@@ -17,8 +17,7 @@ async def test_erased_users_are_forgotten(
     (sent,) = await caster.created(broadcast_id, 1)
     await caster.change(broadcast_id, "pause")
     await caster.wait_for(broadcast_id, "paused", people=3, waiting=2, skipped=1)
-    for user_id in (second, no_address):
-        assert (await world.users.http.delete(f"/users/{user_id}")).is_success
+    await caster.erase(world, second, no_address)
     reasons = [{"outcome": "skipped", "reason": "erased", "count": 2}]
     await caster.wait_for(broadcast_id, "paused", people=3, waiting=1, skipped=2, reasons=reasons)
     skipped = await caster.recipients(broadcast_id, outcome="skipped")

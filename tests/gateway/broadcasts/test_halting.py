@@ -136,9 +136,12 @@ async def test_callbacks(caster: Caster, audience: Audience):
     await caster.wait_for(finished, "finished")
     await caster.change(stopped, "pause")
     await caster.http.delete(f"/v1/broadcasts/{stopped}")
-    found = await caster.wait_for(stopped, "stopped", skipped=1)
-    while not found["finished_at"]:
-        found = await caster.read(stopped)
+    await caster.wait_for(stopped, "stopped", skipped=1)
+
+    async def has_ended() -> bool:
+        return (await caster.read(stopped))["finished_at"] is not None
+
+    await eventually(has_ended)
     listed = (await caster.http.get(f"{path}/deliveries")).json()["deliveries"]
     bodies = [
         (await caster.http.get(f"{path}/deliveries/{one['id']}")).json()["body"]

@@ -1,5 +1,6 @@
 """`tidings after-restore`, on a database with unfinished broadcasts and overdue schedules."""
 
+import re
 from collections.abc import AsyncIterator
 from datetime import UTC, datetime, timedelta
 
@@ -9,7 +10,7 @@ import pytest
 from gateway.broadcasts.conftest import Audience, Caster, people
 from gateway.conftest import OpenGateway
 from gateway.schedules.conftest import made_by, read_schedule, wall
-from support.commands import run_process
+from support.commands import run_command
 from support.polling import eventually
 from support.servers import create_database, provision
 from support.world import World
@@ -27,12 +28,17 @@ async def database(postgres_admin_url: str) -> AsyncIterator[tuple[str, asyncpg.
     await connection.close()
 
 
+async def after_restore(url: str) -> tuple[int, str]:
+    """The exit code and the output of the command, without the log lines of the services in this process."""
+    code, shown = await run_command("after-restore", env={"TIDINGS_GATEWAY_DATABASE_URL": url})
+    return code, re.sub(r"(?m)^\d{4}-\d\d-\d\d .*\n", "", shown)
+
+
 async def test_restored_work_is_paused(
-    *, open_gateway: OpenGateway, world: World, caster: Caster, audience: Audience, database, tmp_path
+    *, open_gateway: OpenGateway, world: World, caster: Caster, audience: Audience, database
 ):
     """Broadcasts and overdue schedules are paused, listed and audited once, and continue only on request."""
     url, admin = database
-    environ = {"TIDINGS_GATEWAY_DATABASE_URL": url}
     users = await audience.join(*people(3))
     notification = {"channel": "email", "user_id": users[0], "template_id": "welcome"}
     notification["variables"] = {"name": "Ada"}
@@ -51,13 +57,13 @@ async def test_restored_work_is_paused(
     await admin.execute("update notifications set dispatch_at = now() where request_id = 'single'")
     await until_disconnected(admin)
 
-    code, shown = await run_process(tmp_path, "after-restore", env=environ)
+    code, shown = await after_restore(url)
     assert code == 0, shown
     listed = [one for one in (running, stopped, scheduled, overdue, future) if one in shown]
     assert listed == [running, scheduled, overdue]
     assert "Not paused: 1 scheduled notification " in shown
     await until_disconnected(admin)
-    assert await run_process(tmp_path, "after-restore", env=environ) == (0, shown)
+    assert await after_restore(url) == (0, shown)
     # Neither `tidings requeue` nor a starting gateway finds a notification of a broadcast to publish.
     left = await admin.fetch("select request_id from notifications where status <> 'cancelled'")
     assert [row["request_id"] for row in left] == ["single"]
@@ -83,13 +89,12 @@ async def test_restored_work_is_paused(
         assert {one["id"] for one in again}.isdisjoint(one["id"] for one in first)
 
 
-async def test_restore_command_beside_a_gateway(caster: Caster, audience: Audience, settings, tmp_path):
+async def test_restore_command_beside_a_gateway(caster: Caster, audience: Audience, settings):
     """If a gateway runs already, the command warns, and the gateway cancels what no worker has taken."""
     await audience.join(*people(2))
     broadcast_id = await caster.send(audience)
     first, _ = await caster.created(broadcast_id, 2)
-    environ = {"TIDINGS_GATEWAY_DATABASE_URL": settings.database_url}
-    code, shown = await run_process(tmp_path, "after-restore", env=environ)
+    code, shown = await after_restore(settings.database_url)
     assert (code, broadcast_id in shown, "A gateway is connected" in shown) == (0, True, True), shown
     await caster.created(broadcast_id, 0)
     timeline = (await caster.http.get(f"/v1/notifications/{first['id']}")).json()["timeline"]
@@ -97,12 +102,12 @@ async def test_restore_command_beside_a_gateway(caster: Caster, audience: Audien
 
 
 @pytest.mark.parametrize("schema_exists", [True, False])
-async def test_restore_command_rejects_an_empty_database(database, tmp_path, schema_exists):
+async def test_restore_command_rejects_an_empty_database(database, schema_exists):
     """After a failed restore, the command fails too, and creates nothing that would block the next one."""
     url, admin = database
     if not schema_exists:
         await admin.execute("drop schema gateway")
-    code, shown = await run_process(tmp_path, "after-restore", env={"TIDINGS_GATEWAY_DATABASE_URL": url})
+    code, shown = await after_restore(url)
     assert (code, "has not been restored" in shown, "paused" in shown) == (1, True, False), shown
     assert await admin.fetch("select tablename from pg_tables where schemaname = 'gateway'") == []
 

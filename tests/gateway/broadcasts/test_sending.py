@@ -102,12 +102,7 @@ async def test_users_who_join_later_are_left_out(caster: Caster, audience: Audie
     broadcast_id = await caster.send(audience, per_second=1)
     await caster.wait_for(broadcast_id, people=3, complete=True)
     await audience.join(*people(2))
-    reported = set()
-    while (await caster.read(broadcast_id))["status"] != "finished":
-        made = [one for one in await caster.notifications(broadcast_id) if one["id"] not in reported]
-        reported |= {one["id"] for one in made}
-        if made:
-            await caster.report(made)
+    await caster.send_all(broadcast_id)
     await caster.wait_for(broadcast_id, "finished", people=3, sent=3)
 
 

@@ -141,7 +141,10 @@ class Caller:
 
     async def sent(self, count: int = 1) -> list[UUID]:
         """Create that many notifications and report them as sent."""
-        ids = [await self.send() for _ in range(count)]
+        batch = {"notifications": [self.new_body() for _ in range(count)]}
+        answer = await self.http.post("/v1/notifications/batch", json=batch)
+        assert answer.json().get("accepted") == count, answer.text
+        ids = [UUID(item["id"]) for item in answer.json()["items"]]
         await self.report(*(step(one, Status.SENT) for one in ids))
         return ids
 

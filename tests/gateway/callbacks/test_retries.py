@@ -1,16 +1,14 @@
 """Endpoints that fail, are slow, or no longer exist."""
 
 import signal
-from contextlib import AsyncExitStack
 from datetime import timedelta
 from itertools import count, takewhile
 
 import httpx
 import msgspec
-import pytest
 from aiohttp import web
 
-from gateway.callbacks.conftest import SCOPES, Caller, Hooks, OpenDesk
+from gateway.callbacks.conftest import SCOPES, Caller, Desk, Hooks, OpenDesk
 from gateway.conftest import NewBody
 from gateway.keys import add_key
 from support.polling import eventually
@@ -178,34 +176,34 @@ async def test_endpoint_is_suspended_after_days(open_desk: OpenDesk, hooks: Hook
         await eventually(lambda: len(set(hook.ids)) == 3)
 
 
-@pytest.mark.parametrize(("asked", "waits"), [("700", 700), ("0", 500), ("86400", 1000)])
-async def test_retry_after_of_an_endpoint(open_desk: OpenDesk, hooks: Hooks, asked: str, waits: int) -> None:
+async def test_retry_after_of_an_endpoint(open_desk: OpenDesk, hooks: Hooks) -> None:
     """`Retry-After` is respected between once and twice the usual delay."""
-    hook = hooks.new()
-    hook.answers = [web.Response(status=429, headers={"Retry-After": asked})]
+    expected = {"700": 700, "0": 500, "86400": 1000}
+    delays = """
+        select endpoint_id::text, extract(epoch from due_at - (log -> 0 ->> 'at')::timestamptz)
+        from callback_deliveries where log -> 0 is not null
+    """
     async with open_desk(callback_retry_delays=(500,)) as desk, desk.caller() as caller:
-        endpoint = await caller.add(hook)
+        asked = {}
+        for seconds in expected:
+            hook = hooks.new()
+            hook.answers = [web.Response(status=429, headers={"Retry-After": seconds})]
+            asked[(await caller.add(hook))["id"]] = seconds
         await caller.sent()
 
         async def tried() -> bool:
-            return any(one["attempts"] for one in await caller.deliveries(endpoint))
+            return len(await desk.admin.fetch(delays)) == len(expected)
 
         await eventually(tried)
-        row = await desk.admin.fetchrow("select due_at, log from callback_deliveries")
-        assert row is not None
-        at = await desk.admin.fetchval("select ($1::jsonb->0->>'at')::timestamptz", row["log"])
-        assert (row["due_at"] - at).total_seconds() == waits
+        assert {asked[endpoint]: delay for endpoint, delay in await desk.admin.fetch(delays)} == expected
 
 
-async def test_gateways_share_callbacks(open_desk: OpenDesk, hooks: Hooks) -> None:
+async def test_gateways_share_callbacks(desk: Desk, caller: Caller, hooks: Hooks) -> None:
     """Two gateways together respect an endpoint's limit, and send each event once."""
     hook = hooks.new()
     hook.close()
-    async with AsyncExitStack() as stack:
-        desk = await stack.enter_async_context(open_desk())
-        caller = await stack.enter_async_context(desk.caller())
-        endpoint = await caller.add(hook)
-        await stack.enter_async_context(open_app(desk.settings))
+    endpoint = await caller.add(hook)
+    async with open_app(desk.settings):
         await caller.sent(40)
 
         async def written_down() -> bool:
@@ -238,6 +236,6 @@ async def test_gateway_killed_while_posting(open_desk: OpenDesk, hooks: Hooks, n
             await hook.wait_for(1)
         await process.end(signal.SIGKILL)
     hook.opened.set()
-    async with service_process("gateway", settings):
+    async with open_app(settings):
         await hook.wait_for(2)
     assert len(set(hook.ids)) == 1

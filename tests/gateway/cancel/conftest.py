@@ -86,7 +86,7 @@ async def ledger(world: World) -> AsyncIterator[Ledger]:
         yield ledger
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def desk(
     open_gateway: OpenGateway, world: World, ledger: Ledger, new_body: NewBody
 ) -> AsyncIterator[Desk]:
@@ -96,7 +96,7 @@ async def desk(
         yield Desk(http, new_body)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def other_desk(open_gateway: OpenGateway, world: World, new_body: NewBody) -> AsyncIterator[Desk]:
     """A caller of a second gateway on the same database and Redis."""
     async with open_gateway(cache_url=world.cache_url) as http:
@@ -111,7 +111,7 @@ async def own_valkey() -> AsyncIterator[ValkeyNode]:
     node.stop()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def broker(world: World) -> AsyncIterator[Broker]:
     """The broker that gateway and workers share."""
     async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:

@@ -49,7 +49,7 @@ async def fresh_url(postgres_admin_url: str) -> str:
 @pytest.fixture
 async def fresh(open_gateway: OpenGateway, fresh_url: str) -> AsyncIterator[httpx.AsyncClient]:
     """A separate gateway with a first live key and a first test key."""
-    async with open_gateway(database_url=fresh_url) as client:
+    async with open_gateway(database_url=fresh_url, background=False) as client:
         yield client
 
 

@@ -101,7 +101,7 @@ async def test_token_of_test_key_is_sandboxed(
 async def test_token_works_at_another_gateway(open_gateway: OpenGateway, new_token: NewToken) -> None:
     """All gateways share the signing keys."""
     headers = bearer(await new_token(API_KEY, scopes=["notifications:read"]))
-    async with open_gateway() as other:
+    async with open_gateway(background=False) as other:
         assert (await other.get("/v1/notifications", headers=headers)).status_code == 200
 
 

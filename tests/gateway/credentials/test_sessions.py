@@ -82,11 +82,11 @@ async def test_sessions_of_the_previous_release(
 
 async def test_session_expires(open_gateway: OpenGateway, admin: asyncpg.Connection, new_key: NewKey) -> None:
     """A session ends after its hours, or with its key if that expires earlier."""
-    async with open_gateway(session_hours=0.5) as gateway:
+    async with open_gateway(session_hours=0.5, background=False) as gateway:
         key = await new_key()
         ada = await signed_in(gateway, key["key"])
         await admin.execute("update sessions set ends_at = now() where api_key_id = $1", key["id"])
-    async with open_gateway() as gateway:
+    async with open_gateway(background=False) as gateway:
         assert told(await gateway.get(CURRENT, headers=ada)) == (401, "unknown_api_key")
 
 

@@ -6,7 +6,7 @@ from typing import Any
 import httpx
 import msgspec
 
-from gateway.conftest import NewBody
+from gateway.conftest import Gateway, NewBody
 from support.polling import eventually
 from support.servers import PATIENCE
 from support.world import World
@@ -24,7 +24,7 @@ DEAD_LETTERS = "/v1/dead-letters"
 class Letters:
     """Dead letters of one user. `changed`: fields of the failed message."""
 
-    gateway: httpx.AsyncClient
+    gateway: Gateway
     world: World
     new_body: NewBody
     user_id: str
@@ -38,7 +38,7 @@ class Letters:
     ) -> list[dict[str, Any]]:
         """Send emails and turn each into a dead letter; returns them, oldest first."""
         before = len(await self.all())
-        dying = [self._letter(await self._accepted(), reason, detail, changed) for _ in range(count)]
+        dying = [self._letter(one, reason, detail, changed) for one in await self._accepted(count)]
         async with open_broker(self.world.broker_url, topology(), publish_limit=PATIENCE) as broker:
             await broker.publish(FAILED_QUEUE, dying)
         found: list[dict[str, Any]] = []
@@ -106,11 +106,11 @@ class Letters:
         ids = [key for letter in await self.all() for key in letter["replayed_as"]]
         return [dict((await self.gateway.get(f"/v1/notifications/{key}")).json()) for key in ids]
 
-    async def _accepted(self) -> dict[str, Any]:
-        body = self.new_body(user_id=self.user_id)
-        answer = await self.gateway.post("/v1/notifications", json=body)
-        assert answer.status_code == httpx.codes.ACCEPTED, answer.text
-        return body | dict(answer.json())
+    async def _accepted(self, count: int) -> list[dict[str, Any]]:
+        bodies = [self.new_body(user_id=self.user_id) for _ in range(count)]
+        answer = await self.gateway.post("/v1/notifications/batch", json={"notifications": bodies})
+        assert answer.json().get("accepted") == count, answer.text
+        return [body | item for body, item in zip(bodies, answer.json()["items"], strict=True)]
 
     def _letter(
         self, accepted: dict[str, Any], reason: Reason, detail: str, changed: dict[str, Any]

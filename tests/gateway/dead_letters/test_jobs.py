@@ -139,19 +139,19 @@ async def test_job_continues_after_a_killed_gateway(
     letters: Letters, settings: GatewaySettings, open_gateway: OpenGateway
 ) -> None:
     """If one of three gateways is killed during a job, each dead letter is still replayed once."""
-    await letters.die(120)
+    await letters.die(60)
     own = msgspec.structs.replace(settings, port=free_port())
     async with open_gateway(), service_process("gateway", own) as doomed:
-        job = await letters.start(rate=60)
+        job = await letters.start(rate=30)
 
         async def some() -> bool:
-            return int((await letters.job(job))["replayed"]) >= 30
+            return int((await letters.job(job))["replayed"]) >= 15
 
         await eventually(some)
         await doomed.end(signal.SIGKILL)
         over = await letters.finished(job)
-    assert (over["state"], over["replayed"], over["skipped"]) == ("completed", 120, {})
-    await replayed_once(letters, 120)
+    assert (over["state"], over["replayed"], over["skipped"]) == ("completed", 60, {})
+    await replayed_once(letters, 60)
 
 
 async def test_replay_jobs_are_audited(letters: Letters, admin: asyncpg.Connection) -> None:

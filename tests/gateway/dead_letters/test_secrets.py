@@ -9,7 +9,7 @@ import httpx
 import msgspec
 import pytest
 
-from gateway.conftest import OpenGateway, Workers, step
+from gateway.conftest import Workers, step
 from gateway.dead_letters.letters import Letters
 from gateway.queues import taking
 from support.polling import eventually
@@ -88,7 +88,7 @@ async def test_dots_are_rejected_as_a_secret(letters: Letters, template: str) ->
 
 @pytest.mark.parametrize("why", ["replayed", "expired"])
 async def test_secrets_of_a_dead_letter_are_deleted(
-    letters: Letters, letter: dict[str, Any], admin: asyncpg.Connection, open_gateway: OpenGateway, why: str
+    letters: Letters, letter: dict[str, Any], admin: asyncpg.Connection, why: str
 ) -> None:
     """They go with the replay, or 24 hours after the failure. Then a replay needs new values."""
     assert (await letters.edit(letter, variables={"name": "Grace"})).status_code == httpx.codes.OK
@@ -102,14 +102,9 @@ async def test_secrets_of_a_dead_letter_are_deleted(
         await admin.execute(
             "update dead_letters set secrets_until = now() where id = $1::text::uuid", letter["id"]
         )
-    shown: dict[str, Any] = {}
-
-    async def gone() -> bool:
-        shown.update(await letters.read(letter))
-        return shown["message"]["variables"] == {"name": "Ada", "code": None}
-
-    async with open_gateway():  # the gateway looks for expired secrets when it starts
-        await eventually(gone)
+    await letters.gateway.run("secrets")
+    shown = await letters.read(letter)
+    assert shown["message"]["variables"] == {"name": "Ada", "code": None}
     assert shown["edits"]["variables"] == {"name": "Grace", "code": None}
     refused = await letters.replay(letter, again=True)
     assert (refused.status_code, refused.json()["code"]) == (422, "deleted_secret")
@@ -117,9 +112,7 @@ async def test_secrets_of_a_dead_letter_are_deleted(
     assert (await letters.replay(letter, again=True)).status_code == httpx.codes.ACCEPTED
 
 
-async def test_secrets_on_a_newer_channel(
-    letters: Letters, template: str, admin: asyncpg.Connection, open_gateway: OpenGateway
-) -> None:
+async def test_secrets_on_a_newer_channel(letters: Letters, template: str, admin: asyncpg.Connection) -> None:
     """A dead letter that only newer gateways can read is listed, and other secrets are still deleted."""
     secret = {"template_id": template, "variables": {"code": CODE}, "secrets": [["variables", "code"]]}
     ids = [letter["id"] for _ in range(2) for letter in await letters.die(**secret)]
@@ -131,24 +124,17 @@ async def test_secrets_on_a_newer_channel(
         ids[0],
     )
     await admin.execute("update dead_letters set secrets_until = now() where id = any($1::uuid[])", ids)
-
-    async def kept() -> list[str]:
-        rows = await admin.fetch(
-            "select id from dead_letters where id = any($1::uuid[]) and secrets_until is not null", ids
-        )
-        return [str(row["id"]) for row in rows]
-
-    async def is_alone() -> bool:
-        return await kept() == ids[:1]
-
-    async with open_gateway():
-        await eventually(is_alone)
+    await letters.gateway.run("secrets")
+    kept = await admin.fetch(
+        "select id from dead_letters where id = any($1::uuid[]) and secrets_until is not null", ids
+    )
+    assert [str(row["id"]) for row in kept] == ids[:1]
     channels = {one["id"]: one["channel"] for one in (await letters.ask()).json()["dead_letters"]}
     assert [channels[one] for one in ids] == [None, "email"]
 
 
 async def test_secrets_are_kept_after_a_failure(
-    workers: Workers, admin: asyncpg.Connection, template: str, open_gateway: OpenGateway
+    workers: Workers, admin: asyncpg.Connection, template: str
 ) -> None:
     """A failed notification can be sent again with its secrets, until they expire."""
     expiry = now() + timedelta(hours=1)
@@ -167,8 +153,7 @@ async def test_secrets_are_kept_after_a_failure(
     await eventually(until)
     assert (await until(), await code()) == (expiry, CODE)
     await admin.execute("update kept_secrets set until = now() where notification_id = $1", one)
-    async with open_gateway():
-        await eventually(lambda: _is_none(code))
+    await eventually(lambda: _is_none(code))
     assert await until() is None
 
 

@@ -19,7 +19,10 @@ from support.world import World
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
 
-TABLES = "select relname from pg_class where relnamespace = 'gateway'::regnamespace and relkind in ('r', 'p')"
+TABLES = """
+select relname from pg_class
+where relnamespace = 'gateway'::regnamespace and relkind in ('r', 'p') and not relispartition
+"""
 OF_REQUESTS = {
     name: situation for name, situation in SITUATIONS.items() if "sandbox" not in situation.changed
 }
@@ -47,13 +50,11 @@ async def kept(
     Other rows are ignored, because the email service may still process those of earlier tests.
     """
     names = [f"%{body[name]}%" for name in ("user_id", "request_id")]
-    rows = {
-        name: await admin.fetchval(
-            f'select count(*) from "{name}" as row where row::text like any($1)',  # noqa: S608 - of the catalogue
-            names,
-        )
+    counts = (
+        f"select '{name}', count(*) from {name} as row where row::text like any($1)"  # noqa: S608 - of the catalogue
         for (name,) in await admin.fetch(TABLES)
-    }
+    )
+    rows = dict(map(tuple, await admin.fetch(" union all ".join(counts), names)))
     async with open_redis(engines.cache_url) as redis:
         kinds = ("frequency", "gateway:limits")  # every look-up caches contacts
         keys = [key for kind in kinds async for key in redis.scan_iter(f"{kind}:*{body['user_id']}*")]
@@ -143,7 +144,7 @@ async def test_dry_run_reports_used_up_limit(
 ) -> None:
     """Dry runs use up no limit on notifications, and report one that is used up."""
     known = {"email_url": email_service.url, "cache_url": engines.cache_url, "limit_patience": PATIENCE}
-    async with open_gateway(**known, limit_recipient_per_hour=1) as client:
+    async with open_gateway(**known, limit_recipient_per_hour=1, background=False) as client:
         for _ in range(3):
             assert (await dry(client, body))["would"] == "send"
         assert (await client.post("/v1/notifications", json=body)).status_code == 202
@@ -157,9 +158,9 @@ async def test_dry_run_while_a_channel_service_is_down(
     open_gateway: OpenGateway, body: dict[str, Any]
 ) -> None:
     """The steps of that service are unknown. The gateway still reports its own decisions."""
-    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}") as client:
+    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}", background=False) as client:
         down = await dry(client, body)
-    async with open_gateway() as client:
+    async with open_gateway(background=False) as client:
         untold = await dry(client, body)
     for said, message in ((down, "is not responding"), (untold, "TIDINGS_GATEWAY_EMAIL_URL")):
         assert (said["would"], said["reason"]) == ("unknown", "service_unavailable")

@@ -83,7 +83,7 @@ def reader_of(url: str, key: str = API_KEY) -> Follow:
     return follow
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 async def follow(settings: GatewaySettings) -> AsyncIterator[Follow]:
     """Opens streams at another gateway than the one that accepts the requests."""
     async with open_app(settings) as app, serving(app, free_port()) as url:

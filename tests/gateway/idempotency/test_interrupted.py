@@ -100,13 +100,14 @@ async def test_long_write_keeps_its_key(
     done = http(201, '{"id": "long"}', Content_Type="application/json")
     async with (
         answering(done) as slow,
-        open_gateway(users_url=slow.url, idempotency_lease_seconds=8) as first,
+        open_gateway(users_url=slow.url, background=False) as first,
     ):
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
         await eventually(lambda: was_asked(slow))
         await end_lease(admin, new_key)
-        await eventually(lambda: leased(admin, new_key))
+        await first.run("claims")
+        assert await leased(admin, new_key)
         meanwhile = [await write(new_key, "/v1/users", json=PERSON, through=one) for one in (first, gateway)]
         slow.speak.set()
         answer = await running
@@ -164,7 +165,7 @@ async def test_lost_key_belongs_to_new_request(
     """A request that lost its key gets its response, but does not renew the key or store the response."""
     async with (
         answering(http(201, '{"id": "late"}', Content_Type="application/json")) as slow,
-        open_gateway(users_url=slow.url, idempotency_lease_seconds=3600) as first,
+        open_gateway(users_url=slow.url, idempotency_lease_seconds=3600, background=False) as first,
     ):
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
@@ -183,7 +184,7 @@ async def test_repeating_a_running_request(
 ) -> None:
     """The same request gets a 409 at every gateway, and another one with its key is rejected."""
     done = http(201, '{"id": "first"}', Content_Type="application/json")
-    async with answering(done) as slow, open_gateway(users_url=slow.url) as first:
+    async with answering(done) as slow, open_gateway(users_url=slow.url, background=False) as first:
         slow.speak.clear()
         running = asyncio.create_task(write(new_key, "/v1/users", json=PERSON, through=first))
         await eventually(lambda: was_asked(slow))
@@ -230,7 +231,10 @@ async def test_failure_releases_the_key(
     write: Write, open_gateway: OpenGateway, new_key: str, status: int
 ) -> None:
     """After a 5xx or a 429, the next request runs."""
-    async with answering(http(status, "{}")) as failing, open_gateway(users_url=failing.url) as through:
+    async with (
+        answering(http(status, "{}")) as failing,
+        open_gateway(users_url=failing.url, background=False) as through,
+    ):
         failed = await write(new_key, "/v1/users", json=PERSON, through=through)
     retried = await write(new_key, "/v1/users", json=PERSON)
     assert (failed.status_code, retried.status_code, is_replay(retried)) == (status, 201, False)

@@ -64,7 +64,7 @@ async def test_concurrent_writes_with_one_key(
 ) -> None:
     """Of 40 requests at two gateways, one runs. The others get a 409 or its response."""
     named = {**SHOP, "name": f"at once {new_key}"}
-    async with open_gateway() as second:
+    async with open_gateway(background=False) as second:
         answers = await asyncio.gather(
             *(write(new_key, json=named, through=one) for _ in range(20) for one in (gateway, second))
         )
@@ -160,7 +160,7 @@ async def test_idempotency_key_expires(
     write: Write, open_gateway: OpenGateway, new_key: str, admin: asyncpg.Connection
 ) -> None:
     """After the configured time, the same key runs a new request."""
-    async with open_gateway(idempotency_hours=2) as gateway:
+    async with open_gateway(idempotency_hours=2, background=False) as gateway:
         first = await write(new_key, through=gateway)
         kept = "select expires_at - now() from kept_answers where key = $1"
         assert 7_100 < (await admin.fetchval(kept, new_key)).total_seconds() <= 7_200
@@ -199,7 +199,7 @@ async def test_response_under_unknown_secret(
     """If the response cannot be decrypted, the error says that the request has run."""
     await write(new_key)
     await admin.execute("update kept_answers set sealed = sealed || '\\x00' where key = $1", new_key)
-    async with open_gateway() as other:
+    async with open_gateway(background=False) as other:
         assert told(await write(new_key, through=other)) == (409, "answer_not_kept")
 
 
@@ -208,7 +208,9 @@ async def test_response_after_changed_service_secret(
 ) -> None:
     """A gateway with the new service secret can read responses under the old one."""
     first = await write(new_key)
-    async with open_gateway(service_secret="n" * 32, old_service_secrets=(SERVICE_SECRET,)) as other:
+    async with open_gateway(
+        service_secret="n" * 32, old_service_secrets=(SERVICE_SECRET,), background=False
+    ) as other:
         assert (await write(new_key, through=other)).json() == first.json()
 
 

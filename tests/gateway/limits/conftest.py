@@ -23,7 +23,7 @@ def open_caller(open_gateway: OpenGateway, admin: asyncpg.Connection, world: Wor
     @asynccontextmanager
     async def open_it(key: str | None = None, **changed: Any) -> AsyncIterator[httpx.AsyncClient]:
         limiting = {"cache_url": world.cache_url, "limit_patience": PATIENCE, **changed}
-        async with open_gateway(**limiting) as gateway:
+        async with open_gateway(**limiting, background=False) as gateway:
             gateway.headers["Authorization"] = f"Bearer {key or await add_key(admin, '*')}"
             yield gateway
 

@@ -8,7 +8,6 @@ import httpx
 from gateway.conftest import NewBody, OpenGateway
 from gateway.queues import taking
 from support.polling import eventually
-from support.ports import free_port
 from support.world import World
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import work_queue
@@ -18,12 +17,11 @@ CHANNELS = [channel for channel in Channel if not channel.is_optional]
 
 
 async def test_notification_goes_to_queue_of_priority(
-    open_gateway: OpenGateway, world: World, new_body: NewBody, admin: asyncpg.Connection
+    gateway: httpx.AsyncClient, world: World, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
     """A notification goes directly to the queue of its channel and priority."""
-    async with open_gateway() as gateway:
-        posted = await post_to_each(gateway, new_body)
-        await eventually(lambda: have_left(admin, posted))
+    posted = await post_to_each(gateway, new_body)
+    await eventually(lambda: have_left(admin, posted))
     await assert_each_in_its_queue(world, posted)
 
 
@@ -31,7 +29,7 @@ async def test_sweeper_uses_queue_of_priority(
     open_gateway: OpenGateway, world: World, new_body: NewBody, admin: asyncpg.Connection
 ) -> None:
     """Notifications that are published later also go to the queue of their channel and priority."""
-    async with open_gateway(broker_url=f"amqp://127.0.0.1:{free_port()}/") as gateway:
+    async with open_gateway(background=False) as gateway:
         posted = await post_to_each(gateway, new_body)
     await admin.execute(
         "update notifications set dispatch_at = now() where id = any($1::uuid[])", list(posted.values())

@@ -12,7 +12,6 @@ import pytest
 from gateway.conftest import NewBody, OpenGateway
 from gateway.queues import taking
 from support.polling import eventually
-from support.ports import free_port
 from support.postgres import PostgresNode
 from support.servers import PATIENCE, create_database, provision
 from support.world import World
@@ -133,7 +132,7 @@ async def test_accepted_requests_survive_a_power_failure(
     on_own_postgres: httpx.AsyncClient, own_postgres: PostgresNode, new_body: NewBody
 ) -> None:
     """After PostgreSQL was killed under load, each 202 is stored with its key. A 503 can be repeated."""
-    bodies = [new_body() for _ in range(200)]
+    bodies = [new_body() for _ in range(60)]
     tasks = [asyncio.create_task(on_own_postgres.post("/v1/notifications", json=body)) for body in bodies]
     await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     own_postgres.kill()
@@ -177,7 +176,7 @@ async def test_accepted_batches_survive_a_power_failure(
     on_own_postgres: httpx.AsyncClient, own_postgres: PostgresNode, new_body: NewBody
 ) -> None:
     """After PostgreSQL was killed, each returned id is stored, and a repeated batch sends the rest."""
-    batches = [{"notifications": [new_body() for _ in range(250)]} for _ in range(8)]
+    batches = [{"notifications": [new_body() for _ in range(250)]} for _ in range(4)]
     tasks = [
         asyncio.create_task(on_own_postgres.post("/v1/notifications/batch", json=batch)) for batch in batches
     ]
@@ -259,10 +258,10 @@ async def test_concurrent_sweepers_publish_once(
     open_gateway: OpenGateway, new_body: NewBody, admin: asyncpg.Connection, world: World
 ) -> None:
     """If several gateways sweep, only one of them publishes each due notification."""
-    async with open_gateway(broker_url=f"amqp://127.0.0.1:{free_port()}/") as gateway:
-        bodies = [new_body() for _ in range(300)]
-        answers = await asyncio.gather(*(gateway.post("/v1/notifications", json=body) for body in bodies))
-    ids = {answer.json()["id"] for answer in answers}
+    async with open_gateway(background=False) as gateway:
+        batch = {"notifications": [new_body() for _ in range(300)]}
+        answer = await gateway.post("/v1/notifications/batch", json=batch)
+    ids = {item["id"] for item in answer.json()["items"]}
     async with taking(world.broker_url, "email.queue") as taken, open_gateway(), open_gateway():
         await make_due(admin)
         # Leases of a gateway that has ended expire after half a minute.

@@ -5,7 +5,7 @@ from collections.abc import Collection
 import asyncpg
 import httpx
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import NewBody
 from gateway.queues import taking
 from support.commands import run_command
 from support.pgbouncer import pgbouncer, through
@@ -16,24 +16,22 @@ from tidings.kit.ids import new_id
 
 
 async def test_requeueing_lost_messages(
-    open_gateway: OpenGateway,
+    gateway: httpx.AsyncClient,
     world: World,
     new_body: NewBody,
     admin: asyncpg.Connection,
     settings: GatewaySettings,
 ) -> None:
     """A queued notification is published again, and a finished one is not."""
-    async with open_gateway() as gateway:
-        lost, settled = [await accepted(gateway, new_body()) for _ in range(2)]
-        await eventually(lambda: are_queued(admin, lost, settled))
+    lost, settled = [await accepted(gateway, new_body()) for _ in range(2)]
+    await eventually(lambda: are_queued(admin, lost, settled))
     await take(world, lost, settled)
     await admin.execute("update notifications set status = 'sent' where id = $1", settled)
 
     environ = {"TIDINGS_GATEWAY_DATABASE_URL": settings.database_url}
     code, shown = await run_command("requeue", env=environ)
     assert (code, "requeued" in shown) == (0, True), shown
-    async with open_gateway():
-        assert settled not in await take(world, lost)
+    assert settled not in await take(world, lost)
 
 
 async def accepted(gateway: httpx.AsyncClient, body: dict[str, object]) -> str:

@@ -55,7 +55,7 @@ async def far_side() -> AsyncIterator[FarSide]:
 @asynccontextmanager
 async def provider(open_gateway: OpenGateway, email_url: str | None) -> AsyncIterator[httpx.AsyncClient]:
     """A client without an API key, for a gateway that knows this email service."""
-    async with open_gateway(email_url=email_url) as client:
+    async with open_gateway(email_url=email_url, background=False) as client:
         del client.headers["Authorization"]
         yield client
 
@@ -95,7 +95,10 @@ async def test_response_of_the_email_service_is_returned(
 async def test_each_channel_gets_its_webhooks(open_gateway: OpenGateway, far_side: FarSide) -> None:
     """The path names the channel. Without one, a webhook is for the email service."""
     phones = FarSide()
-    async with phones.answering(), open_gateway(email_url=far_side.url, sms_url=phones.url) as client:
+    async with (
+        phones.answering(),
+        open_gateway(email_url=far_side.url, sms_url=phones.url, background=False) as client,
+    ):
         for path in ("twilio", "email/ses", "sms/twilio?id=1"):
             assert (await client.post(f"/webhooks/{path}", content=b"{}")).status_code == 200
         assert (await client.get("/webhooks/sms/kannel?status=1")).status_code == 200

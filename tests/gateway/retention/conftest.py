@@ -1,18 +1,14 @@
 """A separate database for each test, because other gateways would change its tables."""
 
-from collections.abc import AsyncIterator, Callable
-from contextlib import AbstractAsyncContextManager
+from collections.abc import AsyncIterator
 from functools import partial
 
-import httpx
 import pytest
 
 from gateway.conftest import OpenGateway
 from gateway.retention.stored import Stored, storing
 from support.migrated import create_migrated_database
 from support.servers import provision
-
-Opened = Callable[..., AbstractAsyncContextManager[httpx.AsyncClient]]
 
 
 @pytest.fixture
@@ -28,13 +24,13 @@ async def broker_url(database_url: str) -> str:
 
 
 @pytest.fixture
-async def opened(open_gateway: OpenGateway, database_url: str, broker_url: str) -> Opened:
-    """Opens a gateway on that database, optionally with other settings."""
+async def opened(open_gateway: OpenGateway, database_url: str, broker_url: str) -> OpenGateway:
+    """Opens a gateway on that database. Its jobs only run on request, unless `background` is set."""
     return partial(
         open_gateway,
         database_url=await provision(database_url, "gateway"),
         broker_url=broker_url,
-        erasure_seconds=60,
+        background=False,
     )
 
 

@@ -1,13 +1,11 @@
 """Users who are erased in the user service lose their history in the gateway."""
 
 import asyncio
-from contextlib import AsyncExitStack
 from datetime import timedelta
 
 import httpx
 
-from gateway.conftest import NewBody, OpenGateway
-from gateway.retention.conftest import Opened
+from gateway.conftest import Gateway, NewBody, OpenGateway
 from gateway.retention.stored import HABIT, Stored, days_ago, storing
 from support.polling import eventually
 from support.ports import free_port
@@ -29,20 +27,25 @@ async def erase(world: World, user_id: str) -> None:
     assert answer.status_code == 204
 
 
+async def apply_erasures(gateway: Gateway) -> None:
+    await gateway.run("receive_erasures", "apply_erasures")
+
+
 async def read(gateway: httpx.AsyncClient, notification_id: object) -> dict[str, object]:
     found: dict[str, object] = (await gateway.get(f"/v1/notifications/{notification_id}")).json()
     return found
 
 
-async def test_erased_user_has_no_history(opened: Opened, stored: Stored, world: World) -> None:
+async def test_erased_user_has_no_history(opened: OpenGateway, stored: Stored, world: World) -> None:
     """Finished notifications are redacted, and no longer found by the user's id."""
     user_id = await world.add_user(email=fresh_address())
     ids = [await stored.notification(days_ago(1), user_id=written) for written in (user_id, user_id.upper())]
     letter_id = await stored.dead_letter(days_ago(1), ids[0])
     other = await stored.notification(days_ago(1), user_id="another")
-    async with opened(erasure_seconds=0.05) as gateway:
+    async with opened() as gateway:
         await erase(world, user_id)
-        await eventually(lambda: erased(stored, user_id))
+        await apply_erasures(gateway)
+        assert await erased(stored, user_id)
         found = [await read(gateway, one) for one in (*ids, other)]
         listed = (await gateway.get("/v1/notifications", params={"user_id": user_id})).json()
         letter = (await gateway.get(f"/v1/dead-letters/{letter_id}")).json()
@@ -59,15 +62,16 @@ async def test_erased_user_has_no_history(opened: Opened, stored: Stored, world:
 
 
 async def test_erasure_cancels_scheduled_notifications(
-    opened: Opened, stored: Stored, world: World, new_body: NewBody
+    opened: OpenGateway, stored: Stored, world: World, new_body: NewBody
 ) -> None:
     """They are not sent, and contain the reason."""
     user_id = await world.add_user(email=fresh_address())
     later = (now() + timedelta(days=3)).isoformat()
-    async with opened(erasure_seconds=0.05) as gateway:
+    async with opened() as gateway:
         taken = await gateway.post("/v1/notifications", json=new_body(user_id=user_id, send_at=later))
         await erase(world, user_id)
-        await eventually(lambda: erased(stored, user_id))
+        await apply_erasures(gateway)
+        assert await erased(stored, user_id)
         found = await read(gateway, taken.json()["id"])
     assert (found["status"], found["reason"], found["user_id"]) == ("cancelled", "user_erased", "erased")
     assert not await stored.connection.fetchval(
@@ -75,11 +79,11 @@ async def test_erasure_cancels_scheduled_notifications(
     )
 
 
-async def test_erasure_of_unfinished_notifications(opened: Opened, stored: Stored, world: World) -> None:
+async def test_erasure_of_unfinished_notifications(opened: OpenGateway, stored: Stored, world: World) -> None:
     """They are redacted once they are finished, because workers need their content until then."""
     user_id = await world.add_user(email=fresh_address())
     waiting = await stored.notification(days_ago(1), user_id=user_id, status="retrying")
-    async with opened(erasure_seconds=0.05) as gateway:
+    async with opened(erasure_seconds=0.05, background=True) as gateway:
         await erase(world, user_id)
         await eventually(lambda: erased(stored, user_id))
         before = await read(gateway, waiting)
@@ -89,27 +93,25 @@ async def test_erasure_of_unfinished_notifications(opened: Opened, stored: Store
     assert not await stored.secrets()
 
 
-async def test_gateways_share_an_erasure(opened: Opened, stored: Stored, world: World) -> None:
+async def test_gateways_share_an_erasure(opened: OpenGateway, stored: Stored, world: World) -> None:
     """Two gateways share a long history, and log its erasure once."""
     user_id = await world.add_user(email=fresh_address())
     for _ in range(450):
         await stored.notification(days_ago(1), user_id=user_id)
-    async with AsyncExitStack() as stack:
-        opening = (stack.enter_async_context(opened(erasure_seconds=0.05)) for _ in range(2))
-        await asyncio.gather(*opening)
+    async with opened() as one, opened() as other:
         await erase(world, user_id)
-        await eventually(lambda: erased(stored, user_id))
+        await asyncio.gather(apply_erasures(one), apply_erasures(other))
     assert (await stored.actions("user_history.erased")).count(user_id) == 1
     assert not await stored.secrets()
 
 
-async def test_erasure_waits_for_user_service(opened: Opened, stored: Stored, world: World) -> None:
+async def test_erasure_waits_for_user_service(opened: OpenGateway, stored: Stored, world: World) -> None:
     """The gateway works without the user service, and applies erasures as soon as it is back."""
     user_id = await world.add_user(email=fresh_address())
     await stored.notification(days_ago(1), user_id=user_id)
     await erase(world, user_id)
     port = free_port()
-    async with opened(erasure_seconds=0.05, users_url=f"http://127.0.0.1:{port}") as gateway:
+    async with opened(background=True, erasure_seconds=0.05, users_url=f"http://127.0.0.1:{port}") as gateway:
         assert (await gateway.get("/v1/notifications")).status_code == 200
         assert await stored.secrets()
         async with serving(world.users.app, port):

@@ -6,22 +6,18 @@ from datetime import timedelta
 
 import pytest
 
-from gateway.conftest import NewBody
-from gateway.retention.conftest import Opened
+from gateway.conftest import NewBody, OpenGateway
 from gateway.retention.stored import Stored, id_of
 from support.polling import eventually
-from support.servers import create_database, provision
 from tidings.gateway.retention.weeks import Week
 from tidings.kit.ids import now
-from tidings.kit.migrations import migrate
 
 
 @pytest.fixture
-async def database_url(postgres_admin_url: str) -> str:
-    """The superuser's URL of a database in which no gateway has created partitions."""
-    url = await create_database(postgres_admin_url)
-    await migrate(await provision(url, "gateway"), schema="gateway", package="tidings.gateway")
-    return url
+async def _no_partitions(stored: Stored) -> None:
+    """Drops the weekly partitions, as if no gateway had run yet."""
+    for suffix in set(await partitions(stored)) - {"default"}:
+        await stored.connection.execute(f"drop table events_{suffix}, notifications_{suffix}")
 
 
 async def partitions(stored: Stored, table: str = "notifications") -> list[str]:
@@ -43,55 +39,53 @@ async def all_are_made(stored: Stored) -> bool:
     return len(await partitions(stored)) == len(await partitions(stored, "events")) == 6
 
 
-async def test_partitions_are_created_in_advance(opened: Opened, stored: Stored, new_body: NewBody) -> None:
+@pytest.mark.usefixtures("_no_partitions")
+async def test_partitions_are_created_in_advance(
+    opened: OpenGateway, stored: Stored, new_body: NewBody
+) -> None:
     """After its start, a gateway has the partitions of this week and the next four, and uses them."""
     weeks = [week.suffix for week in Week.of(now()).following(4)]
     async with opened() as gateway:
         answer = await gateway.post("/v1/notifications", json=new_body())
         assert answer.status_code == 202, answer.text
-        await eventually(lambda: all_are_made(stored))
     assert await partitions(stored) == await partitions(stored, "events") == [*weeks, "default"]
     assert await stored.count(f"notifications_{weeks[0]}") == 1
 
 
-async def test_concurrent_gateways_create_partitions_once(opened: Opened, stored: Stored) -> None:
+@pytest.mark.usefixtures("_no_partitions")
+async def test_concurrent_gateways_create_partitions_once(opened: OpenGateway, stored: Stored) -> None:
     """Gateways that start at the same time find the partitions that another one has created."""
     async with AsyncExitStack() as stack:
-        await asyncio.gather(*(stack.enter_async_context(opened()) for _ in range(3)))
+        await asyncio.gather(*(stack.enter_async_context(opened(background=True)) for _ in range(3)))
         await eventually(lambda: all_are_made(stored))
     assert len(await partitions(stored)) == 6
 
 
-async def test_rows_move_from_the_default_partition(opened: Opened, stored: Stored) -> None:
+@pytest.mark.usefixtures("_no_partitions")
+async def test_rows_move_from_the_default_partition(opened: OpenGateway, stored: Stored) -> None:
     """Rows of this week move to the week's partition, and can be read as before."""
     kept = await stored.notification(now())
     assert await outside(stored) == 2
     async with opened() as gateway:
-        await eventually(lambda: all_are_made(stored))
         found = (await gateway.get(f"/v1/notifications/{kept}")).json()
     assert await outside(stored) == 0
     assert [step["status"] for step in found["timeline"]] == ["accepted", "sent"]
 
 
-async def test_ids_from_the_far_future(opened: Opened, stored: Stored) -> None:
+async def test_ids_from_the_far_future(opened: OpenGateway, stored: Stored) -> None:
     """They are stored in the default partition, can be read, and appear in the metrics."""
     far = now() + timedelta(days=9_000)
     lost = await stored.notification(far)
     async with opened() as gateway:
         found = await gateway.get(f"/v1/notifications/{lost}")
         listed = (await gateway.get("/v1/notifications")).json()["notifications"]
-
-        async def it_shows() -> bool:
-            return "tidings_notifications_outside_partitions 1.0" in (await gateway.get("/metrics")).text
-
-        await eventually(
-            it_shows
-        )  # they are counted after the partitions are created, which may take a while
+        metrics = (await gateway.get("/metrics")).text
+    assert "tidings_notifications_outside_partitions 1.0" in metrics
     assert found.status_code == 200
     assert [one["id"] for one in listed] == [str(lost)]
 
 
-async def test_lists_cross_partitions(opened: Opened, stored: Stored) -> None:
+async def test_lists_cross_partitions(opened: OpenGateway, stored: Stored) -> None:
     """A list is in the order of ids, whatever partition they are in."""
     newest = now()
     moments = [newest - timedelta(days=4 * number) for number in range(8)]

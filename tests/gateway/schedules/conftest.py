@@ -9,6 +9,8 @@ import asyncpg
 import httpx
 import pytest
 
+from gateway.conftest import Gateway
+
 NewSchedule = Callable[..., dict[str, Any]]
 Add = Callable[..., Awaitable[dict[str, Any]]]
 Overdue = Callable[..., Awaitable[None]]
@@ -63,9 +65,14 @@ def add(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> Add:
 
 
 @pytest.fixture(scope="session")
-def overdue(admin: asyncpg.Connection) -> Overdue:
-    """Makes a schedule overdue, as if no gateway had run for that long."""
-    return partial(turn_back, admin)
+def overdue(admin: asyncpg.Connection, gateway: Gateway) -> Overdue:
+    """Makes a schedule overdue, as if no gateway had run for that long, and lets the gateway process it."""
+
+    async def catch_up(schedule_id: str, **ago: float) -> None:
+        await turn_back(admin, schedule_id, **ago)
+        await gateway.run("schedules")
+
+    return catch_up
 
 
 @pytest.fixture(scope="session")

@@ -26,7 +26,7 @@ async def test_schedule_on_two_channels(
     added = await add(notification=BOTH | {"also": ["email"]})
     assert added["notification"]["also"] == ["email"]
     await overdue(added["id"], hours=1)
-    await eventually(lambda: has(read, added["id"], made=1))
+    assert await has(read, added["id"], made=1)
     email, push = sorted(await made_by(gateway, added["id"]), key=lambda one: str(one["channel"]))
     assert (email["channel"], push["channel"]) == ("email", "push")
     assert email["group_id"] == push["group_id"] == push["id"]
@@ -43,7 +43,7 @@ async def test_schedule_with_fallback(
     added = await add(notification=BOTH | {"fallback": fallback})
     for made in (1, 2):
         await overdue(added["id"], hours=1)
-        await eventually(lambda made=made: has(read, added["id"], made=made))
+        assert await has(read, added["id"], made=made)
     notifications = await made_by(gateway, added["id"])
     pushes = [one for one in notifications if one["channel"] == "push"]
     emails = {one["fallback_of"]: one for one in notifications if one["channel"] == "email"}

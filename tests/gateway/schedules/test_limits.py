@@ -8,11 +8,10 @@ from functools import partial
 from typing import Any
 
 import asyncpg
-import httpx
 import pytest
 from prometheus_client import REGISTRY
 
-from gateway.conftest import NewBody, OpenGateway
+from gateway.conftest import Gateway, NewBody, OpenGateway
 from gateway.keys import add_key
 from gateway.schedules.conftest import NewSchedule, has, made_by, read_schedule, turn_back
 from support.migrated import create_migrated_database
@@ -32,22 +31,23 @@ class Alone:
     key: str
 
     @asynccontextmanager
-    async def gateway(self, **changed: object) -> AsyncIterator[httpx.AsyncClient]:
+    async def gateway(self, **changed: object) -> AsyncIterator[Gateway]:
         """A gateway with the given limits."""
         async with self.open_gateway(**self.settings | changed) as gateway:
             gateway.headers["Authorization"] = f"Bearer {self.key}"
             yield gateway
 
-    async def add(self, gateway: httpx.AsyncClient, body: dict[str, Any]) -> str:
+    async def add(self, gateway: Gateway, body: dict[str, Any]) -> str:
         """The id of a new schedule."""
         answer = await gateway.post("/v1/schedules", json=body)
         assert answer.status_code == 201, answer.text
         return str(answer.json()["id"])
 
-    async def becomes(self, gateway: httpx.AsyncClient, schedule_id: str, **expected: object) -> None:
-        """Make an occurrence due, and wait until the schedule has these values."""
+    async def becomes(self, gateway: Gateway, schedule_id: str, **expected: object) -> None:
+        """Process an occurrence, after which the schedule must have these values."""
         await turn_back(self.admin, schedule_id, hours=1)
-        await eventually(partial(has, partial(read_schedule, gateway), schedule_id, **expected))
+        await gateway.run("schedules")
+        assert await has(partial(read_schedule, gateway), schedule_id, **expected)
 
 
 @pytest.fixture
@@ -55,7 +55,12 @@ async def alone(open_gateway: OpenGateway, postgres_admin_url: str, world: World
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
     admin = await asyncpg.connect(own, server_settings={"search_path": "gateway"})
-    settings = {"database_url": url, "cache_url": world.cache_url, "limit_patience": PATIENCE}
+    settings = {
+        "database_url": url,
+        "cache_url": world.cache_url,
+        "limit_patience": PATIENCE,
+        "background": False,
+    }
     yield Alone(admin, open_gateway, settings, await add_key(admin, "*"))
     await admin.close()
 
@@ -110,7 +115,7 @@ async def test_failed_occurrence_is_refunded(
 ) -> None:
     """If an occurrence cannot be stored, it does not count, and is created later."""
     await alone.admin.execute(_REFUSE_ROWS)
-    async with alone.gateway(limit_recipient_per_hour=1) as gateway:
+    async with alone.gateway(limit_recipient_per_hour=1, background=True) as gateway:
         schedule_id = await alone.add(gateway, new_schedule())
         await turn_back(alone.admin, schedule_id, hours=1)
         await eventually(partial(tried, alone.admin))

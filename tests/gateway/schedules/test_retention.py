@@ -8,7 +8,6 @@ import httpx
 from gateway.conftest import OpenGateway
 from gateway.schedules.conftest import NewSchedule
 from support.migrated import create_migrated_database
-from support.polling import eventually
 from support.servers import provision
 
 
@@ -18,7 +17,7 @@ async def test_ended_schedule_is_deleted(
     """Ended schedules are deleted after the retention time; active ones stay, however old they are."""
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
-    async with open_gateway(database_url=url) as gateway:
+    async with open_gateway(database_url=url, background=False) as gateway:
         ids = [(await gateway.post("/v1/schedules", json=new_schedule())).json()["id"] for _ in range(4)]
         long_ended, ended, paused, _ = ids
         for one in (long_ended, ended):
@@ -31,8 +30,9 @@ async def test_ended_schedule_is_deleted(
         )
     await connection.close()
 
-    async with open_gateway(database_url=url, retention_days=90) as gateway:
-        await eventually(lambda: is_unknown(gateway, long_ended))
+    async with open_gateway(database_url=url, retention_days=90, background=False) as gateway:
+        await gateway.run("retention")
+        assert await is_unknown(gateway, long_ended)
         assert await known(gateway) == ids[:0:-1]
 
 

@@ -1,16 +1,26 @@
 """Due schedules: each occurrence creates one notification, even if gateways are killed."""
 
+import asyncio
 import signal
 from datetime import datetime, timedelta
-from functools import partial
 from typing import Any
 
 import asyncpg
 import httpx
 import msgspec
 
-from gateway.conftest import OpenGateway
-from gateway.schedules.conftest import EVERY_MINUTE, Add, NewSchedule, Overdue, Read, has, made_by, wall
+from gateway.conftest import Gateway, OpenGateway
+from gateway.schedules.conftest import (
+    EVERY_MINUTE,
+    Add,
+    NewSchedule,
+    Overdue,
+    Read,
+    has,
+    made_by,
+    turn_back,
+    wall,
+)
 from support.migrated import create_migrated_database
 from support.polling import eventually
 from support.ports import free_port
@@ -21,11 +31,11 @@ from tidings.gateway.settings import GatewaySettings
 
 
 async def test_occurrence_creates_notification(
-    gateway: httpx.AsyncClient, add: Add, overdue: Overdue, read: Read
+    gateway: httpx.AsyncClient, add: Add, admin: asyncpg.Connection, read: Read
 ) -> None:
     """The notification is sent like any other, and contains its schedule and the time of the occurrence."""
     added = await add(notification={"priority": "bulk", "metadata": {"report": "7"}})
-    await overdue(added["id"], hours=1)
+    await turn_back(admin, added["id"], hours=1)
     await eventually(lambda: has(read, added["id"], made=1))
     (notification,) = await made_by(gateway, added["id"])
     assert notification["schedule_id"] == added["id"]
@@ -47,7 +57,7 @@ async def test_schedule_without_a_template(
     added = await add(notification=sent)
     assert added["notification"]["content"] == content
     await overdue(added["id"], hours=1)
-    await eventually(lambda: has(read, added["id"], made=1))
+    assert await has(read, added["id"], made=1)
     (notification,) = await made_by(gateway, added["id"])
     assert notification["template_id"] == "inline-content"
     listed = (await gateway.get("/v1/schedules", params={"template_id": "inline-content"})).json()
@@ -62,7 +72,7 @@ async def test_missed_occurrences(gateway: httpx.AsyncClient, add: Add, overdue:
     """If no gateway ran for hours, the newest occurrence is sent, and the others count as skipped."""
     added = await add()
     await overdue(added["id"], hours=5)
-    await eventually(lambda: has(read, added["id"], made=1, skipped=4))
+    assert await has(read, added["id"], made=1, skipped=4)
     assert len(await made_by(gateway, added["id"])) == 1
 
 
@@ -70,7 +80,7 @@ async def test_occurrence_missed_for_too_long(add: Add, overdue: Overdue, read: 
     """An occurrence that is later than the grace period is skipped."""
     added = await add(rrule="FREQ=DAILY", start_at_local=wall(days=-9, hours=-2))
     await overdue(added["id"], days=3)
-    await eventually(lambda: has(read, added["id"], made=0, skipped=3))
+    assert await has(read, added["id"], made=0, skipped=3)
     assert (await read(added["id"]))["next_at"] == added["next_at"]
 
 
@@ -93,7 +103,7 @@ async def test_schedule_ends_after_last_occurrence(
     added = await add(rrule="FREQ=HOURLY;COUNT=3", start_at_local=wall(hours=-2, minutes=1))
     await admin.execute("update schedules set rrule = 'FREQ=HOURLY;COUNT=2' where id = $1", added["id"])
     await overdue(added["id"], hours=1)
-    await eventually(lambda: has(read, added["id"], made=1, status="ended", next_at=[]))
+    assert await has(read, added["id"], made=1, status="ended", next_at=[])
 
 
 async def test_rejected_occurrences_pause_the_schedule(
@@ -107,18 +117,18 @@ async def test_rejected_occurrences_pause_the_schedule(
     )
     for refused in (1, 2):
         await overdue(schedule_id, hours=1)
-        await eventually(partial(has, read, schedule_id, skipped=refused))
+        assert await has(read, schedule_id, skipped=refused)
     found = await read(schedule_id)
     assert (found["status"], found["last_problem"]["code"]) == ("active", "missing_variable")
     await overdue(schedule_id, hours=1)
-    await eventually(lambda: has(read, schedule_id, status="paused", made=0, skipped=3, next_at=[]))
+    assert await has(read, schedule_id, status="paused", made=0, skipped=3, next_at=[])
     assert "missing_variable" in (await read(schedule_id))["paused_because"]
     entries = await admin.fetch("select actor, action from audit_log where subject = $1", schedule_id)
     assert ("gateway", "schedule.paused") in [(one["actor"], one["action"]) for one in entries]
 
 
 async def test_paused_schedule_sends_nothing(
-    gateway: httpx.AsyncClient, add: Add, read: Read, admin: asyncpg.Connection
+    gateway: Gateway, add: Add, read: Read, admin: asyncpg.Connection
 ) -> None:
     """An occurrence that was leased before the pause creates no notification after it."""
     schedule_id, other = (await add())["id"], (await add())["id"]
@@ -129,7 +139,8 @@ async def test_paused_schedule_sends_nothing(
     await admin.execute(
         "update schedules set due_at = now(), next_local = start_at_local where id = $1", other
     )
-    await eventually(lambda: has(read, other, made=1))
+    await gateway.run("schedules")
+    assert await has(read, other, made=1)
     assert await made_by(gateway, schedule_id) == []
 
 
@@ -142,7 +153,7 @@ async def test_schedule_follows_a_moving_recipient(
     moved = await world.users.http.patch(f"/users/{user_id}", json={"time_zone": "America/Bogota"})
     assert moved.status_code == 200, moved.text
     await overdue(added["id"])
-    await eventually(lambda: moved_by_14_hours(admin, added))
+    await eventually(lambda: moved_by_14_hours(admin, added))  # the job `moves` may hold the row
     found = await read(added["id"])
     assert (found["made"], found["skipped"]) == (0, 0)
 
@@ -172,12 +183,15 @@ async def test_schedule_while_user_service_is_down(
     """The schedule uses the recipient's last known time zone."""
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
-    async with open_gateway(database_url=url) as gateway:
+    async with open_gateway(database_url=url, background=False) as gateway:
         added = (await gateway.post("/v1/schedules", json=new_schedule())).json()
     connection = await asyncpg.connect(own, server_settings={"search_path": "gateway"})
     await connection.execute(_AN_HOUR_AGO, [added["id"]])
-    async with open_gateway(database_url=url, users_url=f"http://127.0.0.1:{free_port()}"):
-        await eventually(lambda: all_made(connection, [added["id"]]))
+    async with open_gateway(
+        database_url=url, users_url=f"http://127.0.0.1:{free_port()}", background=False
+    ) as gateway:
+        await gateway.run("schedules")
+    assert await all_made(connection, [added["id"]])
     await connection.close()
 
 
@@ -185,9 +199,10 @@ async def test_gateways_share_schedules(
     open_gateway: OpenGateway, add: Add, admin: asyncpg.Connection
 ) -> None:
     """Two gateways create one notification for each occurrence."""
-    async with open_gateway(), open_gateway():
+    async with open_gateway(background=False) as one, open_gateway(background=False) as other:
         ids = await copies(admin, (await add())["id"], 300)
         await admin.execute(_AN_HOUR_AGO, ids)
+        await asyncio.gather(one.run("schedules"), other.run("schedules"))
         await eventually(lambda: all_made(admin, ids))
     assert await counts(admin, ids) == {1}
 
@@ -198,7 +213,7 @@ async def test_gateway_killed_during_schedules(
     """Whenever a gateway dies, each occurrence becomes one notification."""
     own = await create_migrated_database(postgres_admin_url)
     url = await provision(own, "gateway")
-    async with open_gateway(database_url=url) as gateway:
+    async with open_gateway(database_url=url, background=False) as gateway:
         added = (await gateway.post("/v1/schedules", json=new_schedule())).json()
     connection = await asyncpg.connect(own, server_settings={"search_path": "gateway"})
     ids = await copies(connection, added["id"], 500)
@@ -281,7 +296,7 @@ async def counts(admin: asyncpg.Connection, ids: list[str]) -> set[int]:
 
 
 async def test_schedule_of_erased_user(
-    open_gateway: OpenGateway, world: World, add: Add, read: Read, admin: asyncpg.Connection
+    gateway: Gateway, world: World, add: Add, read: Read, admin: asyncpg.Connection
 ) -> None:
     """The user's schedules end, and their content is deleted."""
     user_id = await world.add_user(email=fresh_address())
@@ -289,8 +304,8 @@ async def test_schedule_of_erased_user(
     problem = {"at": "2026-01-31T09:00:00Z", "code": "invalid_variables", "detail": "Ada is no number"}
     statement = "update schedules set last_problem = $2 where id = $1"
     await admin.execute(statement, added["id"], msgspec.json.encode(problem).decode())
-    async with open_gateway(erasure_seconds=0.05):
-        erased = await world.users.http.delete(f"/users/{user_id}")
-        assert erased.is_success, erased.text
-        await eventually(lambda: has(read, added["id"], status="ended", name=None))
+    erased = await world.users.http.delete(f"/users/{user_id}")
+    assert erased.is_success, erased.text
+    await gateway.run("receive_erasures", "apply_erasures")
+    assert await has(read, added["id"], status="ended", name=None)
     assert "Ada" not in await admin.fetchval("select s::text from schedules s where id = $1", added["id"])
