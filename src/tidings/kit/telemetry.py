@@ -58,7 +58,6 @@ def configure_logging(service: str, level: str = "info", layout: Literal["json",
         processors=[*shared, _RepeatFilter(), renderer],
         wrapper_class=structlog.make_filtering_bound_logger(level),
         logger_factory=structlog.WriteLoggerFactory(file=output),
-        cache_logger_on_first_use=True,
     )
     handler = logging.StreamHandler(output)
     handler.setFormatter(

@@ -141,6 +141,7 @@ def run_process(service: Service[S]) -> None:
 def process_of(name: str, settings: LogSettings) -> Iterator[None]:
     """Set up the parts that belong to the whole process: log, limits, traces."""
     configure_logging(name, settings.log_level, settings.log_format)
+    structlog.configure(cache_logger_on_first_use=True)  # faster, but the log cannot be set up again
     _allow_many_connections()
     sys.set_int_max_str_digits(LONGEST_INTEGER)
     with open_tracing(name, os.environ):
