@@ -2,13 +2,13 @@
 
 import json
 import signal
-from collections.abc import AsyncIterator, Collection
+from collections.abc import AsyncIterator, Callable, Collection, Mapping
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
 from rules.channels import traits_of
-from rules.system import NotSent, System
+from rules.system import Notifications, NotSent, System
 from support.polling import eventually
 from tidings.contracts.codes import Channel, Status
 
@@ -36,6 +36,8 @@ class Cell:
         self.paths: list[str] = []  # of the schedules, broadcasts and dead letters that the way has made
         self.pauses = 0.0  # how often it has reached the start or the end of a pause
         self._others = others
+        self._row: Mapping[str, Any] = {}  # of the last notification, as it was last read
+        self._token = ""  # with which the person reads their inbox
 
         self.key, self.category = "live", "news"
         self.secret = self.own_content = self.by_address = False
@@ -46,15 +48,19 @@ class Cell:
         """An address on the channel that no one has."""
         return self.traits.address and self.traits.address(next(self.system.numbers))
 
-    async def begin(self) -> None:
-        """Store the person, who has an address only on this channel, and prepare the way."""
+    @property
+    def user(self) -> dict[str, str]:
+        """The fields with which the person is stored. They have an address only on this channel."""
+        named = {self.traits.field: self.address} if self.traits.is_named else {}
+        return {"external_id": self.external_id, **named}
+
+    async def begin(self, user_id: str) -> None:
+        """Register the stored person's device, and prepare the way."""
+        self.user_id = user_id
         if self.secret:
             self.variables["code"] += "`x"  # in other text, SMS replaces this character
-        user = {"external_id": self.external_id}
-        user |= {self.traits.field: self.address} if self.traits.is_named else {}
-        self.user_id = (await self.system.call("POST", "/v1/users", user))["id"]
-        if not self.traits.is_named:
-            await self.move_to(self.address)
+        if self.traits.field == "token":
+            await self._register(self.address)
         await self.way.prepare(self)
 
     async def move_to(self, address: str | None) -> None:
@@ -65,9 +71,13 @@ class Cell:
             for device in (await self.system.call("GET", user))["tokens"]:
                 await self.system.call("DELETE", f"{user}/tokens/{device['id']}")
             if address:
-                await self.system.call("POST", f"{user}/tokens", {"provider": "fcm", "token": address})
+                await self._register(address)
         elif self.traits.field:
             await self.system.call("PATCH", user, {self.traits.field: address})
+
+    async def _register(self, token: str) -> None:
+        device = {"provider": "fcm", "token": token}
+        await self.system.call("POST", f"/v1/users/{self.user_id}/tokens", device)
 
     async def prefer(self, **preferences: object) -> None:
         """Change the person's preferences."""
@@ -114,29 +124,38 @@ class Cell:
         await way.send(self)
         self.id = ""
         if way.is_recorded:
-            await eventually(self._find_notification)
+            await self.system.notifications.wait_for(self._find_notification)
 
-    async def _find_notification(self) -> bool:
-        for one in (await self.system.notifications()).values():
-            if one["user_id"] == self.user_id and one["id"] not in self.ids:
-                self.ids.append(one["id"])
-                self.id = one["id"] if one["channel"] == self.channel else self.id
+    def _find_notification(self, found: Notifications) -> bool:
+        for row in found.by_user[self.user_id]:
+            if row["id"] not in self.ids:
+                self.ids.append(row["id"])
+                if row["channel"] == self.channel:
+                    self.id, self._row = row["id"], row
         return bool(self.id)
 
+    async def _row_when(self, holds: Callable[[Mapping[str, Any]], object]) -> Mapping[str, Any]:
+        """The row of the last notification, as soon as a condition holds for it."""
+
+        def is_reached(found: Notifications) -> object:
+            self._row = found.by_id[self.id]
+            return holds(self._row)
+
+        if not holds(self._row):
+            await self.system.notifications.wait_for(is_reached)
+        return self._row
+
     async def notification(self) -> dict[str, Any]:
-        """The last notification, as soon as it is finished."""
-
-        async def is_settled() -> bool:
-            return Status((await self.system.notifications())[self.id]["status"]).settled
-
-        await eventually(is_settled)
+        """The last notification, as the API shows it now."""
         return await self.system.call("GET", f"/v1/notifications/{self.id}")
 
     async def ending(self) -> str:
         """How the last notification ends: `sent`, or else its reason or its state."""
         if not self.id:
             return SENT
-        found = await self.notification()
+        found = await self._row_when(lambda row: Status(row["status"]).settled)
+        if self.way.name == "single":  # the API shows the row in the same way, however it was sent
+            found = await self.notification()
         return SENT if found["status"] in {"sent", "delivered"} else found["reason"] or found["status"]
 
     async def outcome(self, way: "Way | None" = None) -> str:
@@ -149,22 +168,17 @@ class Cell:
 
     async def find_dead_letter(self) -> str:
         """The path of the last notification's dead letter, as soon as it is recorded."""
-        found = []
-
-        async def is_recorded() -> bool:
-            page = await self.system.call("GET", f"/v1/dead-letters?user_id={self.user_id}")
-            found.extend(one["id"] for one in page["dead_letters"] if one["notification_id"] == self.id)
-            return bool(found)
-
-        await eventually(is_recorded)
-        self.paths.append(f"/dead-letters/{found[0]}")
+        row = await self._row_when(lambda row: row["dead_letter"])
+        self.paths.append(f"/dead-letters/{row['dead_letter']}")
         return self.paths[-1]
 
     async def arrived(self, address: str | None = None) -> list[str]:
         """Everything that the person can read at their first address or another one, each as JSON."""
         if self.traits.arrivals is None:
-            token = await self.system.call("POST", "/v1/tokens", {"recipient": {"user_id": self.user_id}})
-            found = (await self.system.call("GET", "/v1/inbox", key=token["access_token"]))["items"]
+            if not self._token:
+                recipient = {"recipient": {"user_id": self.user_id}}
+                self._token = (await self.system.call("POST", "/v1/tokens", recipient))["access_token"]
+            found = (await self.system.call("GET", "/v1/inbox", key=self._token))["items"]
         else:
             query, items = self.traits.arrivals
             url = f"{self.system.stack.simulator}/api/{query}={quote(address or self.address)}"

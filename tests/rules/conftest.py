@@ -20,6 +20,7 @@ async def system() -> AsyncIterator[System]:
         default_stack(
             TIDINGS_CALLBACK_HOSTS=urlsplit(callbacks.url).netloc,
             TIDINGS_ERASURE_SECONDS="1",
+            TIDINGS_GATEWAY_POOL_SIZE="3",  # each connection plans all statements again
             TIDINGS_LIMIT_EVENT_STREAMS="100",
         ) as stack,
         aiohttp.ClientSession(

@@ -4,19 +4,19 @@ import asyncio
 import json
 import os
 import signal
-from collections import Counter
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections import Counter, defaultdict
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from datetime import datetime
 from itertools import count, product
-from time import monotonic
-from typing import Any
+from typing import Any, NamedTuple
 
 import aiohttp
 import asyncpg
 
 from rules.channels import traits_of
+from rules.readings import SharedReading
 from simulator.receiver import Receiver
 from support.stack import Stack
 from tidings.contracts.codes import Channel
@@ -34,11 +34,19 @@ class NotSent(Exception):
     """A request made no notification. The argument is the code of the error, or the reason."""
 
 
+class Notifications(NamedTuple):
+    """Rows of notifications. Erasure removes the user's id from a row."""
+
+    by_id: dict[str, asyncpg.Record]
+    by_user: dict[str, list[asyncpg.Record]]
+
+
 @dataclass
 class System:
     """`keys` are `live`, `test`, `bakery` (limited to that sender) and `hooked`, the only one with callbacks.
 
-    `since` is the start of the current rule.
+    `since` is the start of the current rule. `notifications` are those of the rule, and `tables` the rows
+    of every table as text.
     """
 
     stack: Stack
@@ -51,7 +59,10 @@ class System:
     _faults: dict[str, dict] = field(default_factory=dict)
     _logged: Counter[str] = field(default_factory=Counter)
     _changing_faults: asyncio.Lock = field(default_factory=asyncio.Lock)
-    _readings: dict[Callable, tuple[asyncio.Task, float]] = field(default_factory=dict)
+
+    def __post_init__(self) -> None:
+        self.notifications = SharedReading(self._read_notifications, pause=0.2)
+        self.tables = SharedReading(self._read_tables, pause=1.5)
 
     async def stock(self) -> None:
         """Store what all cells share, and sign in to the console."""
@@ -99,6 +110,17 @@ class System:
             raise NotSent(json.loads(text)["code"], f"{method} {url}: {text}")
         return json.loads(text or "null")
 
+    async def import_users(self, users: Sequence[dict[str, str]]) -> dict[str, str]:
+        """Store the users with one request. Returns their ids by external id."""
+        url, lines = f"{self.stack.gateway}/v1/users/import", "\n".join(map(json.dumps, users))
+        headers = {"Authorization": f"Bearer {self.keys['live']}", "Content-Type": "application/x-ndjson"}
+        async with self.http.post(url, data=lines, headers=headers) as answer:
+            text = await answer.text()
+        stored = "select external_id, id::text from users.users where external_id = any($1)"
+        ids = dict(await self.database.fetch(stored, [user["external_id"] for user in users]))
+        assert len(ids) == len(users), text
+        return ids
+
     @asynccontextmanager
     async def fault(self, address: str, fault: dict) -> AsyncIterator[None]:
         """In the block, the simulator has this fault for one address."""
@@ -129,24 +151,12 @@ class System:
                 logs[path.name] = lines.decode()
         return logs
 
-    async def notifications(self) -> dict[str, asyncpg.Record]:
-        """The rule's notifications by id, for waiting. Asking the API for each would cost most of the CPU."""
-        return await self._shared(self._read_notifications, seconds=0.1)
-
-    async def tables(self) -> dict[str, str]:
-        """The rows of every table as text."""
-        return await self._shared(self._read_tables, seconds=2)
-
-    async def _shared(self, read: Callable[[], Coroutine[Any, Any, Any]], *, seconds: float) -> Any:
-        """The result of one reading for all cells that ask within some seconds."""
-        task, began = self._readings.get(read, (None, 0))
-        if task is None or (task.done() and monotonic() > began + seconds):
-            task, _ = self._readings[read] = asyncio.create_task(read()), monotonic()
-        return await asyncio.shield(task)
-
-    async def _read_notifications(self) -> dict[str, asyncpg.Record]:
-        recent = "select id::text, user_id, channel, status from gateway.notifications where accepted_at > $1"
-        return {row["id"]: row for row in await self.database.fetch(f"{recent} order by id", self.since)}
+    async def _read_notifications(self) -> Notifications:
+        found = Notifications({}, defaultdict(list))
+        for row in await self.database.fetch(_NOTIFICATIONS, self.since):
+            found.by_id[row["id"]] = row
+            found.by_user[row["user_id"]].append(row)
+        return found
 
     async def _read_tables(self) -> dict[str, str]:
         async with self.database.acquire() as connection:
@@ -157,6 +167,11 @@ class System:
             }
 
 
+_NOTIFICATIONS = """
+select n.id::text, n.user_id, n.channel, n.status, n.reason, letter.id::text as dead_letter
+from gateway.notifications n left join gateway.dead_letters letter on letter.notification_id = n.id
+where accepted_at > $1 order by n.id
+"""
 _TABLES = """
 select oid::regclass::text from pg_class
 where relkind in ('r', 'p') and not relispartition

@@ -17,6 +17,7 @@ from rules.ways import WAYS, Way
 from tidings.contracts.codes import Channel
 
 HERE = str(Path(__file__).parent)
+BEGINNING = 7
 
 
 class Case:
@@ -57,17 +58,22 @@ async def holds_everywhere(system: System, *cases: Case, **request: object) -> N
             cell = cells[name] = Cell(system, channel, way, cells.values())
             vars(cell).update(request | case.request)
             checks.append((case, cell))
-    errors = await asyncio.gather(*(_error(case, cell) for case, cell in checks))
+    ids = await system.import_users([cell.user for cell in cells.values()])
+    errors = await asyncio.gather(*(_error(case, cell, ids[cell.external_id]) for case, cell in checks))
     faults = [f"{name}: {error}" for name, error in zip(cells, errors, strict=True) if error]
-    for (file, log), (name, cell) in product(system.logs().items(), cells.items()):
-        faults += [f"{name}: {file} contains {one}" for one in cell.personal_data if one in log]
+    owners = {one: name for name, cell in cells.items() for one in cell.personal_data}
+    for file, log in system.logs().items():
+        # The texts have few different beginnings, so most need no search of their own.
+        found = {beginning for beginning in {one[:BEGINNING] for one in owners} if beginning in log}
+        leaked = [one for one in owners if one[:BEGINNING] in found and one in log]
+        faults += [f"{owners[one]}: {file} contains {one}" for one in leaked]
     if faults:
         pytest.fail("\n".join([f"{len(faults)} faults in {len(cells)} cells", *faults]), pytrace=False)
 
 
-async def _error(case: Case, cell: Cell) -> str | None:
+async def _error(case: Case, cell: Cell, user_id: str) -> str | None:
     try:
-        await cell.begin()
+        await cell.begin(user_id)
         await case.check(cell)
     except Exception as error:  # noqa: BLE001 - the other cells continue, and all are reported
         frames = [one for one in traceback.extract_tb(error.__traceback__)[1:] if HERE in one.filename]

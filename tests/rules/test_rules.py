@@ -14,7 +14,6 @@ from rules.readers import assert_hidden, containing
 from rules.system import NotSent
 from rules.table import Case, holds_everywhere
 from rules.ways import SINGLE, WAYS
-from support.polling import eventually
 
 pytestmark = pytest.mark.journey
 
@@ -44,6 +43,43 @@ async def suppress(cell: Cell, address: str | None = None) -> None:
     """Put the person's first address on the suppression list, or another one."""
     entry = {cell.traits.field: address or cell.address, "reason": "manual"}
     await cell.system.call("POST", "/v1/suppressions", entry)
+
+
+# This test reads every table, so it is cheapest as the first one.
+async def test_export_and_erasure(system):
+    """The export has a person's data. Erasure stops a waiting notification, and no table keeps the data."""
+
+    async def is_exported_and_erased(cell):
+        if cell.traits.refusal:
+            async with cell.refused_by_provider():
+                await is_stopped(cell, "content_refused")
+        assert await cell.outcome() == SENT
+        _, export = await system.ask("GET", f"/v1/users/{cell.user_id}/export")
+        assert [one for one in cell.personal_data if one not in export] == []
+        assert {one["notification_id"] for one in json.loads(export)["contents"]} == set(cell.ids)
+        async with cell.workers_paused():
+            await cell.send()
+            await system.call("DELETE", f"/v1/users/{cell.user_id}")
+        assert await cell.ending() in {"unknown_user", "user_erased", "cancelled"}
+        if cell.address:
+            await arrives_once(cell)
+            assert_hidden(await readers.callbacks(cell), cell.address)
+        # The content of a broadcast is the same for everyone, so it stays.
+        shared = {cell.word, cell.code} if cell.way.name == "broadcast" else set()
+        kept = []
+
+        def is_erased(tables):
+            kept[:] = containing(tables, set(cell.personal_data) - shared)
+            return not kept
+
+        try:
+            await system.tables.wait_for(is_erased)
+        finally:
+            assert not kept, kept
+
+    await holds_everywhere(
+        system, Case("erased", is_exported_and_erased, NO_NOTIFICATION), by_address=True, key="hooked"
+    )
 
 
 async def test_secrets(system):
@@ -199,42 +235,6 @@ async def test_cancelling(system):
         await arrives_once(cell)
 
     await holds_everywhere(system, Case("cancelled", is_not_sent, NO_NOTIFICATION))
-
-
-async def test_export_and_erasure(system):
-    """The export has a person's data. Erasure stops a waiting notification, and no table keeps the data."""
-
-    async def is_exported_and_erased(cell):
-        if cell.traits.refusal:
-            async with cell.refused_by_provider():
-                await is_stopped(cell, "content_refused")
-        assert await cell.outcome() == SENT
-        _, export = await system.ask("GET", f"/v1/users/{cell.user_id}/export")
-        assert [one for one in cell.personal_data if one not in export] == []
-        assert {one["notification_id"] for one in json.loads(export)["contents"]} == set(cell.ids)
-        async with cell.workers_paused():
-            await cell.send()
-            await system.call("DELETE", f"/v1/users/{cell.user_id}")
-        assert await cell.ending() in {"unknown_user", "user_erased", "cancelled"}
-        if cell.address:
-            await arrives_once(cell)
-            assert_hidden(await readers.callbacks(cell), cell.address)
-        # The content of a broadcast is the same for everyone, so it stays.
-        shared = {cell.word, cell.code} if cell.way.name == "broadcast" else set()
-        kept = []
-
-        async def is_erased():
-            kept[:] = containing(await system.tables(), set(cell.personal_data) - shared)
-            return not kept
-
-        try:
-            await eventually(is_erased)
-        finally:
-            assert not kept, kept
-
-    await holds_everywhere(
-        system, Case("erased", is_exported_and_erased, NO_NOTIFICATION), by_address=True, key="hooked"
-    )
 
 
 async def test_caps(system):
