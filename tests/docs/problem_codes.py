@@ -1,6 +1,7 @@
 """All problem codes that the services can return, with their statuses, read from the source."""
 
 import ast
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,35 +25,39 @@ _STATUSES = {
 }
 """Statuses by the names of functions and classes in `kit` that create an error from a `code`."""
 
+_NAMES_A_CODE = re.compile("code[=:]|_FRAMEWORK_CODES")
+"""Matches every file with an argument or a parameter `code`. Parsing the others would take seconds."""
+
 
 def problem_codes() -> dict[str, set[int]]:
     """Statuses by code. In a code with variable parts (`f"{service}_unavailable"`), `*` replaces them."""
     found: defaultdict[str, set[int]] = defaultdict(set)
     for path in sorted(SOURCE.rglob("*.py")):
-        for code, status in _codes_in(ast.parse(path.read_text("utf-8"))):
-            found[code].add(status)
+        source = path.read_text("utf-8")
+        if _NAMES_A_CODE.search(source):
+            for code, status in _codes_in([*ast.walk(ast.parse(source))]):
+                found[code].add(status)
     return dict(found)
 
 
-def _codes_in(module: ast.Module) -> Iterator[tuple[str, int]]:
-    makers = _makers(module)
-    for node in ast.walk(module):
+def _codes_in(nodes: list[ast.AST]) -> Iterator[tuple[str, int]]:
+    makers = _makers(nodes)
+    for node in nodes:
         if isinstance(node, ast.Call) and isinstance(node.func, ast.Name):
             yield from _codes_of_call(node, node.func.id, makers)
         elif isinstance(node, ast.Assign) and _is_framework_table(node):
             yield from _codes_of_table(node.value)
-    for node in ast.walk(module):
-        if isinstance(node, ast.ClassDef) and node.name in _KINDS:
+        elif isinstance(node, ast.ClassDef) and node.name in _KINDS:
             default = _default_code(node)
             if default:
                 yield default, _KINDS[node.name].status
 
 
-def _makers(module: ast.Module) -> dict[str, tuple[int, int]]:
+def _makers(nodes: list[ast.AST]) -> dict[str, tuple[int, int]]:
     """Functions that create an error from a code, with the code's position and the error's status."""
     return {
         node.name: (names.index("code"), _KINDS[node.returns.id].status)
-        for node in ast.walk(module)
+        for node in nodes
         if isinstance(node, ast.FunctionDef)
         and isinstance(node.returns, ast.Name)
         and node.returns.id in _KINDS

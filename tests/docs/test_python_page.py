@@ -1,4 +1,4 @@
-"""docs/python.md lists the methods of the client. `test_examples.py` runs its programs."""
+"""docs/python.md lists the methods of the client. `cli/test_usage_examples.py` runs its programs."""
 
 from docs.markdown import ROOT
 from tidings.client.sdk import Tidings

@@ -1,6 +1,6 @@
 """The JSON examples in docs/sending.md are valid requests and responses.
 
-`test_examples.py` runs its commands.
+`cli/test_usage_examples.py` runs its commands.
 """
 
 import re

@@ -1,4 +1,7 @@
-"""`tidings dead-letters …` on a running system."""
+"""`tidings dead-letters …` on a running system.
+
+These tests run after those of `tidings doctor`, which counts a killed gateway for half a minute.
+"""
 
 import asyncio
 import json

@@ -1,4 +1,7 @@
-"""The commands in README.md and docs/ work as the pages say. All tests share one running system."""
+"""The commands in README.md and docs/ work as the pages say.
+
+They change the first user's preferences, so this file's name puts it last among those that share the system.
+"""
 
 import re
 import shlex
@@ -6,7 +9,7 @@ import shutil
 import subprocess
 import sys
 import textwrap
-from collections.abc import AsyncIterator
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
@@ -15,8 +18,9 @@ from click.testing import CliRunner
 from docs.markdown import ROOT, blocks
 from docs.shell import examples, run, shows
 from support.polling import eventually
-from support.stack import Stack, default_stack
+from support.stack import Stack
 from tidings.cli.app import app
+from tidings.kit.ids import now
 
 DOCS = ROOT / "docs"
 TOURS = [ROOT / "README.md", DOCS / "tutorial.md"]
@@ -46,14 +50,6 @@ curl() {{
   esac
 }}
 """
-# A waiting notification and a schedule, for guides that use them.
-MADE_BEFORE = """
-what="--channel email --user $USER_ID --template welcome --var name=Ada --var link=https://example.com"
-LATER=$(date -u -d "2 days" +%Y-%m-%dT09:00:00)
-ID=$(tidings send $what --send-at "${LATER}Z")
-schedule=$(tidings schedules add $what --rule FREQ=DAILY --start "$LATER")
-SCHEDULE_ID=${schedule%% *}
-"""
 
 TYPED = [
     pytest.param(line.removeprefix("$ "), id=f"{page.name}: {line}")
@@ -71,28 +67,29 @@ pytestmark = [
 
 
 @pytest.fixture(scope="module")
-async def stack() -> AsyncIterator[Stack]:
-    """The Tidings that the reader of a page has started, with short retry delays."""
-    async with default_stack() as stack:
-        await eventually(lambda: EXPORT in stack.output)  # it is printed just after everything is ready
-        yield stack
+async def started(stack: Stack) -> Stack:
+    """The Tidings that the reader of a page has started: nothing waits, and the simulator is empty."""
+    await stack.clear()
+    await eventually(lambda: EXPORT in stack.output)  # it is printed just after everything is ready
+    return stack
 
 
 @pytest.mark.parametrize("page", [pytest.param(page, id=page.name) for page in TOURS])
-def test_tours(stack: Stack, page: Path) -> None:
+def test_tours(started: Stack, page: Path) -> None:
     """Every shell block of README.md and the tutorial succeeds, and prints the output that the page shows."""
-    outputs = run(page, stack.home.parent, before=f"{printed_by(stack)}\n")
+    outputs = run(page, started.home.parent, before=f"{printed_by(started)}\n")
     for (block, expected), output in zip(examples(page), outputs, strict=True):
         assert expected is None or shows(expected.text, output), f"{page.name}, line {block.line}:\n{output}"
 
 
 @pytest.mark.parametrize("page", GUIDES)
-def test_guides(stack: Stack, page: Path) -> None:
+async def test_guides(started: Stack, page: Path) -> None:
     """Every shell block of a guide succeeds after the `export` line of `make up`."""
-    user_id = stack.ready["user_id"]
-    before = BEFORE.format(printed=printed_by(stack), user_id=user_id)
-    before += MADE_BEFORE if re.search(r"\$(SCHEDULE_)?ID\b", page.read_text("utf-8")) else ""
-    run(page, stack.home.parent, before=before, known={READER: user_id})
+    user_id = started.ready["user_id"]
+    before = BEFORE.format(printed=printed_by(started), user_id=user_id)
+    if re.search(r"\$(SCHEDULE_)?ID\b", page.read_text("utf-8")):
+        before += await waiting_work(started)
+    run(page, started.home.parent, before=before, known={READER: user_id})
 
 
 @pytest.mark.parametrize("command", TYPED)
@@ -103,25 +100,36 @@ def test_documented_commands_exist(command: str) -> None:
     assert (program, done.exit_code) == ("tidings", 0), done.output
 
 
-def test_python(stack: Stack) -> None:
+def test_python(started: Stack) -> None:
     """The programs of docs/python.md print the output that the page shows."""
     # The blocks before "The whole API" are one program. After that, the first block is a program, and the
     # others belong inside its `async with`.
     whole = PYTHON.read_text("utf-8").partition("\n## The whole API\n")[0].count("\n")
     short = [block for block in blocks(PYTHON) if block.line <= whole]
-    printed = _python("\n".join(one.text for one in short if one.info == "python"), stack.home.parent)
+    printed = _python("\n".join(one.text for one in short if one.info == "python"), started.home.parent)
     assert [one.text for one in short if one.info == "text" and not shows(one.text, printed)] == [], printed
 
     long = [block for block in blocks(PYTHON) if block.line > whole]
     first, *others = (block.text for block in long if block.info == "python")
     shown = [block.text for block in long if block.info == "text"]
-    assert shows(shown[0], _python(first, stack.home.parent))
+    assert shows(shown[0], _python(first, started.home.parent))
 
     opening, _, rest = first.partition(" as tidings:\n")
     inside = textwrap.indent("\n".join(others), " " * 8)
     closing = rest[rest.index("\n\n\n") :]
-    printed = _python(f"{opening} as tidings:\n{inside}{closing}", stack.home.parent)
+    printed = _python(f"{opening} as tidings:\n{inside}{closing}", started.home.parent)
     assert [text for text in shown[1:] if not shows(text, printed)] == [], printed
+
+
+async def waiting_work(stack: Stack) -> str:
+    """Make a waiting notification and a schedule. Returns the shell variables that guides use for them."""
+    later = f"{now() + timedelta(days=2):%Y-%m-%d}T09:00:00"
+    notification = stack.request()
+    del notification["request_id"]
+    schedule = {"rrule": "FREQ=DAILY", "start_at_local": later, "notification": notification}
+    made = await stack.http.post(f"{stack.gateway}/v1/schedules", json=schedule)
+    assert made.is_success, made.text
+    return f"LATER={later} ID={await stack.accept(send_at=f'{later}Z')} SCHEDULE_ID={made.json()['id']}\n"
 
 
 def printed_by(stack: Stack) -> str:
