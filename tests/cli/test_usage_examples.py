@@ -87,7 +87,7 @@ async def test_guides(started: Stack, page: Path) -> None:
     """Every shell block of a guide succeeds after the `export` line of `make up`."""
     user_id = started.ready["user_id"]
     before = BEFORE.format(printed=printed_by(started), user_id=user_id)
-    if re.search(r"\$(SCHEDULE_)?ID\b", page.read_text("utf-8")):
+    if any(re.search(r"\$(SCHEDULE_)?ID\b", block.text) for block in blocks(page)):
         before += await waiting_work(started)
     run(page, started.home.parent, before=before, known={READER: user_id})
 
