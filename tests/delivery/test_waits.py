@@ -17,7 +17,7 @@ from tidings.kit.ids import now
         (" 7 ", 7),
         ("0", None),
         ("-1", None),
-        ("1.5", None),
+        ("1.5", 1.5),
         ("\N{ARABIC-INDIC DIGIT SEVEN}", None),
         ("soon", None),
         ("", None),
@@ -33,11 +33,12 @@ def test_formats_of_retry_after(given: str, wait: float | None) -> None:
     assert wait_of({"Retry-After": given}, ErrorOwner.OUTAGE) == wait
 
 
-def test_retry_after_with_date() -> None:
-    """A date is converted to a delay from now on."""
-    wait = wait_of(
-        {"Retry-After": format_datetime(now() + timedelta(minutes=1), usegmt=True)}, ErrorOwner.OUTAGE
-    )
+@pytest.mark.parametrize("is_unix_time", [False, True])
+def test_retry_after_with_date(*, is_unix_time: bool) -> None:
+    """A date or a Unix time is converted to a delay from now on."""
+    then = now() + timedelta(minutes=1)
+    given = str(int(then.timestamp())) if is_unix_time else format_datetime(then, usegmt=True)
+    wait = wait_of({"Retry-After": given}, ErrorOwner.OUTAGE)
     assert wait is not None
     assert 50 < wait <= 60
 

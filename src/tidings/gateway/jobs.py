@@ -230,7 +230,7 @@ def _retention(settings: GatewaySettings, database: Database, workers: Workers) 
             failed="data_life_failed",
             outages=(asyncpg.PostgresError,),
         ),
-        Job("secrets", SecretsStore(database).delete_due, due=NEXT_SECRET, waits="secrets_wait"),
+        Job("secrets", SecretsStore(database).delete_due, due=NEXT_SECRET, retry=10, waits="secrets_wait"),
         audit_retention(database, settings.audit_retention_days),
     ]
 

@@ -216,18 +216,25 @@ class Jobs:
         while True:
             self._look_again.clear()
             try:
-                due, seconds = await self._find_due(look)
+                async with background(self._wake_while_look_waits(look)):
+                    due, seconds = await self._find_due(look)
             except Exception as error:  # noqa: BLE001 - as for a job
                 is_outage = isinstance(error, Unavailable)
                 report = log.warning if is_outage else log.exception
                 report("look_failed", error=str(error))
-                # Each job looks for itself, so that one locked table does not stop all of them.
                 due, seconds = self._timed, RETRY_SECONDS
             for job in due:
                 job.wakeup.wake()
             self._look_again.wake_in(seconds)
             await asyncio.sleep(SHORTEST_LOOK)
             await self._look_again.wait()
+
+    async def _wake_while_look_waits(self, look: Look) -> None:
+        """Let each job look for itself, so that one locked table does not delay all of them."""
+        while True:
+            await asyncio.sleep(look.seconds)
+            for job in self._timed:
+                job.wakeup.wake()
 
     async def _find_due(self, look: Look) -> tuple[list[Job], float]:
         """The jobs that are due, and the seconds until the next look."""

@@ -62,15 +62,13 @@ def wait_of(headers: Mapping[str, str], owner: ErrorOwner) -> float | None:
     time in the past, our own schedule decides.
     """
     for name in _WAITS.get(owner, ()):
-        seconds = _seconds(name, headers.get(name, "").strip())
+        seconds = _seconds(headers.get(name, "").strip())
         if seconds is not None and seconds > 0:
             return min(seconds, MAX_WAIT_SECONDS)
     return None
 
 
-def _seconds(header: str, given: str) -> float | None:
-    if header == "Retry-After":
-        return float(given) if given.isascii() and given.isdigit() else _until(given)
+def _seconds(given: str) -> float | None:
     if not _NUMBER.fullmatch(given):
         return _until(given)
     number = float(given)

@@ -44,7 +44,7 @@ class Submission:
     """A request on its way to a receipt or an error.
 
     `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and
-    `shared` the checked email options that it shares with others. `body` is the JSON of a single request.
+    `shared` the checked email options that it shares with others. `body` is the JSON of a small request.
     """
 
     request: NewNotification
@@ -123,6 +123,7 @@ class Acceptance:
     async def accept_each(self, submissions: Sequence[Submission]) -> list[Outcome]:
         """Take requests through all steps together. If one waits for another service, all others wait too."""
         await self._admit(submissions)
+        await self._find_repeated(submissions)
         await self.resolve_all(submissions)
         return await self._finish(submissions)
 
@@ -138,7 +139,8 @@ class Acceptance:
 
         async def resolve_in_turn() -> None:
             while unresolved:
-                await self._resolve(one := unresolved.popleft())
+                await self._find_repeated([one := unresolved.popleft()])
+                await self._resolve(one)
                 # Attachments wait for transactions of their own, and the warnings of a repeated request may
                 # wait for other services.
                 if is_late or one.resolved is None or one.resolved.files:
@@ -174,8 +176,11 @@ class Acceptance:
         # happened to the user.
         await _identify(submissions)
         await self._count(submissions)
-        # A repeated request must not store an erased user again.
-        await self.find_earlier([one for one in _open(submissions) if one.user_id is None])
+
+    async def _find_repeated(self, submissions: Sequence[Submission]) -> None:
+        """Find repeated requests with `to` first, because resolving would store an erased user again."""
+        if named := [one for one in submissions if one.request.user_id is None and one.is_open]:
+            await self.find_earlier(named)
 
     async def _resolve(self, one: Submission) -> None:
         """Resolve a request, unless it has its receipt or an error already."""

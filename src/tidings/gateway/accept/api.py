@@ -12,7 +12,7 @@ from litestar.params import HeaderParameter, JSONBody, QueryParameter, SkipValid
 from tidings.contracts.explaining import DryRun
 from tidings.contracts.notifications import Accepted, NewNotification
 from tidings.gateway.accept import examples
-from tidings.gateway.accept.acceptance import Acceptance, Submission
+from tidings.gateway.accept.acceptance import QUICK_BYTES, Acceptance, Submission
 from tidings.gateway.accept.dry_runs import DryRuns
 from tidings.gateway.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.explain.examples import DRY_RUN_ANSWER
@@ -112,8 +112,9 @@ async def send_notification(
     usage = usage_of(request)
     if dry_run:
         return Response(await sending.dry_runs.run(notification, key, request.user, usage), status_code=200)
+    body = await request.body()
     accepted, replayed = await sending.acceptance.accept(
-        Submission(notification, key, request.user, usage, body=await request.body())
+        Submission(notification, key, request.user, usage, body=body if len(body) <= QUICK_BYTES else None)
     )
     return Response(accepted, status_code=202, headers=accepted_headers(accepted, replayed=replayed))
 
