@@ -56,7 +56,7 @@ OWN_QUEUE = Topology(
 
 
 @dataclass(frozen=True, slots=True)
-class Desk:
+class Parts:
     """The parts of the email service, as it uses them, and a real email on its way through them."""
 
     runtime: Works
@@ -85,14 +85,14 @@ class Desk:
 
 async def measure_steps(runtime: Works) -> tuple[Steps, dict[str, float]]:
     """The steps that every email takes, and what signing adds to them."""
-    async with _desk(runtime) as desk, open_broker(runtime.engines.broker, topology()) as broker:
-        outbound, steps = await _prepared(desk)
+    async with _open_parts(runtime) as parts, open_broker(runtime.engines.broker, topology()) as broker:
+        outbound, steps = await _prepared(parts)
         reporter = Reporter(broker)
-        provider = desk.provider()
+        provider = parts.provider()
         calls = {
-            "contact, from the user service": lambda number: desk.directory.contact(desk.of(number)),
-            "template, kept": lambda number: desk.directory.template(desk.of(number)),
-            "claim and record, in Redis": lambda _: _claim_and_record(desk.ledger),
+            "contact, from the user service": lambda number: parts.directory.contact(parts.of(number)),
+            "template, kept": lambda number: parts.directory.template(parts.of(number)),
+            "claim and record, in Redis": lambda _: _claim_and_record(parts.ledger),
             "SMTP on kept connections, with the MIME": lambda _: _send(provider, outbound),
             "status report, to RabbitMQ": lambda _: reporter.report(_sent()),
         }
@@ -111,9 +111,9 @@ async def measure_steps(runtime: Works) -> tuple[Steps, dict[str, float]]:
 
 async def compare_sending(runtime: Works) -> tuple[Rate, Rate]:
     """Bare building and sending: ours, and `aiosmtplib` with `EmailMessage`, on as many connections."""
-    async with _desk(runtime) as desk:
-        outbound, _ = await _prepared(desk)
-        provider = desk.provider()
+    async with _open_parts(runtime) as parts:
+        outbound, _ = await _prepared(parts)
+        provider = parts.provider()
         ours = await rate_of(lambda _: _send(provider, outbound), ROUNDS, AT_ONCE)
         await provider.close()
         clients = [
@@ -134,7 +134,7 @@ async def compare_sending(runtime: Works) -> tuple[Rate, Rate]:
 
 
 @asynccontextmanager
-async def _desk(runtime: Works) -> AsyncIterator[Desk]:
+async def _open_parts(runtime: Works) -> AsyncIterator[Parts]:
     tokens = ServiceTokens("benchmark", runtime.secret)
 
     def service(session: aiohttp.ClientSession, name: str) -> ServiceHttp:
@@ -161,19 +161,19 @@ async def _desk(runtime: Works) -> AsyncIterator[Desk]:
         contact, template = await directory.contact(message), await directory.template(message)
         if not isinstance(contact, Contact) or not isinstance(template, CompiledTemplate):
             raise TypeError(f"The services answered {contact} and {template}")
-        yield Desk(runtime, message, directory, ledger, contact, template, session)
+        yield Parts(runtime, message, directory, ledger, contact, template, session)
 
 
 def _signed(outbound: OutboundEmail, signer: DkimSigner) -> OutboundEmail:
     return replace(outbound, content=replace(outbound.content, sender=sender_with(signer)))
 
 
-async def _prepared(desk: Desk) -> tuple[OutboundEmail, Steps]:
+async def _prepared(parts: Parts) -> tuple[OutboundEmail, Steps]:
     """The email, and what the steps cost that only compute."""
-    message, contact, template = desk.message, desk.contact, desk.template
+    message, contact, template = parts.message, parts.contact, parts.template
     body = msgspec.json.encode(message)
-    category = await desk.directory.category(template.category)
-    links = RecipientLinks("http://127.0.0.1:8000", desk.runtime.secret)
+    category = await parts.directory.category(template.category)
+    links = RecipientLinks("http://127.0.0.1:8000", parts.runtime.secret)
     provided = links.of(contact.user_id, category, DEFAULT_SENDER)
     render = partial(
         Renderer().email, template, message.variables, (message.locale, contact.locale), provided

@@ -42,7 +42,7 @@ CALLER = Principal(owner="benchmark", scopes=frozenset({"*"}), kind="api_key")
 
 
 @dataclass(frozen=True, slots=True)
-class Desk:
+class Parts:
     """The parts of the gateway, as it uses them."""
 
     resolver: RequestResolver
@@ -61,17 +61,17 @@ async def measure_steps(runtime: Works) -> Steps:
         "fingerprint": partial(fingerprint_of, request, "benchmark"),
     }
     steps = {name: Cost(cost, cost) for name, work in only_computed.items() for cost in [computed(work)]}
-    async with _desk(runtime) as desk:
-        resolve = partial(desk.resolver.resolve, request, "benchmark", b"benchmark", CALLER)
+    async with _open_parts(runtime) as parts:
+        resolve = partial(parts.resolver.resolve, request, "benchmark", b"benchmark", CALLER)
         resolved = await resolve()
-        publishes: Batcher[Message, None] = Batcher(partial(_publish, desk.broker))
-        marks: Batcher[UUID, None] = Batcher(partial(_mark, desk.dispatches))
+        publishes: Batcher[Message, None] = Batcher(partial(_publish, parts.broker))
+        marks: Batcher[UUID, None] = Batcher(partial(_mark, parts.dispatches))
         calls = {
-            "count limits, in Redis": lambda number: RateLimitUsage(desk.limits, CALLER).count_notifications(
+            "count limits, in Redis": lambda number: RateLimitUsage(parts.limits, CALLER).count_notifications(
                 runtime.people[number % len(runtime.people)], request.channels
             ),
             "resolve, with user and template kept": lambda _: resolve(),
-            "commit, in PostgreSQL": lambda _: desk.store.commit([_fresh(resolved)])[0],
+            "commit, in PostgreSQL": lambda _: parts.store.commit([_fresh(resolved)])[0],
             "publish with confirms, to RabbitMQ": lambda _: publishes.submit(Message(str(new_id()), body)),
             "mark as queued, in PostgreSQL": lambda _: marks.submit(new_id()),
         }
@@ -81,7 +81,7 @@ async def measure_steps(runtime: Works) -> Steps:
 
 
 @asynccontextmanager
-async def _desk(runtime: Works) -> AsyncIterator[Desk]:
+async def _open_parts(runtime: Works) -> AsyncIterator[Parts]:
     tokens = ServiceTokens("benchmark", runtime.secret)
     settings = GatewaySettings(
         port=0,
@@ -110,7 +110,7 @@ async def _desk(runtime: Works) -> AsyncIterator[Desk]:
         users = UsersClient(https["users"])
         templates = TemplateChecks(TemplatesClient(https["templates"]))
         resolver = RequestResolver(RecipientFinder(users), templates, SenderChecks(users))
-        yield Desk(resolver, limits, OutboxStore(database), DispatchStore(database), broker)
+        yield Parts(resolver, limits, OutboxStore(database), DispatchStore(database), broker)
 
 
 def _fresh(request: ResolvedRequest) -> ResolvedRequest:

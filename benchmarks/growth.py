@@ -31,7 +31,7 @@ from tidings.gateway.dead_letters.store import DeadLetterStore
 from tidings.gateway.outbox.dispatch_store import DispatchStore
 from tidings.gateway.schedules.worker_store import DueScheduleStore
 from tidings.gateway.search.filters import NotificationFilter
-from tidings.gateway.search.store import ReadingStore
+from tidings.gateway.search.store import SearchStore
 from tidings.kit.audit.entries import AuditFilter
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.migrations import migrate
@@ -45,7 +45,7 @@ Work = Callable[[], Awaitable[object]]
 
 def runtime(database: Any) -> dict[str, Work]:  # noqa: ANN401 - a database, or what watches one
     """What is measured, by name."""
-    reading, letters = ReadingStore(database), DeadLetterStore(database, None)  # type: ignore[arg-type]
+    reading, letters = SearchStore(database), DeadLetterStore(database, None)  # type: ignore[arg-type]
     replays, outbox = ReplayStore(database), DispatchStore(database)
     deliveries, schedules = DeliveryStore(database, None), DueScheduleStore(database)  # type: ignore[arg-type]
     person = str(BUSY_PERSON)

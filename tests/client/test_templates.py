@@ -69,14 +69,14 @@ async def test_newest_template_is_cached_for_a_second(templates: TemplatesClient
 
 
 async def test_newest_template_without_the_cache(templates: TemplatesClient, remote: Remote) -> None:
-    """`surely` always reads the newest version. If the service is down, this is an error."""
+    """`fresh` always reads the newest version. If the service is down, this is an error."""
     remote.replies(template(1))
     await templates.newest("welcome")
     remote.replies(template(2))
-    assert version_of(await templates.newest("welcome", surely=True)) == 2
+    assert version_of(await templates.newest("welcome", fresh=True)) == 2
     remote.replies(DOWN)
     with pytest.raises(RemoteUnavailable):
-        await templates.newest("welcome", surely=True)
+        await templates.newest("welcome", fresh=True)
     assert version_of(await templates.newest("welcome")) == 2
 
 

@@ -12,8 +12,8 @@ from support.polling import eventually
 from support.ports import free_port
 from support.servers import open_schema
 from tidings.inbox.app import open_inbox
-from tidings.inbox.people import MOST_TOLD, Person
-from tidings.inbox.retention.store import RemovalStore
+from tidings.inbox.people import MAX_PER_NOTIFY, Person
+from tidings.inbox.retention.store import RetentionStore
 from tidings.kit.ids import now
 
 # Each message was marked before the next one arrived, so arrivals have every second revision.
@@ -102,10 +102,10 @@ async def test_full_inbox_of_a_quick_reader(inboxes, user_id, database, settings
 
 async def test_many_full_inboxes(database):
     """A broadcast can fill more inboxes at the same moment than fit into one notification."""
-    people = [Person(uuid4(), sandbox=False) for _ in range(MOST_TOLD + 20)]
+    people = [Person(uuid4(), sandbox=False) for _ in range(MAX_PER_NOTIFY + 20)]
     ids = [one.user_id for one in people]
     await change(database, FILL, ids, 2)
-    await RemovalStore(database).trim(people, most=1)
+    await RetentionStore(database).trim(people, most=1)
     async with database.connection() as connection:
         assert await connection.fetchval(COUNT, ids) == len(people)
 
@@ -136,7 +136,7 @@ async def test_erased_user_leaves_no_messages(inboxes, user_id, person, database
     await eventually(is_empty)
     assert await titles(person) == []
     await change(database, "update erased set look_again_at = now() where user_id = $1", user_id)
-    await RemovalStore(database).erase_stragglers()
+    await RetentionStore(database).erase_stragglers()
 
     async def has_no_inbox():
         return await change(database, "select from inboxes where user_id = $1", user_id) == "SELECT 0"

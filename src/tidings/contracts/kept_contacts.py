@@ -9,7 +9,7 @@ from tidings.contracts.decoding import decode
 from tidings.contracts.users import Contact
 
 BARRED: Final = b""
-"""Stands for a contact that is about to change. Readers must ask the user service instead."""
+"""The marker for a contact that is about to change. Readers must ask the user service instead."""
 
 
 def contact_key(user_id: UUID | str) -> str:

@@ -34,7 +34,7 @@ from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.retention.erasures import NEXT_ERASURE, ErasureFollower
 from tidings.gateway.retention.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.retention.worker import RetentionWorker
-from tidings.gateway.schedules.time_zone_changes import MoveFollower
+from tidings.gateway.schedules.time_zone_changes import TimeZoneFollower
 from tidings.gateway.schedules.worker import ScheduleWorker
 from tidings.gateway.schedules.worker_store import NEXT_SCHEDULE
 from tidings.gateway.settings import GatewaySettings
@@ -54,7 +54,7 @@ class Workers:
 
     dispatcher: Dispatcher
     schedules: ScheduleWorker
-    moves: MoveFollower
+    moves: TimeZoneFollower
     broadcasts: BroadcastWorkers
     callbacks: Callbacks
     replies: ReplyFollower

@@ -15,11 +15,11 @@ from tidings.delivery.worker import open_channel_app, open_collaborators, open_r
 from tidings.inbox.arrivals.channel import InboxChannel
 from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
 from tidings.inbox.arrivals.store import ArrivalStore
-from tidings.inbox.engagement.store import NEXT_REPORT, ReportStore
+from tidings.inbox.engagement.store import NEXT_REPORT, EngagementStore
 from tidings.inbox.engagement.worker import ReportsDue, publish_reports
 from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import NEWS
-from tidings.inbox.retention.store import NEXT_EXPIRY, NEXT_STRAGGLERS, RemovalStore
+from tidings.inbox.retention.store import NEXT_EXPIRY, NEXT_STRAGGLERS, RetentionStore
 from tidings.inbox.retention.worker import Trimmer, delete_old, follow_erasures
 from tidings.inbox.routes import API
 from tidings.inbox.settings import InboxSettings
@@ -47,7 +47,7 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
         ) as database,
         open_collaborators(Channel.INBOX, settings) as given,
     ):
-        trimmer = Trimmer(RemovalStore(database), most=settings.max_messages)
+        trimmer = Trimmer(RetentionStore(database), most=settings.max_messages)
         changes, due = InboxChanges(), ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
         providers = in_order({provider.name: InboxConfig()})
@@ -85,8 +85,8 @@ def _jobs(
     changes: InboxChanges,
     due: ReportsDue,
 ) -> Jobs:
-    store, url = RemovalStore(database), settings.database_direct_url or settings.database_url
-    reports = partial(publish_reports, ReportStore(database), reporter)
+    store, url = RetentionStore(database), settings.database_direct_url or settings.database_url
+    reports = partial(publish_reports, EngagementStore(database), reporter)
     old = partial(delete_old, store, days=settings.retention_days)
     erasures = partial(follow_erasures, store, users)
     jobs = [

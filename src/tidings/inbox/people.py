@@ -20,12 +20,12 @@ def people_in(payload: str) -> list[Person]:
     return [Person(UUID(user_id), sandbox == "true") for user_id, _, sandbox in named]
 
 
-TELL: Final = f"pg_notify('{NEWS}', string_agg(concat(user_id, '/', sandbox::text), ' '))"
-"""Names the people in a set of rows. PostgreSQL sends it with the commit.
+NOTIFY: Final = f"pg_notify('{NEWS}', string_agg(concat(user_id, '/', sandbox::text), ' '))"
+"""SQL that announces whose inboxes have changed. PostgreSQL sends the notification with the commit.
 
 A notification has less than 8,000 bytes, so there can be up to 180 people.
 """
-MOST_TOLD: Final = 180
+MAX_PER_NOTIFY: Final = 180
 
 HAS_EXPIRED: Final = "(expires_at <= now()) is true and expires_at is not null and not hidden"
 """The condition for expired messages of given people.

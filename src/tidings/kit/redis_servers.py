@@ -67,14 +67,14 @@ async def refuse_cluster(redis: Redis, *, seconds: float) -> None:
     """
     try:
         async with asyncio.timeout(seconds):
-            said = await redis.execute_command("HELLO")  # type: ignore[no-untyped-call] # not in the stubs
+            hello = await redis.execute_command("HELLO")  # type: ignore[no-untyped-call] # not in the stubs
     except (RedisError, OSError, TimeoutError):
         return
     finally:
         # A slow server may not confirm the end of a TLS connection in time. It is closed anyway.
         with suppress(RedisError, OSError, TimeoutError):
             await redis.connection_pool.disconnect()  # the server may restart before the next use
-    fields = said if isinstance(said, dict) else dict(zip(said[::2], said[1::2], strict=False))
+    fields = hello if isinstance(hello, dict) else dict(zip(hello[::2], hello[1::2], strict=False))
     if fields.get(b"mode") == b"cluster":
         raise SettingsError(
             "TIDINGS_CACHE_URL leads to a Redis Cluster, which refuses calls about keys of several slots. "

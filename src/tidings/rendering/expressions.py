@@ -8,9 +8,9 @@ from typing import Any, Final, NamedTuple
 from tidings.rendering.tags import STRING
 
 ITEM: Final = "[]"
-"""Stands in a path for each item of a list."""
+"""The part of a path that means every item of a list."""
 VALUE: Final = "{}"
-"""Stands in a path for each value of an object that a loop goes through."""
+"""The part of a path that means every value of an object in a loop."""
 NUMBER: Final = 3
 TIME: Final = "2026-03-16T18:00:00Z"
 MAX_DEPTH: Final = 150

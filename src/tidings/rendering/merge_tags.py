@@ -41,7 +41,7 @@ _CONDITION = re.compile(r"\*\|(?:IF|ELSE|END|INTERESTED)\w*+")
 _PREFIXES = ("recipient.", "data.", "var.")
 _STATEMENT = re.compile(r"\*\|(IF|IFNOT|ELSEIF):([^|*]++)\|\*")
 _COMPARISON = re.compile(r"(\w++)\s*+(!=|>=|<=|=|>|<)\s*+(.++)")
-_SAID = {
+_FIXED = {
     "*|ELSE:|*": "{% else %}",
     "*|END:IF|*": "{% endif %}",
     # Subject and preview text have their own fields.
@@ -94,8 +94,8 @@ def link_to(address: str, source: str, at: int, label: str | None = None, *, htm
 
 
 def _translation(tag: str) -> str:
-    if tag in _SAID:
-        return _SAID[tag]
+    if tag in _FIXED:
+        return _FIXED[tag]
     if statement := _STATEMENT.match(tag):
         return f"{{% {_OPENED[statement[1]]}{_condition(statement[2].strip())} %}}"
     unknown = _CONDITION.match(tag) or tag.startswith(("<% ", "<%-"))

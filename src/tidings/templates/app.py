@@ -28,7 +28,7 @@ from tidings.templates.previews.client import open_trials
 from tidings.templates.previews.previews import Previews
 from tidings.templates.processes import open_processes
 from tidings.templates.publishing.publisher import TemplatePublisher
-from tidings.templates.publishing.store import WritingStore
+from tidings.templates.publishing.store import PublishingStore
 from tidings.templates.routes import API, API_WITHOUT_TRIALS
 from tidings.templates.settings import TemplatesSettings
 
@@ -75,7 +75,7 @@ async def open_app(settings: TemplatesSettings) -> AsyncIterator[Litestar]:
                 trials,
                 examination,
                 AuditLog(database),
-                TemplatePublisher(store, WritingStore(database), partial_store, leases, processes),
+                TemplatePublisher(store, PublishingStore(database), partial_store, leases, processes),
                 Comparison(versions, store, partial_store, processes),
                 Previews(versions, partial_store, processes),
             ],

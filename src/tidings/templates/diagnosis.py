@@ -9,10 +9,10 @@ from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.templates.catalogue.store import TemplateStore
 
 MOST_NAMED: Final = 10
-_SURELY: Final = re.compile(
+_SECRET: Final = re.compile(
     r"(?:^|_)(?:otp|passcode|password|magic_link|(?:login|reset|sign_?in|verification)_(?:code|link|token|url))$"
 )
-_MAYBE: Final = re.compile(r"(?:^|_)(?:code|link|pin|token|url)$")
+_MAYBE_SECRET: Final = re.compile(r"(?:^|_)(?:code|link|pin|token|url)$")
 _OPENS_ACCOUNTS: Final = re.compile(r"2fa|activat|code|log-?in|magic|mfa|otp|passw|reset|sign-?in|verif")
 
 _REMEDY: Final = (
@@ -40,4 +40,4 @@ def look_at_secrets(store: TemplateStore) -> DiagnosticCheck:
 
 def _lets_someone_in(template_id: str, variables: Iterable[str]) -> bool:
     opens = _OPENS_ACCOUNTS.search(template_id) is not None
-    return any(_SURELY.search(name) or (opens and _MAYBE.search(name)) for name in variables)
+    return any(_SECRET.search(name) or (opens and _MAYBE_SECRET.search(name)) for name in variables)

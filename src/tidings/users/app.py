@@ -33,7 +33,7 @@ from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.erasures import ErasureStore
 from tidings.users.people.search import UserFinder
 from tidings.users.people.store import UserStore
-from tidings.users.people.time_zone_changes import MoveStore
+from tidings.users.people.time_zone_changes import TimeZoneStore
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.recipients.store import RecipientStore
@@ -135,7 +135,7 @@ def _collaborators(
         suppression_store,
         device_store,
         ErasureStore(database),
-        MoveStore(database),
+        TimeZoneStore(database),
         AuditLog(database),
         ImportStore(database, contact_cache.forget, opt_outs, suppression_store),
         ContactFinder(contact_cache, contact_store),

@@ -19,7 +19,7 @@ from support.serving import service_process, serving
 from tidings.contracts.codes import Status
 from tidings.gateway.app import open_app
 from tidings.gateway.events.feed import BUFFER, Feed
-from tidings.gateway.events.store import StepStore
+from tidings.gateway.events.store import EventStore
 from tidings.gateway.events.streams import follow_all
 from tidings.gateway.jobs import event_streams
 from tidings.gateway.settings import GatewaySettings
@@ -150,7 +150,7 @@ async def test_slow_reader(settings: GatewaySettings, workers: Workers, person: 
         open_schema(settings.database_url, "gateway") as database,
         Jobs(
             "gateway",
-            event_streams(feed := Feed(store := StepStore(database), most=1), settings.database_url),
+            event_streams(feed := Feed(store := EventStore(database), most=1), settings.database_url),
         ).running(),
     ):
         with feed.subscribed(lambda found: found.user_id == person and found.attempt == count) as end:

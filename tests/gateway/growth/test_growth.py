@@ -20,7 +20,7 @@ from tidings.gateway.callbacks.store import EndpointStore
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.dead_letters.store import DeadLetterStore
-from tidings.gateway.explain.store import ExplainingStore
+from tidings.gateway.explain.store import ExplanationStore
 from tidings.gateway.monitoring.store import MonitoringStore
 from tidings.gateway.outbox.dispatch_store import next_dispatch
 from tidings.gateway.retention.erasures import NEXT_ERASURE
@@ -28,7 +28,7 @@ from tidings.gateway.retention.secrets import NEXT_SECRET
 from tidings.gateway.schedules.store import ScheduleStore
 from tidings.gateway.schedules.worker_store import NEXT_SCHEDULE
 from tidings.gateway.search.filters import NotificationFilter
-from tidings.gateway.search.store import ReadingStore
+from tidings.gateway.search.store import SearchStore
 from tidings.gateway.statistics.backlog import BacklogStore
 from tidings.kit.ids import now
 
@@ -67,7 +67,7 @@ def value_of(notification, name):
 
 async def test_search_with_every_combination_of_filters(watched):
     """Pages contain the notifications that match all filters, newest first."""
-    store = ReadingStore(watched)
+    store = SearchStore(watched)
     everything = await store.page(NotificationFilter(), before=None, limit=100_000, only_tests=False)
     choices = [
         [(choice, places_of(choice, name, everything)) for choice in listed]
@@ -189,8 +189,8 @@ async def test_metrics(watched):
     await store.waits()
     await store.held()
     await BacklogStore(watched).read(sandbox=False)
-    newest = await ReadingStore(watched).page(NotificationFilter(), before=None, limit=1, only_tests=False)
-    await ExplainingStore(watched).ahead(newest[0])
+    newest = await SearchStore(watched).page(NotificationFilter(), before=None, limit=1, only_tests=False)
+    await ExplanationStore(watched).ahead(newest[0])
     assert await watched.whole_scans() == []
 
 

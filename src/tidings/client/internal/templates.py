@@ -59,22 +59,22 @@ class TemplatesClient:
             return kept
         return await self._once(template_id, version)
 
-    async def newest(self, template_id: str, *, surely: bool = False) -> CompiledTemplate | None:
+    async def newest(self, template_id: str, *, fresh: bool = False) -> CompiledTemplate | None:
         """The newest version; None if there is no such template. Its `archived` tells whether it is archived.
 
-        With `surely`, the service is always asked, and the cache is not used.
+        With `fresh`, the service is always asked, and the cache is not used.
 
         Raises:
             RemoteUnavailable: the template service is not responding, and no version is cached.
         """
         seen = self._newest.get(template_id)
-        if seen is not None and not surely and _is_current(seen.asked_at):
+        if seen is not None and not fresh and _is_current(seen.asked_at):
             return seen.template
         try:
-            return await self._once(template_id, None, fresh=surely)
+            return await self._once(template_id, None, fresh=fresh)
         except RemoteUnavailable:
             seen = self._newest.get(template_id)
-            if seen is None or surely:
+            if seen is None or fresh:
                 raise
             log.warning("template_from_memory", template_id=template_id, version=seen.template.version)
             return seen.template

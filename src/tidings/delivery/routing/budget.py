@@ -136,13 +136,13 @@ class Budget:
         return True
 
     async def reserve(
-        self, patience: float, priority: Priority = Priority.BULK, *, rehearsal: bool = False
+        self, patience: float, priority: Priority = Priority.BULK, *, dry_run: bool = False
     ) -> float | None:
         """Reserve a place. Returns the seconds to wait for it, or None if that is more than `patience`.
 
-        A `rehearsal` reserves nothing. Without Redis there is always a place, which is counted and logged.
+        A `dry_run` reserves nothing. Without Redis there is always a place, which is counted and logged.
         """
-        place = await self._reserve(patience, priority, rehearsal=rehearsal)
+        place = await self._reserve(patience, priority, dry_run=dry_run)
         return None if place is None else place[0]
 
     @property
@@ -161,7 +161,7 @@ class Budget:
         return max(known, int(found or 0))
 
     async def _reserve(
-        self, patience: float, priority: Priority, *, rehearsal: bool = False
+        self, patience: float, priority: Priority, *, dry_run: bool = False
     ) -> tuple[float, int] | None:
         """The seconds to wait for a place, and how many were taken before it by higher priorities."""
         if not self.is_limited:
@@ -173,7 +173,7 @@ class Budget:
                 keys=[self._key],
                 args=[
                     *(interval, slack, self.shares.get(priority, 0), patience, _KEPT_SECONDS),
-                    *(int(not rehearsal), RANKED.index(priority) + 1),
+                    *(int(not dry_run), RANKED.index(priority) + 1),
                 ],
             )
         except (RedisError, OSError, TimeoutError) as error:
@@ -181,7 +181,7 @@ class Budget:
             return 0.0, 0
         verdict, seconds, *count = cast("list[bytes]", answer)
         if verdict == b"reserved":
-            if not rehearsal:
+            if not dry_run:
                 WAITED.labels(*self._labels).observe(float(seconds))
             return float(seconds), int(count[0])
         if verdict == b"day":

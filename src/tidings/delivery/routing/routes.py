@@ -118,9 +118,7 @@ class Route(Generic[Content, Target]):
 
     async def would_admit(self, patience: float) -> bool:
         """Whether `admit` would give permission now. Nothing is reserved."""
-        return (
-            self.places() >= 1 and await self.budget.reserve(patience, self.lane, rehearsal=True) is not None
-        )
+        return self.places() >= 1 and await self.budget.reserve(patience, self.lane, dry_run=True) is not None
 
     def ended(self, answer: Answer, seconds: float) -> None:
         """Take note of the provider's response after this time."""

@@ -193,11 +193,11 @@ def _stopped(
 
 def _repeated(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
     if earlier.fingerprint == fingerprint:
-        code, message = None, f"The response would name notification {earlier.notification_id} again"
+        code, detail = None, f"The response would name notification {earlier.notification_id} again"
     else:
         code = "idempotency_key_reused"
-        message = f"The key was used for another request; it became notification {earlier.notification_id}"
-    return _stopped([], Step.IDEMPOTENCY, message, code=code, replay_of=earlier.notification_id)
+        detail = f"The key was used for another request; it became notification {earlier.notification_id}"
+    return _stopped([], Step.IDEMPOTENCY, detail, code=code, replay_of=earlier.notification_id)
 
 
 async def _limited(
@@ -206,13 +206,13 @@ async def _limited(
     """The response if a limit is used up; otherwise the step is added to `steps`."""
     spent = await usage.look_for(user_id, request.channels)
     if spent is not None:
-        message = f"The limit `{spent.limit.name}` is used up: {spent.limit.quota:,} {spent.limit.words}"
-        return _stopped(steps, Step.LIMITS, message, code="rate_limited")
+        detail = f"The limit `{spent.limit.name}` is used up: {spent.limit.quota:,} {spent.limit.words}"
+        return _stopped(steps, Step.LIMITS, detail, code="rate_limited")
     if usage.standings:
         steps.append(ExplainedStep(step=Step.LIMITS, verdict=Verdict.PASSED))
     else:
-        message = "limits are currently not enforced"
-        steps.append(ExplainedStep(step=Step.LIMITS, verdict=Verdict.SKIPPED, detail=message))
+        detail = "limits are currently not enforced"
+        steps.append(ExplainedStep(step=Step.LIMITS, verdict=Verdict.SKIPPED, detail=detail))
     return None
 
 

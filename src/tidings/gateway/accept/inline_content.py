@@ -16,7 +16,7 @@ UNUSED_VARIABLES = FieldFault(
     message="Variables only work with a template. Write the values into `content`, or use a template",
 )
 _SHORT_LINK = "https://example.com/unsubscribe/token"
-"""Stands for the recipient's link in checks. Only the worker knows the real one, and checks again."""
+"""A placeholder for the recipient's link in checks. Only the worker knows the real one, and checks again."""
 
 
 def content_for(content: InlineContent, category: str | None, channel: Channel) -> MessageContent:

@@ -132,12 +132,12 @@ class RequestResolver:
             Forbidden: the caller may not use the sender.
             Unavailable: the template service is not responding.
         """
-        content = await self._content(request, caller, None, surely=True)
+        content = await self._content(request, caller, None, fresh=True)
         (message,) = _messages(request, content, caller, key="", user_id="", named=FoundRecipient())
         return message, content.template.category or DEFAULT_CATEGORY
 
     async def _content(
-        self, request: NewNotification, caller: Principal, shared: Enclosed | None, *, surely: bool = False
+        self, request: NewNotification, caller: Principal, shared: Enclosed | None, *, fresh: bool = False
     ) -> _CheckedContent:
         channels = _fields_by_channel(request)
         _refuse_absent(channels, self._absent)
@@ -146,7 +146,7 @@ class RequestResolver:
         template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
         if request.template_id is not None:
             template = await self.templates.check(
-                request.template_id, request.variables, channels, surely=surely
+                request.template_id, request.variables, channels, fresh=fresh
             )
         requested = email.parts.sender if email.parts else None
         if requested or caller.senders:
@@ -159,7 +159,7 @@ class RequestResolver:
         *,
         version: int | None,
         key_senders: Sequence[str],
-        surely: bool = False,
+        fresh: bool = False,
     ) -> DeliveryMessage:
         """A stored message, checked like a new request, with the `version` of its template that is sent.
 
@@ -168,7 +168,7 @@ class RequestResolver:
         Raises:
             Forbidden: the caller cannot use the sender.
             Unprocessable: the message could not be delivered, has expired, or lacks a deleted secret value.
-            Unavailable: the template service has to be asked `surely`, and is not responding.
+            Unavailable: `fresh` is set, and the template service is not responding.
         """
         _refuse_deleted(message)
         check_expiry(message.expires_at)
@@ -180,7 +180,7 @@ class RequestResolver:
             message = await self.senders.check_again(message, message.content.category, key_senders)
             return msgspec.structs.replace(message, template_version=INLINE_VERSION)
         template = await self.templates.check(
-            message.template_id, message.variables, channels, version=version, surely=surely
+            message.template_id, message.variables, channels, version=version, fresh=fresh
         )
         secrets = message.secrets
         if template.secrets is not None:

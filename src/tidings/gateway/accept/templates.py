@@ -48,7 +48,7 @@ class TemplateChecks:
         channels: Mapping[Channel, str],
         *,
         version: int | None = None,
-        surely: bool = False,
+        fresh: bool = False,
     ) -> CheckedTemplate:
         """Check variables against a `version` of a template, by default the newest.
 
@@ -56,12 +56,12 @@ class TemplateChecks:
 
         Raises:
             Unprocessable: the notification could never be delivered.
-            Unavailable: the template service has to be asked `surely`, and is not responding.
+            Unavailable: `fresh` is set, and the template service is not responding.
         """
         try:
-            template = await self._template(template_id, version, surely=surely)
+            template = await self._template(template_id, version, fresh=fresh)
         except (RemoteUnavailable, RemoteProblem) as error:
-            if surely:
+            if fresh:
                 raise _not_responding(error) from error
             log.warning("accepted_unchecked", what="template", error=str(error))
             return CheckedTemplate(version, None, None)
@@ -82,7 +82,7 @@ class TemplateChecks:
     async def uses(self, template_id: str, name: str) -> bool:
         """Whether the newest version of a template prints a variable on any channel."""
         try:
-            template = await self._template(template_id, None, surely=True)
+            template = await self._template(template_id, None, fresh=True)
         except (RemoteUnavailable, RemoteProblem) as error:
             raise _not_responding(error) from error
         return template is not None and any(name in names for names in template.variables.values())
@@ -94,7 +94,7 @@ class TemplateChecks:
             Unavailable: the template service is not responding, and the version is not cached.
         """
         try:
-            return await self._template(template_id, version, surely=False)
+            return await self._template(template_id, version, fresh=False)
         except (RemoteUnavailable, RemoteProblem) as error:
             raise _not_responding(error) from error
 
@@ -111,10 +111,10 @@ class TemplateChecks:
             return None
 
     async def _template(
-        self, template_id: str, version: int | None, *, surely: bool
+        self, template_id: str, version: int | None, *, fresh: bool
     ) -> CompiledTemplate | None:
         if version is None:
-            return await self._templates.newest(template_id, surely=surely)
+            return await self._templates.newest(template_id, fresh=fresh)
         return await self._templates.version(template_id, version)
 
     async def _unfit(self, template: CompiledTemplate) -> Mapping[Channel, set[str]]:

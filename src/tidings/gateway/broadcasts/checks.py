@@ -43,7 +43,7 @@ class RunningChecks:
         """The digest of the address of each user who can get the message now.
 
         None if the user service belongs to a release that cannot say. The service also caches the contacts.
-        Otherwise, workers would request them in small groups, which costs five times as much.
+        Otherwise, workers would request them a few at a time, which costs five times as much.
         """
         category = await self._category_of(message)
         if isinstance(category, Unfit):

@@ -55,8 +55,8 @@ class NamedEndpoints:
             row = await connection.fetchrow(_ADD, new_id(), owner, name, *fields, now(), MOST_ENDPOINTS)
             if row is None:
                 return None
-            said = {"name": name, "url": wanted.url}
-            await record_audit(connection, owner, "callback_endpoint.created", str(row["id"]), said)
+            details = {"name": name, "url": wanted.url}
+            await record_audit(connection, owner, "callback_endpoint.created", str(row["id"]), details)
         added: UUID = row["id"]
         return added
 

@@ -9,7 +9,7 @@ from tidings.contracts.notifications import Notification, NotificationFilter
 from tidings.gateway.cancel import examples
 from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.search.filters import between
-from tidings.gateway.search.store import NOTIFICATION, ReadingStore
+from tidings.gateway.search.store import NOTIFICATION, SearchStore
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.examples import example_of
@@ -37,7 +37,7 @@ async def cancel_notification(
     notification_id: FromPath[str],
     request: AuthenticatedRequest,
     canceller: NamedDependency[Canceller],
-    reading: NamedDependency[ReadingStore],
+    search_store: NamedDependency[SearchStore],
     data: JSONBody[NewCancel | None] = None,
 ) -> Notification:
     """Cancels a notification that is not being sent yet.
@@ -48,7 +48,7 @@ async def cancel_notification(
     known_id = NOTIFICATION.id_of(notification_id)
     await canceller.cancel(known_id, data.reason if data else None, request.user)
     # It may have been deleted at this very moment.
-    return NOTIFICATION.found(await reading.notification(known_id), notification_id)
+    return NOTIFICATION.found(await search_store.notification(known_id), notification_id)
 
 
 @routes.post(

@@ -70,8 +70,8 @@ class Canceller:
 
         The delivery ledger bars them first, which takes about a second for 100,000. Then their states change.
         """
-        told = await self._ledger.bar(ids)
-        barred = [one for one, is_barred in told.items() if is_barred]
+        decisions = await self._ledger.bar(ids)
+        barred = [one for one, is_barred in decisions.items() if is_barred]
         terms = CancelTerms(reason, only_tests=False, replaceable=True)
         for start in range(0, len(barred), MAX_CANCELS):
             some = barred[start : start + MAX_CANCELS]
@@ -83,13 +83,13 @@ class Canceller:
     ) -> list[tuple[CurrentState, ProblemError | None]]:
         standings = await self._store.cancel(ids, (), terms)
         waiting = [one.id for one in standings.values() if not one.status.settled]
-        told: dict[UUID, bool] = {}
+        decisions: dict[UUID, bool] = {}
         if waiting:
-            told = await self._ledger.bar(waiting)
-            barred = [one for one, is_barred in told.items() if is_barred]
+            decisions = await self._ledger.bar(waiting)
+            barred = [one for one, is_barred in decisions.items() if is_barred]
             if barred:
                 standings |= await self._store.cancel(barred, barred, terms)
-        decided = [(standings[one], _problem(standings[one], told)) for one in ids if one in standings]
+        decided = [(standings[one], _problem(standings[one], decisions)) for one in ids if one in standings]
         for _, problem in decided:
             CANCELS.labels("cancelled" if problem is None else problem.code).inc()
         return decided
@@ -116,13 +116,13 @@ def _subject(wanted: NewCancels) -> str:
     return str(wanted.group_id or wanted.schedule_id)
 
 
-def _problem(standing: CurrentState, told: dict[UUID, bool]) -> ProblemError | None:
+def _problem(standing: CurrentState, decisions: dict[UUID, bool]) -> ProblemError | None:
     if standing.status is Status.CANCELLED:
         return None
     if standing.status.settled:
         message = f"The notification {standing.id} is already {standing.status}, so it cannot be cancelled"
         return Conflict(message, code="already_settled")
-    if standing.id in told:
+    if standing.id in decisions:
         message = (
             f"A worker has already started to send the notification {standing.id}, which is "
             f"{standing.status}. It may have arrived"

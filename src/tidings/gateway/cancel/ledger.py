@@ -46,14 +46,14 @@ class CancelLedger:
         Returns: for each id, True if it is barred, and False if a worker was first. Ids are missing if the
         ledger cannot tell, because Redis is not responding or no worker has ever used it.
         """
-        told: dict[UUID, bool] = {}
+        decisions: dict[UUID, bool] = {}
         for start in range(0, len(ids), AT_ONCE):
             some = ids[start : start + AT_ONCE]
             answers = await self._ask(some)
             if not answers:
                 break
-            told |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
-        return told
+            decisions |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
+        return decisions
 
     async def _ask(self, ids: Sequence[UUID]) -> list[int]:
         if self._script is None:

@@ -10,7 +10,7 @@ from tidings.gateway.dead_letters.replays.store import ReplayStore
 from tidings.gateway.dead_letters.replays.worker import ReplayWorker
 from tidings.gateway.dead_letters.store import DeadLetterStore
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.search.store import ReadingStore
+from tidings.gateway.search.store import SearchStore
 from tidings.kit.database import Database
 
 
@@ -21,5 +21,5 @@ def build_dead_letters(
     letters, replays = DeadLetterStore(database, outbox), ReplayStore(database)
     replayer = Replayer(letters, replays, resolver, dispatcher)
     worker = ReplayWorker(replays, replayer)
-    reader, editor = DeadLetterReader(letters, ReadingStore(database)), DeadLetterEditor(letters, resolver)
+    reader, editor = DeadLetterReader(letters, SearchStore(database)), DeadLetterEditor(letters, resolver)
     return DeadLetterRecorder(letters), worker, [letters, reader, editor, replayer, replays, worker]

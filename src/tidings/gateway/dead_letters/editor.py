@@ -126,14 +126,14 @@ def _patched(letter: StoredDeadLetter, patch: DeadLetterPatch) -> DeadLetterEdit
     if patch.variables is not UNSET:
         changes["variables"] = _merged(revised(letter), patch.variables)
     if patch.content is not UNSET or patch.template_version is not UNSET:
-        changes |= _said(revised(letter), patch)
+        changes |= _content_change(revised(letter), patch)
     if patch.expires_at is not UNSET and patch.expires_at is not None:
         changes["expires_at"] = storable_time("expires_at", patch.expires_at)
     return msgspec.structs.replace(letter.edits or NO_EDITS, **changes)
 
 
-def _said(message: DeliveryMessage, patch: DeadLetterPatch) -> dict[str, Any]:
-    """The edited content, of a message that has no template."""
+def _content_change(message: DeliveryMessage, patch: DeadLetterPatch) -> dict[str, Any]:
+    """The change of `content`. Only a message without a template can have one."""
     if message.content is None:
         if patch.content is UNSET:
             return {}

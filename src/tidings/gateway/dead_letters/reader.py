@@ -10,7 +10,7 @@ from tidings.contracts.notifications import TimelineEvent
 from tidings.contracts.secrets import changed_edits, hidden, hidden_address, hidden_body
 from tidings.gateway.dead_letters.editor import found, original_of
 from tidings.gateway.dead_letters.store import DeadLetterStore, StoredDeadLetter
-from tidings.gateway.search.store import ReadingStore
+from tidings.gateway.search.store import SearchStore
 from tidings.kit.errors import Unprocessable
 
 SHOWN_CHARS = 10_000
@@ -20,7 +20,7 @@ SHOWN_CHARS = 10_000
 class DeadLetterReader:
     """Collects everything about a dead letter."""
 
-    def __init__(self, letters: DeadLetterStore, notifications: ReadingStore) -> None:
+    def __init__(self, letters: DeadLetterStore, notifications: SearchStore) -> None:
         self._letters = letters
         self._notifications = notifications
 

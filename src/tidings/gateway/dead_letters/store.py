@@ -31,7 +31,7 @@ _UNSETTLED = [status for status in Status if not status.settled]
 
 @dataclass(frozen=True, slots=True)
 class FailedMessage:
-    """A message that could not be delivered. `unreported`: no worker told the gateway about it.
+    """A message that could not be delivered. `unreported`: no worker reported it to the gateway.
 
     `secrets_until`: when its secret values are deleted, if it has any.
     """

@@ -12,8 +12,8 @@ from litestar.response import Stream
 
 from tidings.contracts.events import NotificationStep
 from tidings.contracts.scopes import Scope
-from tidings.gateway.events.feed import Feed, Permission, Place
-from tidings.gateway.events.store import StepStore
+from tidings.gateway.events.feed import Feed, Permission, StreamSlot
+from tidings.gateway.events.store import EventStore
 from tidings.gateway.events.streams import (
     follow_all,
     follow_one,
@@ -32,7 +32,7 @@ from tidings.kit.ids import in_one_form
 EVENT_STREAM = "text/event-stream"
 _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
 
-Steps = NamedDependency[StepStore]
+Steps = NamedDependency[EventStore]
 Events = NamedDependency[Feed]
 LastEventId = Annotated[
     str | None,
@@ -90,8 +90,8 @@ async def follow_notification(
     life = await steps.life(known, after=cursor.number)
     if life is None or (request.user.sandbox and not life.accepted.sandbox):
         raise NOTIFICATION.missing(notification_id)
-    place = feed.take_place(request.user.owner)
-    return _stream(follow_one(steps, feed, known, cursor, _permission_of(request), to_the_end=follow), place)
+    slot = feed.take_slot(request.user.owner)
+    return _stream(follow_one(steps, feed, known, cursor, _permission_of(request), to_the_end=follow), slot)
 
 
 @routes.get(
@@ -125,8 +125,8 @@ async def follow_notifications(
             return False
         return all(getattr(step, name) == value for name, value in given.items())
 
-    place = feed.take_place(request.user.owner)
-    return _stream(follow_all(steps, feed, wants, position, _permission_of(request)), place)
+    slot = feed.take_slot(request.user.owner)
+    return _stream(follow_all(steps, feed, wants, position, _permission_of(request)), slot)
 
 
 def _permission_of(request: AuthenticatedRequest) -> Permission:
@@ -143,8 +143,8 @@ def _permission_of(request: AuthenticatedRequest) -> Permission:
     return permission
 
 
-def _stream(chunks: AsyncGenerator[bytes, None], place: Place) -> Stream:
-    stream = served(chunks, place)
+def _stream(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> Stream:
+    stream = served(chunks, slot)
     # A caller may leave before the first event, and then nothing of the stream ever runs.
-    weakref.finalize(stream, place.leave)
+    weakref.finalize(stream, slot.leave)
     return Stream(stream, media_type=EVENT_STREAM, headers=_HEADERS)

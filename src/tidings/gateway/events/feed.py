@@ -8,7 +8,7 @@ from enum import StrEnum
 from typing import Final
 
 from tidings.contracts.events import NotificationStep
-from tidings.gateway.events.store import PlacedStep, Position, StepStore
+from tidings.gateway.events.store import EventStore, PlacedStep, Position
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
 
@@ -81,20 +81,20 @@ UNCERTAIN_SECONDS: Final = 0.02
 """When to look again for events whose order was uncertain: about as long as a transaction takes."""
 
 
-class Place:
+class StreamSlot:
     """One open stream in its owner's count. Leaving twice counts once."""
 
-    def __init__(self, places: Counter[str], owner: str) -> None:
-        self._places = places
+    def __init__(self, open_streams: Counter[str], owner: str) -> None:
+        self._open = open_streams
         self._owner = owner
         self._taken = True
-        places[owner] += 1
+        open_streams[owner] += 1
 
     def leave(self) -> None:
         """Remove the stream from the count, because it has ended or never began."""
         if self._taken:
             self._taken = False
-            self._places -= Counter([self._owner])
+            self._open -= Counter([self._owner])
 
 
 class Feed:
@@ -103,24 +103,24 @@ class Feed:
     `most` is the maximum number of open streams of one owner in this process.
     """
 
-    def __init__(self, store: StepStore, *, most: int) -> None:
+    def __init__(self, store: EventStore, *, most: int) -> None:
         self._store = store
         self._most = most
         self._streams: set[StreamSubscription] = set()
-        self._places: Counter[str] = Counter()
+        self._open: Counter[str] = Counter()
         self._position: Position | None = None
         self._stopped = False
         self.wakeup = Wakeup()
         self.listener = Wakeup()
         """A gateway only listens to PostgreSQL once it has had a stream."""
 
-    def take_place(self, owner: str) -> Place:
-        """Count a stream of `owner` until it leaves its place.
+    def take_slot(self, owner: str) -> StreamSlot:
+        """Count a stream of `owner` until it leaves its slot.
 
         Raises:
             TooManyRequests: the owner has reached the limit of open streams in this process.
         """
-        if self._places[owner] >= self._most:
+        if self._open[owner] >= self._most:
             raise TooManyRequests(
                 f"This API key already has {self._most} event streams open. Close one, or share one between "
                 "several readers",
@@ -128,7 +128,7 @@ class Feed:
                 limit="event_streams",
                 retry_after=10,
             )
-        return Place(self._places, owner)
+        return StreamSlot(self._open, owner)
 
     @contextmanager
     def subscribed(self, wants: Wants, permission: Permission | None = None) -> Iterator[StreamSubscription]:

@@ -51,7 +51,7 @@ class TimelineSlice:
     steps: Sequence[tuple[int, NotificationStep]]
 
 
-class StepStore:
+class EventStore:
     """Reads events for streams."""
 
     def __init__(self, database: Database) -> None:

@@ -11,8 +11,16 @@ import msgspec
 
 from tidings.contracts.codes import Status
 from tidings.contracts.events import NotificationStep
-from tidings.gateway.events.feed import PAGE, Feed, Permission, Place, StreamEnd, StreamSubscription, Wants
-from tidings.gateway.events.store import Position, StepStore, TimelineSlice
+from tidings.gateway.events.feed import (
+    PAGE,
+    Feed,
+    Permission,
+    StreamEnd,
+    StreamSlot,
+    StreamSubscription,
+    Wants,
+)
+from tidings.gateway.events.store import EventStore, Position, TimelineSlice
 from tidings.kit.errors import Malformed, Unavailable
 from tidings.kit.ids import now
 
@@ -67,7 +75,7 @@ def position_in_feed(last_event_id: str | None) -> Position | None:
 
 
 async def follow_one(
-    store: StepStore,
+    store: EventStore,
     feed: Feed,
     notification_id: UUID,
     cursor: LifeCursor,
@@ -99,7 +107,7 @@ async def follow_one(
 
 
 async def follow_all(
-    store: StepStore,
+    store: EventStore,
     feed: Feed,
     wants: Wants,
     position: Position | None,
@@ -132,7 +140,7 @@ async def follow_all(
                 return
 
 
-async def served(chunks: AsyncGenerator[bytes, None], place: Place) -> AsyncGenerator[bytes, None]:
+async def served(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> AsyncGenerator[bytes, None]:
     """The response body of a stream.
 
     Its place is released at the end, and a database error ends it with an event.
@@ -144,7 +152,7 @@ async def served(chunks: AsyncGenerator[bytes, None], place: Place) -> AsyncGene
     except Unavailable:
         yield _ended(StreamEnd.DATABASE_DOWN)
     finally:
-        place.leave()
+        slot.leave()
 
 
 def _patience(life: TimelineSlice) -> float:
@@ -193,8 +201,8 @@ def _ended(end: StreamEnd) -> bytes:
 
 
 def _event(kind: str, data: bytes, event_id: str | None) -> bytes:
-    place = b"" if event_id is None else b"id: %s\n" % event_id.encode()
-    return b"%sevent: %s\ndata: %s\n\n" % (place, kind.encode(), data)
+    id_line = b"" if event_id is None else b"id: %s\n" % event_id.encode()
+    return b"%sevent: %s\ndata: %s\n\n" % (id_line, kind.encode(), data)
 
 
 def _json(value: NotificationStep | dict[str, str]) -> bytes:

@@ -10,9 +10,9 @@ from tidings.gateway.credentials.reach import reached
 from tidings.gateway.explain import examples
 from tidings.gateway.explain.explanation import explanation
 from tidings.gateway.explain.outages import OutageFinder
-from tidings.gateway.explain.store import ExplainingStore
+from tidings.gateway.explain.store import ExplanationStore
 from tidings.gateway.explain.summary import WaitingConditions, is_due
-from tidings.gateway.search.store import NOTIFICATION, ReadingStore
+from tidings.gateway.search.store import NOTIFICATION, SearchStore
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.routes import Routes
 
@@ -31,21 +31,21 @@ routes = Routes(
 async def explain_notification(
     notification_id: FromPath[str],
     request: AuthenticatedRequest,
-    reading: NamedDependency[ReadingStore],
-    explaining: NamedDependency[ExplainingStore],
+    search_store: NamedDependency[SearchStore],
+    explanation_store: NamedDependency[ExplanationStore],
     outage_finder: NamedDependency[OutageFinder],
 ) -> Explanation:
     """Lists every decision about a notification in order. If it is waiting, says for what and until when."""
-    found = reached(request.user, await reading.notification(NOTIFICATION.id_of(notification_id)))
+    found = reached(request.user, await search_store.notification(NOTIFICATION.id_of(notification_id)))
     # Read second, so that no step of the timeline lacks its trace.
-    background = await explaining.background(found.id) if found else None
+    background = await explanation_store.background(found.id) if found else None
     if found is None or background is None:
         raise NOTIFICATION.missing(notification_id)
-    return explanation(found, background, await _conditions(found, explaining, outage_finder))
+    return explanation(found, background, await _conditions(found, explanation_store, outage_finder))
 
 
 async def _conditions(
-    found: Notification, explaining: ExplainingStore, outage_finder: OutageFinder
+    found: Notification, explanation_store: ExplanationStore, outage_finder: OutageFinder
 ) -> WaitingConditions:
     """The outage or the queue that delays a notification that is due."""
     if found.status is Status.ACCEPTED:
@@ -55,4 +55,4 @@ async def _conditions(
     channel = await outage_finder.channel(found.channel, found.priority)
     if channel.outage is not None or found.status is not Status.QUEUED:
         return WaitingConditions(channel.outage)
-    return WaitingConditions(ahead=await explaining.ahead(found), per_second=channel.per_second)
+    return WaitingConditions(ahead=await explanation_store.ahead(found), per_second=channel.per_second)

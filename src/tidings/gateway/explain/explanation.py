@@ -56,8 +56,8 @@ def _steps(found: Notification, background: Background) -> Iterator[ExplainedSte
         if event.status is Status.ACCEPTED:
             yield from _accepted(found, background, event)
         elif event.status is Status.QUEUED:
-            message = f"to the {found.channel} service, with the priority {found.priority}"
-            yield ExplainedStep(step=Step.DISPATCH, verdict=Verdict.PASSED, at=event.at, detail=message)
+            detail = f"to the {found.channel} service, with the priority {found.priority}"
+            yield ExplainedStep(step=Step.DISPATCH, verdict=Verdict.PASSED, at=event.at, detail=detail)
         elif event.status is Status.SCHEDULED:
             yield _scheduled(background, event)
         else:
@@ -65,8 +65,8 @@ def _steps(found: Notification, background: Background) -> Iterator[ExplainedSte
             yield from (step_of(one, at=event.at, attempt=event.attempt) for one in trace)
             yield _event(event)
     if background.dead_letter_id is not None:
-        message = f"kept as {background.dead_letter_id}"
-        yield ExplainedStep(step=Step.DEAD_LETTER, verdict=Verdict.PASSED, detail=message)
+        detail = f"kept as {background.dead_letter_id}"
+        yield ExplainedStep(step=Step.DEAD_LETTER, verdict=Verdict.PASSED, detail=detail)
     for replay in background.replays:
         yield ExplainedStep(step=Step.REPLAY, verdict=Verdict.PASSED, detail=f"replayed as {replay}")
 
@@ -82,8 +82,8 @@ def _accepted(found: Notification, background: Background, event: TimelineEvent)
     elif found.template_version is None:
         yield step(Step.TEMPLATE, Verdict.UNKNOWN, f"{found.template_id} will be checked by the worker")
     else:
-        message = f"{found.template_id}, version {found.template_version}"
-        yield step(Step.TEMPLATE, Verdict.PASSED, message)
+        detail = f"{found.template_id}, version {found.template_version}"
+        yield step(Step.TEMPLATE, Verdict.PASSED, detail)
     if found.replay_of is not None:
         yield step(Step.REPLAY, Verdict.PASSED, _repeats(found))
     if background.fallback_id is not None:
@@ -95,12 +95,12 @@ def _repeats(found: Notification) -> str:
 
 
 def _scheduled(background: Background, event: TimelineEvent) -> ExplainedStep:
-    name, message = Step.SCHEDULE, None
+    name, detail = Step.SCHEDULE, None
     if background.fallback_of is not None:
         name = Step.FALLBACK
-        message = f"unless {background.fallback_of} is {background.fallback_unless} first"
+        detail = f"unless {background.fallback_of} is {background.fallback_unless} first"
     return ExplainedStep(
-        step=name, verdict=Verdict.WAITS, at=event.at, until=event.next_attempt_at, detail=message
+        step=name, verdict=Verdict.WAITS, at=event.at, until=event.next_attempt_at, detail=detail
     )
 
 

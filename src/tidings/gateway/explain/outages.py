@@ -113,5 +113,5 @@ def _cause(provider: ProviderState) -> str:
     name = f"the {provider.channel} provider {provider.name}"
     if provider.state is BreakerState.HALF_OPEN and provider.until is None:
         return f"{name} is recovering from an outage"
-    message = _STATES.get(provider.reason) if provider.reason else None
-    return f"{name} {(message or 'is paused').format(since=written(provider.since))}"
+    state = _STATES.get(provider.reason) if provider.reason else None
+    return f"{name} {(state or 'is paused').format(since=written(provider.since))}"

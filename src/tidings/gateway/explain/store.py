@@ -45,7 +45,7 @@ class Background:
         return self.traces.get((event.attempt, event.status, event.reason, event.target), [])
 
 
-class ExplainingStore:
+class ExplanationStore:
     """Reads the facts behind notifications."""
 
     def __init__(self, database: Database) -> None:

@@ -113,10 +113,10 @@ def _turn(conditions: WaitingConditions) -> str:
     if ahead < FEW_AHEAD:
         return ""
     least = "At least" if ahead >= MOST_AHEAD else "About"
-    message = f" {least} {ahead:,} other notifications on this channel are ahead of it"
+    sentence = f" {least} {ahead:,} other notifications on this channel are ahead of it"
     if not conditions.per_second:
-        return f"{message}."
-    return f"{message}, which takes about {_length(ahead / conditions.per_second)} at the present speed."
+        return f"{sentence}."
+    return f"{sentence}, which takes about {_length(ahead / conditions.per_second)} at the present speed."
 
 
 def _length(seconds: float) -> str:
@@ -146,8 +146,8 @@ def summary(found: Notification, waits: Awaited | None) -> str:
 
 def _remark(found: Notification) -> str:
     """Whether the recipient displayed or clicked it, as far as that was reported."""
-    told = {step.reason for step in found.timeline}
-    return next((f" {message}" for reason, message in _REMARKS.items() if reason in told), "")
+    reasons = {step.reason for step in found.timeline}
+    return next((f" {remark}" for reason, remark in _REMARKS.items() if reason in reasons), "")
 
 
 def _decisive(found: Notification) -> TimelineEvent | None:
@@ -157,9 +157,9 @@ def _decisive(found: Notification) -> TimelineEvent | None:
 
 
 def _with_reason(detail: str | None, last: TimelineEvent) -> str:
-    message = (detail or "").rstrip(".")
-    if message and last.provider and last.attempt and last.reason is not Reason.ATTEMPTS_EXHAUSTED:
-        message = f'{last.provider} responded "{message}"'
+    text = (detail or "").rstrip(".")
+    if text and last.provider and last.attempt and last.reason is not Reason.ATTEMPTS_EXHAUSTED:
+        text = f'{last.provider} responded "{text}"'
     if last.reason is None:
-        return message
-    return f"{message} ({last.reason})" if message else str(last.reason)
+        return text
+    return f"{text} ({last.reason})" if text else str(last.reason)

@@ -72,7 +72,7 @@ class IdempotencyMiddleware:
     async def keep_response(self, app: ASGIApp, scope: Scope, receive: Receive, send: Send) -> None:
         """Run `app`, and hold back its response to a claimed request until the response is stored."""
         try:
-            await app(scope, receive, self._keeping(scope, send))
+            await app(scope, receive, self._storing_send(scope, send))
         finally:
             self._held.discard(scope["state"].get(_CLAIM))
 
@@ -125,7 +125,7 @@ class IdempotencyMiddleware:
         REPLAYED.inc()
         return answer.again()
 
-    def _keeping(self, scope: Scope, send: Send) -> Send:
+    def _storing_send(self, scope: Scope, send: Send) -> Send:
         draft: Draft | None = None
         passing = False
 

@@ -46,7 +46,7 @@ class Charge:
 
 @dataclass(frozen=True, slots=True)
 class Standing:
-    """The rest of a limit, and the seconds until it changes or until the rejected charge would fit."""
+    """What is left of a limit, and the seconds until it changes or until the rejected charge would fit."""
 
     limit: Limit
     left: int

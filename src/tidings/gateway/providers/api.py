@@ -21,7 +21,7 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 
 _AT = datetime(2026, 1, 31, 12, tzinfo=UTC)
-_SAID = "451 4.3.2 Please try again later"
+_RESPONSE = "451 4.3.2 Please try again later"
 _EXAMPLE = ProviderStates(
     checked_at=_AT,
     channels=[
@@ -36,7 +36,7 @@ _EXAMPLE = ProviderStates(
                     address="relay.example.com:587",
                     state=BreakerState.OPEN,
                     reason=Reason.PROVIDER_UNAVAILABLE,
-                    detail=f"5 failures in a row, the last one: {_SAID}",
+                    detail=f"5 failures in a row, the last one: {_RESPONSE}",
                     remedy="Look at its status page, and check that this machine can connect to it",
                     since=_AT - timedelta(minutes=2),
                     until=_AT + timedelta(seconds=40),
@@ -48,7 +48,7 @@ _EXAMPLE = ProviderStates(
                         seconds=300, calls=1_200, failures=31, share=0.75, median_latency=42, p95_latency=180
                     ),
                     last_refusal=ProviderRefusal(
-                        at=_AT - timedelta(seconds=20), owner=ErrorOwner.OUTAGE, detail=_SAID
+                        at=_AT - timedelta(seconds=20), owner=ErrorOwner.OUTAGE, detail=_RESPONSE
                     ),
                 )
             ],

@@ -19,7 +19,7 @@ from tidings.contracts.notifications import Notification, NotificationFilter
 from tidings.gateway.proxy.export_store import contents_of, waiting_broadcasts
 from tidings.gateway.schedules.planner import Planner
 from tidings.gateway.schedules.store import ScheduleStore
-from tidings.gateway.search.store import ReadingStore
+from tidings.gateway.search.store import SearchStore
 from tidings.kit.auth import Principal
 from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
@@ -50,7 +50,7 @@ class UserExports:
         if not asked or not is_export or not request.user.may("notifications:read"):
             return answer
         user_id, only_tests = UUID(asked[1]), request.user.sandbox
-        pages = _pages(ReadingStore(self.database), str(user_id), only_tests=only_tests)
+        pages = _pages(SearchStore(self.database), str(user_id), only_tests=only_tests)
         first = await anext(pages)  # a database that is down is a 503, and not half an export
         schedules = await ScheduleStore(self.database).of_user(user_id, only_tests=only_tests)
         parts: dict[str, object] = {
@@ -76,12 +76,14 @@ async def _messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) 
 
 
 async def _pages(
-    reading: ReadingStore, user_id: str, *, only_tests: bool
+    search_store: SearchStore, user_id: str, *, only_tests: bool
 ) -> AsyncIterator[list[Notification]]:
     """Pages of notifications, newest first; at least one page."""
     wanted, before = NotificationFilter(user_id=user_id), None
     while True:
-        page = await reading.page(wanted, before=before, limit=PAGE, only_tests=only_tests, reads_users=True)
+        page = await search_store.page(
+            wanted, before=before, limit=PAGE, only_tests=only_tests, reads_users=True
+        )
         yield page
         if len(page) < PAGE:
             return

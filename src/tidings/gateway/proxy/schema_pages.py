@@ -91,10 +91,10 @@ def _routes(service: str) -> list[HTTPRouteHandler]:
 
 
 def _below_v1(service: str, document: dict[str, Any]) -> dict[str, Any]:
-    message = f"The part of the API that the {service} service provides. The rest is at `/schema`."
+    description = f"The part of the API that the {service} service provides. The rest is at `/schema`."
     return {
         **document,
-        "info": {**document["info"], "description": message},
+        "info": {**document["info"], "description": description},
         "paths": {
             f"/v1{path}": described_by(service, item)
             for path, item in document["paths"].items()

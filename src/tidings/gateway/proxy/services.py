@@ -13,7 +13,7 @@ from tidings.gateway.proxy.exports import UserExports
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.gateway.proxy.withdrawals import cancel_fallback
 from tidings.gateway.schedules.planner import Planner
-from tidings.gateway.search.store import ReadingStore
+from tidings.gateway.search.store import SearchStore
 from tidings.kit.auth import Principal, ServiceTokens, authenticated
 from tidings.kit.errors import ContentTooLarge
 
@@ -73,7 +73,7 @@ def _route(name: str) -> HTTPRouteHandler:
         request: Request[Principal, None, State],
         forwarder: NamedDependency[Forwarder],
         tokens: NamedDependency[ServiceTokens],
-        reading: NamedDependency[ReadingStore],
+        search_store: NamedDependency[SearchStore],
         forwarded_changes: NamedDependency[ForwardedChanges],
         user_exports: NamedDependency[UserExports],
         planner: NamedDependency[Planner],
@@ -83,7 +83,9 @@ def _route(name: str) -> HTTPRouteHandler:
         await forwarded_changes.check(name, request)
         response = await forwarder.forward(request, _policy(request, tokens))
         if request.method == "DELETE":
-            await cancel_fallback(request.url.path, response.status_code, request.user, reading, canceller)
+            await cancel_fallback(
+                request.url.path, response.status_code, request.user, search_store, canceller
+            )
         return await user_exports.complete(request, response, planner)
 
     return hand_on

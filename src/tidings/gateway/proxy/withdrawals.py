@@ -9,7 +9,7 @@ from tidings.contracts.codes import Status
 from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.credentials.reach import reached
 from tidings.gateway.credentials.recipient_tokens import INBOX
-from tidings.gateway.search.store import ReadingStore
+from tidings.gateway.search.store import SearchStore
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, NotFound
 
@@ -17,7 +17,7 @@ REASON: Final = "The message in the inbox was withdrawn"
 
 
 async def cancel_fallback(
-    path: str, status: int, caller: Principal, reading: ReadingStore, canceller: Canceller
+    path: str, status: int, caller: Principal, search_store: SearchStore, canceller: Canceller
 ) -> None:
     """Cancel the fallback, after the inbox service has responded to a DELETE of `path` with `status`.
 
@@ -30,7 +30,7 @@ async def cancel_fallback(
     if ids is None or status not in {HTTPStatus.NO_CONTENT, HTTPStatus.NOT_FOUND}:
         return
     user_id, notification_id = ids
-    first = reached(caller, await reading.notification(notification_id))
+    first = reached(caller, await search_store.notification(notification_id))
     if first is None or first.fallback_id is None or first.channel != INBOX:
         return
     has_arrived = first.status in {Status.SENT, Status.DELIVERED} and first.user_id == str(user_id)

@@ -12,7 +12,7 @@ from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.callbacks.store import EndpointStore
 from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.cancel.store import WAITING, CancelStore, CancelTerms
-from tidings.gateway.events.store import StepStore
+from tidings.gateway.events.store import EventStore
 from tidings.gateway.schedules.store import ScheduleStore, pause_overdue
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.database import Database
@@ -70,7 +70,7 @@ async def hold_work(database: Database) -> HeldWork:
 
 async def leave_out_restored_steps(database: Database) -> None:
     """Make sure that event streams do not repeat the steps that a backup brought from another server."""
-    steps = StepStore(database)
+    steps = EventStore(database)
     while await steps.leave_out_restored(limit=STEPS_AT_ONCE):
         pass
 

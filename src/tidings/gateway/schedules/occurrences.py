@@ -92,7 +92,7 @@ class Recurrence:
         self, zone: tzinfo, start: datetime, *, begin: datetime, end: datetime
     ) -> Iterator[datetime]:
         """Occurrences of an hourly rule, from the hour of `begin` to the hour of `end`."""
-        if not self._places(len(self._minutes) or 1):
+        if not self._positions(len(self._minutes) or 1):
             return
         # With its own minutes, the rule searches whole hours of the clock. Otherwise each hour has one time.
         first = start - timedelta(minutes=start.astimezone(zone).minute if self._minutes else 0)
@@ -106,8 +106,8 @@ class Recurrence:
             if today != last:
                 minutes = [minute for minute in minutes if self._includes(_day(hour, minute, zone))]
             if self._includes(today) or self._includes(last):
-                places = self._places(len(minutes))
-                yield from (hour + timedelta(minutes=minutes[place]) for place in places)
+                positions = self._positions(len(minutes))
+                yield from (hour + timedelta(minutes=minutes[position]) for position in positions)
             else:
                 midnight = moment_of(self._next_day(last, end), zone)
                 number = max(number, (midnight - first) // step)
@@ -128,7 +128,7 @@ class Recurrence:
     def _hours(self, numbers: range) -> Iterator[int]:
         """The hours that may have an occurrence. Days without one are skipped as a whole."""
         hours = self._rule.hours
-        if not self._places(len(self._rule.minutes)):
+        if not self._positions(len(self._rule.minutes)):
             return  # no hour has so many
         for day in range(numbers.start // 24, numbers.stop // 24 + 1):
             if self._includes(day):
@@ -172,15 +172,15 @@ class Recurrence:
         if not self._rule.positions:
             yield from (datetime.combine(*one) for one in product((d for d in days if d >= since), times))
             return
-        for place in self._places(len(days) * len(times)):
-            yield datetime.combine(days[place // len(times)], times[place % len(times)])
+        for position in self._positions(len(days) * len(times)):
+            yield datetime.combine(days[position // len(times)], times[position % len(times)])
 
-    def _places(self, count: int) -> Sequence[int]:
+    def _positions(self, count: int) -> Sequence[int]:
         """The positions that the rule selects from so many candidates."""
         if not self._rule.positions:
             return range(count)
-        places = {place - 1 if place > 0 else count + place for place in self._rule.positions}
-        return sorted(place for place in places if 0 <= place < count)
+        positions = {position - 1 if position > 0 else count + position for position in self._rule.positions}
+        return sorted(position for position in positions if 0 <= position < count)
 
     def _times(self, period: int) -> list[time]:
         hours = {period % 24} if self._rule.frequency is Frequency.HOURLY else self._rule.hours
@@ -194,7 +194,7 @@ class Recurrence:
         return (
             (not rule.months or day.month in rule.months)
             and (not rule.week_numbers or _week_number_in(rule, day))
-            and (not rule.year_days or _among(rule.year_days, _place_in_year(day), _days_in_year(day)))
+            and (not rule.year_days or _among(rule.year_days, _position_in_year(day), _days_in_year(day)))
             and (not rule.month_days or _among(rule.month_days, day.day, _days_in_month(day)))
             and (not rule.weekdays or _weekday_in(rule, day))
         )
@@ -248,17 +248,17 @@ def _first_of_month(period: int) -> date:
     return date(period // 12, period % 12 + 1, 1)
 
 
-def _among(places: frozenset[int], place: int, count: int) -> bool:
+def _among(positions: frozenset[int], position: int, count: int) -> bool:
     """Whether `place` of `count` is one of the places. Negative places count from the end."""
-    return place in places or place - count - 1 in places
+    return position in positions or position - count - 1 in positions
 
 
-def _place_in_year(day: date) -> int:
+def _position_in_year(day: date) -> int:
     return day.timetuple().tm_yday
 
 
 def _days_in_year(day: date) -> int:
-    return _place_in_year(date(day.year, 12, 31))
+    return _position_in_year(date(day.year, 12, 31))
 
 
 def _days_in_month(day: date) -> int:
@@ -269,7 +269,7 @@ def _days_in_month(day: date) -> int:
 def _week_number_in(rule: Rule, day: date) -> bool:
     # A week belongs to the year that contains its fourth day (RFC 5545, and ISO 8601 for weeks from Monday).
     fourth = day + timedelta(days=3 - (day.weekday() - rule.week_start) % 7)
-    number = (_place_in_year(fourth) - 1) // 7 + 1
+    number = (_position_in_year(fourth) - 1) // 7 + 1
     longest = fourth + (53 - number) * _WEEK
     return _among(rule.week_numbers, number, 53 if longest.year == fourth.year else 52)
 
@@ -280,6 +280,8 @@ def _weekday_in(rule: Rule, day: date) -> bool:
         return True
     # The position counts within the year, unless the rule names months.
     in_year = rule.frequency is Frequency.YEARLY and not rule.months
-    place, count = (_place_in_year(day), _days_in_year(day)) if in_year else (day.day, _days_in_month(day))
-    from_start, from_end = (place - 1) // 7 + 1, -((count - place) // 7 + 1)
+    position, count = (
+        (_position_in_year(day), _days_in_year(day)) if in_year else (day.day, _days_in_month(day))
+    )
+    from_start, from_end = (position - 1) // 7 + 1, -((count - position) // 7 + 1)
     return (from_start, weekday) in rule.weekdays or (from_end, weekday) in rule.weekdays

@@ -9,8 +9,8 @@ from tidings.kit.database import Database
 from tidings.kit.ids import now, spellings_of
 
 
-class MoveStore:
-    """SQL for the schedules of users who have moved."""
+class TimeZoneStore:
+    """SQL for the schedules of users whose time zone has changed."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
@@ -30,14 +30,14 @@ class MoveStore:
             await connection.execute(_NOTE_RECEIVED, up_to)
 
 
-class MoveFollower:
-    """Polls the user service for users who have moved.
+class TimeZoneFollower:
+    """Polls the user service for users whose time zone has changed.
 
     If this fails, a schedule notices the new time zone when it is due in the old one. Its notification can
     then be late, but is not lost.
     """
 
-    def __init__(self, store: MoveStore, users: UsersClient) -> None:
+    def __init__(self, store: TimeZoneStore, users: UsersClient) -> None:
         self._store = store
         self._users = users
 

@@ -8,7 +8,7 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.credentials.reach import reached
 from tidings.gateway.search import examples
 from tidings.gateway.search.filters import BY_QUERY
-from tidings.gateway.search.store import NOTIFICATION, ReadingStore
+from tidings.gateway.search.store import NOTIFICATION, SearchStore
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.routes import Routes
@@ -29,12 +29,12 @@ routes = Routes("/v1/notifications", guards=[requires("notifications:read")], ta
 async def search_notifications(
     wanted: NamedDependency[NotificationFilter],
     request: AuthenticatedRequest,
-    reading: NamedDependency[ReadingStore],
+    search_store: NamedDependency[SearchStore],
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> Notifications:
     """Lists the notifications that match all filters, without their timelines."""
-    found = await reading.page(
+    found = await search_store.page(
         wanted,
         before=position_of(cursor),
         limit=limit + 1,
@@ -52,10 +52,10 @@ async def search_notifications(
     errors={404: "`unknown_notification`"},
 )
 async def read_notification(
-    notification_id: FromPath[str], request: AuthenticatedRequest, reading: NamedDependency[ReadingStore]
+    notification_id: FromPath[str], request: AuthenticatedRequest, search_store: NamedDependency[SearchStore]
 ) -> Notification:
     """Returns the current state, and the timeline with every step that led to it."""
-    found = await reading.notification(
+    found = await search_store.notification(
         NOTIFICATION.id_of(notification_id), reads_users=request.user.may(Scope.USERS_READ)
     )
     return NOTIFICATION.found(reached(request.user, found), notification_id)

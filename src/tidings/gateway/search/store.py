@@ -28,7 +28,7 @@ _RECEIPTS = (Status.SENT, Status.DELIVERED, Status.BOUNCED)
 NOTIFICATION = Resource("notification", code="unknown_notification")
 
 
-class ReadingStore:
+class SearchStore:
     """Reads notifications. If they have secrets, only a caller who `reads_users` sees their recipients."""
 
     def __init__(self, database: Database) -> None:

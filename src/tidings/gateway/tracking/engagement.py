@@ -72,7 +72,7 @@ class Engagements:
         except InvalidLink as error:
             raise NotFound(str(error), code="invalid_link") from error
         try:
-            told = _decode(body)
+            report = _decode(body)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
             message = f'{error}. An example is {{"event": "clicked", "action": "open"}}'
             raise Unprocessable(message, code="invalid_request") from error
@@ -81,12 +81,12 @@ class Engagements:
                 notification_id=link.notification_id,
                 status=Status.DELIVERED,
                 at=now(),
-                reason=Reason(told.event),
-                detail=told.action,
+                reason=Reason(report.event),
+                detail=report.action,
                 target=str(link.device_id),
             )
         )
-        ENGAGEMENTS.labels(told.event).inc()
+        ENGAGEMENTS.labels(report.event).inc()
 
     async def _write(self, events: list[StatusEvent]) -> Sequence[None]:
         await self._store.track(events)

@@ -27,7 +27,7 @@ REMARKS = frozenset({Reason.DEFERRED, Reason.COMPLAINED, Reason.DISPLAYED, Reaso
 """Reports from providers that do not explain the notification's state."""
 _UNMARKED = [Status.ACCEPTED, Status.SCHEDULED, Status.CANCELLED]
 """States in which a notification that was just queued may be before the gateway marks it."""
-_SAID_BY_PROVIDERS = frozenset({Status.SENT, Status.DELIVERED, Status.BOUNCED})
+_FROM_PROVIDERS = frozenset({Status.SENT, Status.DELIVERED, Status.BOUNCED})
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,10 +56,12 @@ class TrackingStore:
             rows = await connection.fetch(_LOCK_STATES, *await with_fallbacks(connection, span.ids))
             states = {row["id"]: _state(row["status"], row["reason"]) for row in rows}
             redacted = {row["id"] for row in rows if row["redacted_at"]}
-            known = [_told(event, redacted) for event in events if event.notification_id in states]
+            known = [
+                _without_redacted(event, redacted) for event in events if event.notification_id in states
+            ]
             fallbacks = {row["id"]: row["fallback_id"] for row in rows if row["fallback_id"]}
             await connection.execute(_INSERT_EVENTS, *_event_columns(known))
-            sent_before = {own_id for own_id, (status, _) in states.items() if status in _SAID_BY_PROVIDERS}
+            sent_before = {own_id for own_id, (status, _) in states.items() if status in _FROM_PROVIDERS}
             if repeats := possible_repeats(known, sent_before):
                 await connection.execute(REMARK_REPEATS, *repeat_parameters(repeats, span.first, span.last))
             moves = _moves(states, known)
@@ -87,7 +89,7 @@ def _sendings(rows: Sequence[asyncpg.Record], moves: Sequence[StatusEvent]) -> l
     ]
 
 
-def _told(event: StatusEvent, redacted: Container[UUID]) -> StatusEvent:
+def _without_redacted(event: StatusEvent, redacted: Container[UUID]) -> StatusEvent:
     # Late reports of providers often quote the address, which would restore redacted data.
     if event.notification_id not in redacted:
         return event
@@ -121,7 +123,7 @@ def _firsts(
 def _turn(event: StatusEvent) -> tuple[bool, int, datetime]:
     # Reports from providers have no attempt. They are sorted after the send, which otherwise would not count
     # as progress.
-    return (not event.attempt and event.status in _SAID_BY_PROVIDERS, event.attempt, event.at)
+    return (not event.attempt and event.status in _FROM_PROVIDERS, event.attempt, event.at)
 
 
 def _moves_forward(state: State, event: StatusEvent) -> bool:

@@ -11,7 +11,7 @@ from tidings.delivery.channel import BeforeBody, OutboundMessage, Proven, Provid
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.inbox.arrivals.store import Arrival, ArrivalStore, Arrived
-from tidings.inbox.people import MOST_TOLD
+from tidings.inbox.people import MAX_PER_NOTIFY
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import now
@@ -48,7 +48,7 @@ class InboxProvider(Provider[FiledMessage, UUID]):
     def __init__(self, store: ArrivalStore, on_arrival: Callable[[Sequence[Arrived]], None]) -> None:
         self._store = store
         self._on_arrival = on_arrival
-        self._batches: Batcher[Arrival, None] = Batcher(self._add, max_size=MOST_TOLD)
+        self._batches: Batcher[Arrival, None] = Batcher(self._add, max_size=MAX_PER_NOTIFY)
 
     async def send(self, outbound: OutboundInbox, before_body: BeforeBody) -> Answer:
         """Store a message. If PostgreSQL is not responding, the message is retried."""

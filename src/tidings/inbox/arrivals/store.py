@@ -5,7 +5,7 @@ from datetime import datetime
 from typing import NamedTuple
 from uuid import UUID
 
-from tidings.inbox.people import TELL, Person
+from tidings.inbox.people import NOTIFY, Person
 from tidings.kit.database import Database
 
 BATCH_TIMEOUT = 5.0
@@ -72,7 +72,7 @@ with given as (
     from fresh join owners using (user_id, sandbox)
     on conflict do nothing
 )
-select user_id, sandbox, revision, (select {TELL} from owners), coalesce((
+select user_id, sandbox, revision, (select {NOTIFY} from owners), coalesce((
     select max(arrived) from items where items.user_id = owners.user_id and items.sandbox = owners.sandbox
 ), 0) as latest
 from owners

@@ -14,7 +14,7 @@ BATCH_TIMEOUT = 10.0
 NEXT_REPORT = "select now() from reports order by number limit 1"
 
 
-class ReportStore:
+class EngagementStore:
     """Reports that were not published yet."""
 
     def __init__(self, database: Database) -> None:

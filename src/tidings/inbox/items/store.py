@@ -22,7 +22,7 @@ from tidings.contracts.inboxes import (
     InboxPage,
     Selection,
 )
-from tidings.inbox.people import HAS_EXPIRED, TELL, Person
+from tidings.inbox.people import HAS_EXPIRED, NOTIFY, Person
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import invalid_field
@@ -276,7 +276,7 @@ with chosen as (
         archived_at = case when $5 then coalesce(archived_at, now()) when $5 is null then archived_at end
     from chosen where items.user_id = $1 and items.id = chosen.id
     returning items.id, chosen.seen_at is null and items.seen_at is not null as displayed
-), told as (
+), reported as (
     insert into reports (notification_id, reason, at)
     select id, '{Reason.DISPLAYED}', now() from changed where displayed
 ), moved as (
@@ -284,7 +284,7 @@ with chosen as (
     where user_id = $1 and sandbox = $2 and exists (select from changed)
     returning user_id, sandbox
 )
-select {TELL} from moved having count(*) > 0
+select {NOTIFY} from moved having count(*) > 0
 """  # noqa: S608 - constants of ours
 _CHANGE_ONE = _CHANGE.format(chosen="id = $6")
 _CHANGE_MANY = _CHANGE.format(
@@ -302,7 +302,7 @@ with pressed as (
     where user_id = $1 and sandbox = $2 and exists (select from pressed)
     returning user_id, sandbox
 )
-select {TELL} from moved having count(*) > 0
+select {NOTIFY} from moved having count(*) > 0
 """  # noqa: S608 - constants of ours
 _REPORT = "insert into reports (notification_id, reason, detail, at) values ($1, $2, $3, now())"
 _WITHDRAW = f"""
@@ -315,5 +315,5 @@ with hidden as (
     where user_id = $1 and sandbox = $2 and exists (select from hidden)
     returning user_id, sandbox
 )
-select id from hidden, (select {TELL} from moved having count(*) > 0) as told
+select id from hidden, (select {NOTIFY} from moved having count(*) > 0) as notified
 """  # noqa: S608 - constants of ours

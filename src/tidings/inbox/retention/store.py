@@ -11,7 +11,7 @@ from uuid import UUID
 import asyncpg
 
 from tidings.contracts.users import Erasure
-from tidings.inbox.people import HAS_EXPIRED, MOST_TOLD, TELL, Person
+from tidings.inbox.people import HAS_EXPIRED, MAX_PER_NOTIFY, NOTIFY, Person
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now
 
@@ -23,7 +23,7 @@ NEXT_EXPIRY: Final = "select min(expires_at) from items where not hidden"
 NEXT_STRAGGLERS: Final = "select min(look_again_at) from erased"
 
 
-class RemovalStore:
+class RetentionStore:
     """Removes messages in small transactions, so that no person has to wait for long."""
 
     def __init__(self, database: Database) -> None:
@@ -32,23 +32,23 @@ class RemovalStore:
     async def hide_expired(self) -> bool:
         """Remove the content of messages that have expired. Returns whether there may be more."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            people = _people(await connection.fetch(_WITH_EXPIRED, MOST_TOLD))
+            people = _people(await connection.fetch(_WITH_EXPIRED, MAX_PER_NOTIFY))
             await _change(connection, people, _HIDE)
         return bool(people)
 
     async def delete_old(self, *, before: datetime) -> bool:
         """Delete messages that arrived before a time. Returns whether there may be more."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            people = _people(await connection.fetch(_WITH_OLD, before, MOST_TOLD))
+            people = _people(await connection.fetch(_WITH_OLD, before, MAX_PER_NOTIFY))
             await _change(connection, people, _DELETE_OLD, before)
         return bool(people)
 
     async def trim(self, people: Iterable[Person], *, most: int) -> None:
         """Delete all but the `most` newest messages of some people."""
         everyone = sorted(set(people))
-        for start in range(0, len(everyone), MOST_TOLD):
+        for start in range(0, len(everyone), MAX_PER_NOTIFY):
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-                await _change(connection, everyone[start : start + MOST_TOLD], _TRIM, most)
+                await _change(connection, everyone[start : start + MAX_PER_NOTIFY], _TRIM, most)
 
     async def last_received(self) -> int:
         """The number of the last erasure that was received."""
@@ -70,7 +70,7 @@ class RemovalStore:
         An inbox stays until its tokens have expired, because open bells ignore a lower `revision`.
         """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            rows = await connection.fetch(_LOOK_AGAIN, now(), LOOK_AGAIN, MOST_TOLD)
+            rows = await connection.fetch(_LOOK_AGAIN, now(), LOOK_AGAIN, MAX_PER_NOTIFY)
             ids = [row["user_id"] for row in rows]
             await _delete_all(connection, ids)
             await connection.execute("delete from inboxes where user_id = any($1::uuid[])", ids)
@@ -90,8 +90,8 @@ async def _change(connection: Connection, people: Sequence[Person], statement: s
 
 async def _delete_all(connection: Connection, user_ids: Sequence[UUID]) -> None:
     people = [Person(user_id, sandbox) for user_id in sorted(user_ids) for sandbox in (False, True)]
-    for start in range(0, len(people), MOST_TOLD):
-        await _change(connection, people[start : start + MOST_TOLD], _DELETE_ALL)
+    for start in range(0, len(people), MAX_PER_NOTIFY):
+        await _change(connection, people[start : start + MAX_PER_NOTIFY], _DELETE_ALL)
 
 
 _ASKED = "unnest($1::uuid[], $2::boolean[]) as asked (user_id, sandbox)"
@@ -105,7 +105,7 @@ _REMOVED = f"""
     where (user_id, sandbox) in (select user_id, sandbox from removed)
     returning user_id, sandbox
 )
-select {TELL} from moved having count(*) > 0
+select {NOTIFY} from moved having count(*) > 0
 """  # noqa: S608 - constants of ours
 _WITH_EXPIRED = """
 select distinct user_id, sandbox from (

@@ -7,7 +7,7 @@ from typing import Final
 from tidings.client.internal.users import UsersClient
 from tidings.inbox.arrivals.store import Arrived
 from tidings.inbox.people import Person
-from tidings.inbox.retention.store import RemovalStore
+from tidings.inbox.retention.store import RetentionStore
 from tidings.kit.ids import now
 from tidings.kit.jobs import Wakeup
 
@@ -18,7 +18,7 @@ EVERY: Final = 100
 class Trimmer:
     """Trims inboxes that get many messages."""
 
-    def __init__(self, store: RemovalStore, *, most: int) -> None:
+    def __init__(self, store: RetentionStore, *, most: int) -> None:
         self._store = store
         self._most = most
         self._full: set[Person] = set()
@@ -41,12 +41,12 @@ def _is_turn(arrived: Arrived) -> bool:
     return arrived.before // EVERY != arrived.after // EVERY
 
 
-async def delete_old(store: RemovalStore, *, days: int) -> bool:
+async def delete_old(store: RetentionStore, *, days: int) -> bool:
     """Delete some messages that are older than this many days; returns whether there may be more."""
     return days > 0 and await store.delete_old(before=now() - timedelta(days=days))
 
 
-async def follow_erasures(store: RemovalStore, users: UsersClient) -> bool:
+async def follow_erasures(store: RetentionStore, users: UsersClient) -> bool:
     """Delete the messages of the next erased users; returns whether there were any."""
     page = await users.erasures(after=await store.last_received())
     if page.erasures:

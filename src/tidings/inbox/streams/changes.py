@@ -24,7 +24,7 @@ HEARTBEAT_SECONDS: Final = 5.0
 EXPORTED: Final = 50
 """Messages on a page of an export, each with up to 64 KiB."""
 MOST_WAITING: Final = 10_000
-"""Lines that may wait for a slow gateway. Beyond that, it is only told that any inbox may have changed."""
+"""Lines that may wait for a slow gateway. With more, it gets one line: any inbox may have changed."""
 _ALL: Final = msgspec.json.encode(ChangedInboxes(all=True)) + b"\n"
 
 

@@ -9,9 +9,9 @@ import structlog
 
 from tidings.kit.broker.port import (
     Acknowledge,
+    BundleHandler,
     Delay,
     Delivery,
-    GroupHandler,
     Handler,
     Reject,
     Requeue,
@@ -21,7 +21,7 @@ from tidings.kit.broker.port import (
 RAISED_DELAY = 5.0
 """Seconds before a message is retried if its handler raised an error."""
 
-GROUP_SECONDS = 0.01
+START_DELAY = 0.01
 """How long a new message waits for others to start with it, while many earlier ones are handled."""
 
 MANY = 5
@@ -55,12 +55,12 @@ class Handling:
     If the connection to the broker is lost, handlers continue. The broker then delivers the messages again,
     and the same run settles these copies. So a restart of the broker causes no second run in this process.
 
-    Under load, handlers start in groups. They then do each step at almost the same time, so their requests to
-    other services share calls, and the processor finds the code of the step in its cache.
+    Under load, handlers wait briefly and start together. They then do each step at almost the same time, so
+    their requests to other services share calls, and the processor finds the code of the step in its cache.
     """
 
     def __init__(
-        self, queue: str, handler: Handler, concurrency: int, together: GroupHandler | None = None
+        self, queue: str, handler: Handler, concurrency: int, together: BundleHandler | None = None
     ) -> None:
         self._queue = queue
         self._handler = handler
@@ -70,7 +70,7 @@ class Handling:
         self._tasks: dict[asyncio.Task[None], _Run] = {}
         self._unsettled: OrderedDict[_Key, Settlement] = OrderedDict()
         self._stopped = False
-        self._group: list[tuple[_Run, Coroutine[None, None, None]]] = []
+        self._pending: list[tuple[_Run, Coroutine[None, None, None]]] = []
 
     @property
     def in_flight(self) -> int:
@@ -90,7 +90,7 @@ class Handling:
             task.add_done_callback(self._end)
 
     def start(self, delivery: Delivery, settle: Settle, handler: Handler | None = None) -> None:
-        """Handle the message as soon as a place is free, then settle it. After `stop`, this does nothing."""
+        """Handle the message as soon as a slot is free, then settle it. After `stop`, this does nothing."""
         if self._stopped:
             return
         # Different messages may have the same id, and must not settle each other.
@@ -103,27 +103,27 @@ class Handling:
         known = self._unsettled.pop(key, None) if delivery.redelivered else None
         if running is None:
             self._runs[key] = run
-        self._group.append((run, self._run(key, run, delivery, known, handler or self._handler)))
-        if len(self._group) == 1:
+        self._pending.append((run, self._run(key, run, delivery, known, handler or self._handler)))
+        if len(self._pending) == 1:
             loop = asyncio.get_running_loop()
-            loop.call_later(GROUP_SECONDS if len(self._tasks) >= MANY else 0, self._start_group)
+            loop.call_later(START_DELAY if len(self._tasks) >= MANY else 0, self._start_pending)
 
-    def _start_group(self) -> None:
-        group, self._group = self._group, []
-        for run, handling in group:
+    def _start_pending(self) -> None:
+        pending, self._pending = self._pending, []
+        for run, handling in pending:
             task = asyncio.create_task(handling)
             self._tasks[task] = run
             task.add_done_callback(self._end)
 
     def _end(self, task: asyncio.Task[None]) -> None:
         del self._tasks[task]
-        if not self._tasks and self._group:
-            self._start_group()
+        if not self._tasks and self._pending:
+            self._start_pending()
 
     async def stop(self, *, limit: float) -> None:
         """Hand back messages that wait, and those that are not finished within `limit` seconds."""
         self._stopped = True
-        self._start_group()
+        self._start_pending()
         await asyncio.sleep(0)  # a handler that never began could not hand its message back
         for task, run in self._tasks.items():
             if not run.started:
@@ -134,7 +134,7 @@ class Handling:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    async def _run_together(self, handler: GroupHandler, arrived: Sequence[tuple[Delivery, Settle]]) -> None:
+    async def _run_together(self, handler: BundleHandler, arrived: Sequence[tuple[Delivery, Settle]]) -> None:
         """Settle finished messages together, and start a handler for each of the others."""
         deliveries = [delivery for delivery, _ in arrived]
         results: Sequence[Settlement | Handler]

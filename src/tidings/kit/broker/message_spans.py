@@ -11,9 +11,9 @@ from dataclasses import replace
 
 from tidings.kit.broker.port import (
     Broker,
+    BundleHandler,
     Consumer,
     Delivery,
-    GroupHandler,
     Handler,
     Message,
     QueueCounts,
@@ -43,7 +43,7 @@ class RecordedBroker:
             await self._broker.publish(queue, sent, bundled=bundled)
 
     async def consume(
-        self, queue: str, handler: Handler, *, concurrency: int, together: GroupHandler | None = None
+        self, queue: str, handler: Handler, *, concurrency: int, together: BundleHandler | None = None
     ) -> Consumer:
         """Consume messages one by one, because each belongs to its own trace.
 

@@ -76,8 +76,8 @@ class Requeue:
 
 Settlement = Acknowledge | Delay | Reject | Requeue
 Handler = Callable[[Delivery], Awaitable[Settlement]]
-GroupHandler = Callable[[Sequence[Delivery]], Awaitable[Sequence[Settlement | Handler]]]
-"""Handles messages together. It returns a settlement or another handler for each."""
+BundleHandler = Callable[[Sequence[Delivery]], Awaitable[Sequence[Settlement | Handler]]]
+"""Handles the messages of a bundle together. It returns a settlement or another handler for each."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -157,7 +157,7 @@ class Broker(Protocol):
         """
 
     async def consume(
-        self, queue: str, handler: Handler, *, concurrency: int, together: GroupHandler | None = None
+        self, queue: str, handler: Handler, *, concurrency: int, together: BundleHandler | None = None
     ) -> Consumer:
         """Run `handler` for the queue's messages, at most `concurrency` at the same time, until stopped.
 

@@ -14,9 +14,9 @@ HARMFUL = 10.0
 
 def clock_in(headers: Mapping[str, str]) -> datetime | None:
     """The sender's time in these headers (RFC 9110, section 6.6.1), to the second."""
-    said = next((value for name, value in headers.items() if name.lower() == "date"), "")
+    header = next((value for name, value in headers.items() if name.lower() == "date"), "")
     try:
-        moment = parsedate_to_datetime(said)
+        moment = parsedate_to_datetime(header)
     except ValueError:
         return None
     return moment if moment.tzinfo else None

@@ -30,7 +30,7 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
             answered = compare_clock(
                 "redis", datetime.fromtimestamp(seconds, UTC) + timedelta(microseconds=microseconds), asked_at
             )
-            said = await redis.info()
+            info = await redis.info()
         except NoPermissionError as error:
             remedy = f"Add the permissions: `{PERMISSIONS}`"
             return [server.unknown(f"The doctor may not read the settings: {error}", remedy)]
@@ -51,19 +51,19 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
             return [server.error(message, remedy)]
         return [
             answered,
-            _memory(said),
-            await _persistence(redis, said, production=production),
+            _memory(info),
+            await _persistence(redis, info, production=production),
         ]
 
     return DiagnosticCheck(server, examine)
 
 
-def _memory(said: Mapping[str, Any]) -> Finding:
+def _memory(info: Mapping[str, Any]) -> Finding:
     subject = Subject(Area.CACHE, "redis memory")
     policy, most, used = (
-        str(said.get("maxmemory_policy")),
-        said.get("maxmemory", 0),
-        said.get("used_memory", 0),
+        str(info.get("maxmemory_policy")),
+        info.get("maxmemory", 0),
+        info.get("used_memory", 0),
     )
     if most and policy != "noeviction":
         message = f"maxmemory-policy is {policy}. When Redis is full, it deletes keys, and {_TWICE}"
@@ -76,15 +76,15 @@ def _memory(said: Mapping[str, Any]) -> Finding:
     return subject.ok("It does not evict keys, and has free memory")
 
 
-async def _persistence(redis: Redis, said: Mapping[str, Any], *, production: bool) -> Finding:
+async def _persistence(redis: Redis, info: Mapping[str, Any], *, production: bool) -> Finding:
     subject = Subject(Area.CACHE, "redis persistence")
     failed = [
-        name for name in ("aof_last_write_status", "rdb_last_bgsave_status") if said.get(name, "ok") != "ok"
+        name for name in ("aof_last_write_status", "rdb_last_bgsave_status") if info.get(name, "ok") != "ok"
     ]
     if failed:
         message = f"It cannot write to its disk ({', '.join(failed)}), and may reject all writes"
         return subject.error(message, "Check whether its disk is full or read-only. Its log shows the reason")
-    if said.get("aof_enabled"):
+    if info.get("aof_enabled"):
         return subject.ok("It writes an append-only file")
     saved = None
     with suppress(RedisError):  # managed services do not show this setting

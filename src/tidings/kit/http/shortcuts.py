@@ -1,6 +1,6 @@
 """Responds to frequent, plain requests on their connection, without the layers of ASGI.
 
-Requests that arrive while others are answered form the next group, so they share the work of the shortcut. If
+Requests that arrive while others are answered form the next batch, so they share the work of the shortcut. If
 the shortcut leaves a request to the application, the request is still complete, because only the application
 takes the body from the connection.
 """
@@ -27,8 +27,8 @@ from tidings.kit.tracing.spans import tracing
 BODY_SECONDS = 0.2
 """How long a body may take after its head. Slower requests are left to the application, which has limits."""
 AT_ONCE = 500
-"""The maximum size of a group. Groups follow each other, so if the database hangs, callers wait for the time
-limit of each group before theirs."""
+"""The maximum size of a batch. Batches follow each other, so if the database hangs, callers wait for the time
+limit of each batch before theirs."""
 
 Application = Callable[..., Any]
 
@@ -119,18 +119,18 @@ def falling_back(requests: Collection[PlainRequest]) -> Iterator[None]:
             one.leave_to_application()
 
 
-class ShortcutGroups:
-    """Passes requests to a shortcut in groups."""
+class ShortcutBatcher:
+    """Passes requests to a shortcut in batches."""
 
     def __init__(self, shortcut: Shortcut) -> None:
         self.accepts = shortcut.accepts
         self._shortcut = shortcut
-        self._groups: Batcher[PlainRequest, None] = Batcher(self._respond, max_size=AT_ONCE)
+        self._batcher: Batcher[PlainRequest, None] = Batcher(self._respond, max_size=AT_ONCE)
         self._waiting: set[asyncio.Task[None]] = set()
 
     def add(self, request: PlainRequest) -> None:
         """Respond to a request whose head has arrived."""
-        self._groups.add(request)
+        self._batcher.add(request)
 
     async def _respond(self, requests: list[PlainRequest]) -> Sequence[None]:
         whole = [one for one in requests if one.is_whole]
@@ -160,7 +160,7 @@ class ShortcutConnection(BoundedConnection):
     with a shortcut. It has no public hook before the task of a request, so pyproject.toml limits its version.
     """
 
-    def __init__(self, *arguments: Any, shortcut: ShortcutGroups | None, **named: Any) -> None:  # noqa: ANN401 - uvicorn's own
+    def __init__(self, *arguments: Any, shortcut: ShortcutBatcher | None, **named: Any) -> None:  # noqa: ANN401 - uvicorn's own
         super().__init__(*arguments, **named)
         self._shortcut = shortcut
 
@@ -202,4 +202,4 @@ class ShortcutConnection(BoundedConnection):
 def connections_of(app: Litestar) -> Callable[..., BoundedConnection]:
     """Creates the connections of a service, with its shortcut unless traces are recorded."""
     shortcut = None if tracing.begin else app.state.get("shortcut")
-    return partial(ShortcutConnection, shortcut=shortcut and ShortcutGroups(shortcut))
+    return partial(ShortcutConnection, shortcut=shortcut and ShortcutBatcher(shortcut))

@@ -24,7 +24,7 @@ class ProcessPool:
     def __init__(self, limits: ProcessLimits, *, preload: Sequence[str], size: int = 2) -> None:
         self._limits = limits
         self._preload = preload
-        self._places = asyncio.Semaphore(size)
+        self._slots = asyncio.Semaphore(size)
         self._idle: list[asyncio.subprocess.Process] = []
         self._all: set[asyncio.subprocess.Process] = set()
         self._calls: set[asyncio.Task[Any]] = set()
@@ -60,7 +60,7 @@ class ProcessPool:
             await process.wait()
 
     async def _call(self, request: bytes) -> object:
-        async with self._places:
+        async with self._slots:
             process = self._idle.pop() if self._idle else await self._start()
             try:
                 answer = await _ask(process, request)

@@ -22,7 +22,7 @@ from tidings.templates.errors import (
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.processes import TemplateProcesses
 from tidings.templates.publishing.advice import compile_with_advice
-from tidings.templates.publishing.store import HeldTemplate, WritingStore
+from tidings.templates.publishing.store import HeldTemplate, PublishingStore
 
 
 class TemplatePublisher:
@@ -40,13 +40,13 @@ class TemplatePublisher:
     def __init__(
         self,
         store: TemplateStore,
-        writing: WritingStore,
+        publishing: PublishingStore,
         partials: PartialStore,
         leases: NewestLeases,
         processes: TemplateProcesses,
     ) -> None:
         self._store = store
-        self._writing = writing
+        self._publishing = publishing
         self._partials = partials
         self._leases = leases
         self._processes = processes
@@ -54,7 +54,7 @@ class TemplatePublisher:
     async def add(self, new: NewTemplate, *, draft: bool, actor: str, copy_of: str | None = None) -> Template:
         """Add a template, as version 1 or as a draft."""
         compiled = await self._compile(new)
-        async with self._writing.add(new.id, actor=actor, publication=publication_of(new)) as held:
+        async with self._publishing.add(new.id, actor=actor, publication=publication_of(new)) as held:
             if held is None:
                 raise template_exists(new.id)
             detail = {"copy_of": copy_of} if copy_of else {}
@@ -165,7 +165,7 @@ class TemplatePublisher:
 
     async def archive(self, template_id: str, if_match: str | None, *, actor: str) -> None:
         """Archive the template. Archiving it twice is not an error."""
-        async with self._writing.hold(template_id, actor=actor) as held:
+        async with self._publishing.hold(template_id, actor=actor) as held:
             require_match(if_match, held.current)
             if not held.archived:
                 await held.archive()
@@ -173,7 +173,7 @@ class TemplatePublisher:
 
     async def restore(self, template_id: str, *, actor: str) -> Template:
         """Restore the template from the archive; returns its newest version, otherwise the draft."""
-        async with self._writing.hold(template_id, actor=actor) as held:
+        async with self._publishing.hold(template_id, actor=actor) as held:
             if held.archived:
                 await held.restore()
         await self._leases.run_out(template_id)
@@ -190,7 +190,7 @@ class TemplatePublisher:
     async def _open(
         self, template_id: str, actor: str, publication: Publication | None = None
     ) -> AsyncIterator[HeldTemplate]:
-        async with self._writing.hold(template_id, actor=actor, publication=publication) as held:
+        async with self._publishing.hold(template_id, actor=actor, publication=publication) as held:
             if held.archived:
                 raise archived_template(template_id)
             yield held

@@ -102,7 +102,7 @@ class HeldTemplate:
         await record(self.connection, self.actor, action, self.id, detail)
 
 
-class WritingStore:
+class PublishingStore:
     """Opens templates for writing, each in its own transaction."""
 
     def __init__(self, database: Database) -> None:

@@ -55,7 +55,7 @@ _OF_ACCOUNTS = {
     _Meaning.BOUNCED: "invalid",
     _Meaning.COMPLAINED: "complaint spam abuse junk",
 }
-"""Words that can also describe an account, so they only count in a column that is surely consent."""
+"""Words that can also describe an account, so they only count in a column that is clearly about consent."""
 _TICKS = {_Meaning.YES: "x on", _Meaning.NO: "off none never"}
 
 

@@ -31,7 +31,7 @@ from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.surveys import Table
 from tidings.users.imports.uploads import read_objects, read_table
 from tidings.users.readings.columns import readings_of
-from tidings.users.readings.words import is_surely_nothing
+from tidings.users.readings.words import is_always_nothing
 from tidings.users.validation import fit_user
 
 _HEADERS_IN = ("en", "de", "fr", "es")
@@ -157,11 +157,11 @@ def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, wa
 def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, table: Table) -> Row:
     faults, keeps_others = list[FieldFault](), options.others is not OtherColumns.REFUSE
     given = {name: cell for name, cell in cells if name not in CONSENT}
-    if "external_id" in given and is_surely_nothing(given["external_id"]):
+    if "external_id" in given and is_always_nothing(given["external_id"]):
         # As an id, it would make one user of all such lines.
         message = f"{given['external_id']!r} is not an id. If this user has none, empty the cell"
         faults.append(FieldFault(field="$.external_id", message=message))
-    if "name" in given and is_surely_nothing(given["name"]) and not faults:
+    if "name" in given and is_always_nothing(given["name"]) and not faults:
         table.warn(
             f"{given['name']!r} is stored as a name. If it means no value, empty those cells", "$.name"
         )

@@ -13,7 +13,7 @@ from tidings.users.imports.columns import ColumnNames
 from tidings.users.imports.lines import TOO_LONG, UNCALCULATED, Chunks, Line, UnreadableImport, read_lines
 from tidings.users.imports.names import CONSENT, ColumnPart
 from tidings.users.imports.surveys import Table
-from tidings.users.readings.words import is_surely_nothing
+from tidings.users.readings.words import is_always_nothing
 
 Row = TypeVar("Row")
 Refuse = Callable[[int, list[FieldFault]], Row]
@@ -83,7 +83,7 @@ async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIter
 
 def _present(field: str, cell: str) -> str:
     """The cell, or an empty one if it says that the field has no value. `#N/A` stays an error."""
-    is_missing = is_surely_nothing(cell) if field in _NEVER_TEXT else field in _NAMING and cell == _NULL
+    is_missing = is_always_nothing(cell) if field in _NEVER_TEXT else field in _NAMING and cell == _NULL
     return "" if is_missing and not cell.startswith("#") else cell
 
 

@@ -18,7 +18,7 @@ After = Annotated[int, QueryParameter(ge=0, le=2**63 - 1, description="the numbe
 SELECT_MOVES = "select number, user_id from moves where number > $1 order by number limit $2"
 
 
-class MoveStore:
+class TimeZoneStore:
     """Users by the last change of their time zone."""
 
     def __init__(self, database: Database) -> None:
@@ -35,9 +35,9 @@ routes = Routes("/moves", guards=[requires("users:read"), only_services], includ
 
 
 @routes.get()
-async def list_moves(move_store: NamedDependency[MoveStore], after: After = 0) -> Moves:
+async def list_moves(time_zone_store: NamedDependency[TimeZoneStore], after: After = 0) -> Moves:
     """For Tidings' own services: changed time zones, up to 500.
 
     An empty page means that there are no more.
     """
-    return await move_store.after(after, limit=PAGE)
+    return await time_zone_store.after(after, limit=PAGE)

@@ -9,7 +9,7 @@ from functools import partial
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME, ColumnKind, DateOrder, DecimalMark, Reading
 from tidings.users.readings.dates import date_of, date_since_1970
 from tidings.users.readings.numbers import number_of
-from tidings.users.readings.words import boolean_of, is_nothing, is_surely_nothing, listed_in, tags_of
+from tidings.users.readings.words import boolean_of, is_always_nothing, is_nothing, listed_in, tags_of
 
 _LONGEST = 50
 """Longer cells are not booleans, numbers or dates."""
@@ -61,7 +61,7 @@ class ColumnReader:
             is_part = self.name in {FIRST_NAME, LAST_NAME}
             return Reading(cell=cell, name=True) if is_part else Reading(cell=cell)
         among_texts = self.kind in {ColumnKind.TEXT, ColumnKind.TAGS, ColumnKind.EMPTY}
-        if (is_surely_nothing if among_texts else is_nothing)(cell):
+        if (is_always_nothing if among_texts else is_nothing)(cell):
             return Reading(cell=cell, nothing=True)
         if self.kind is ColumnKind.TAGS:
             return Reading(cell=cell, tags=tags_of(cell))
@@ -105,7 +105,7 @@ class ColumnSurvey:
     def see(self, cell: str) -> None:
         """Take a cell into account."""
         if is_nothing(cell):
-            if not is_surely_nothing(cell):
+            if not is_always_nothing(cell):
                 self._doubtful += 1
             elif cell.strip():
                 self._placeholder = cell

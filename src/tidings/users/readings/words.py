@@ -20,7 +20,7 @@ _BOOLEANS = dict.fromkeys(_TRUE.split(), True) | dict.fromkeys(_FALSE.split(), F
 _SEPARATORS = (",", ";", "|", ":::", "\n")
 
 
-def is_surely_nothing(cell: str) -> bool:
+def is_always_nothing(cell: str) -> bool:
     """Whether a cell has no value, even in a column of texts."""
     return not cell.strip() or cell.strip() in NOTHING
 

@@ -125,18 +125,18 @@ class Replayer:
             message = msgspec.structs.replace(message, expires_at=None)
         # The template may just have been fixed, and an older version would fail the same way.
         message = await self._resolver.resolve_again(
-            message, version=message.template_version, key_senders=terms.senders, surely=True
+            message, version=message.template_version, key_senders=terms.senders, fresh=True
         )
         message = readdressed(message, letter.address, to_current_address=terms.to_current_address)
         message, copies = with_own_files(message)
-        fresh = msgspec.structs.replace(
+        renewed = msgspec.structs.replace(
             message,
             notification_id=new_id(),
             accepted_at=now(),
             sandbox=message.sandbox or terms.sandbox,
         )
         return Replay.of(
-            letter, fresh, owner=letter.owner or terms.actor, headers=trace_headers(), copies=copies
+            letter, renewed, owner=letter.owner or terms.actor, headers=trace_headers(), copies=copies
         )
 
     def _hand_over(self, replays: Sequence[Replay]) -> None:

@@ -12,8 +12,8 @@ from tidings.kit.broker.port import (
     Broker,
     BrokerTopology,
     BrokerUnavailable,
+    BundleHandler,
     Consumer,
-    GroupHandler,
     Handler,
     Message,
     QueueCounts,
@@ -54,7 +54,7 @@ class PostgresBroker:
         handler: Handler,
         *,
         concurrency: int,
-        together: GroupHandler | None = None,  # noqa: ARG002 - messages do not arrive together
+        together: BundleHandler | None = None,  # noqa: ARG002 - messages do not arrive together
     ) -> Consumer:
         self._check(queue)
         self._watch.add(subscriber := Subscriber(queue, concurrency))

@@ -9,8 +9,8 @@ from tidings.kit.broker.message_spans import recorded
 from tidings.kit.broker.port import (
     Broker,
     BrokerTopology,
+    BundleHandler,
     Consumer,
-    GroupHandler,
     Handler,
     Message,
     QueueCounts,
@@ -40,7 +40,7 @@ class RabbitBroker:
         self._sizes[queue].add(len(published), len(messages))
 
     async def consume(
-        self, queue: str, handler: Handler, *, concurrency: int, together: GroupHandler | None = None
+        self, queue: str, handler: Handler, *, concurrency: int, together: BundleHandler | None = None
     ) -> Consumer:
         self._layout.route(queue)
         consumer = RabbitConsumer(

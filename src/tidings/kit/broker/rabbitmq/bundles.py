@@ -98,7 +98,7 @@ class BundlesInWork:
             await self._end(running)
             return
         if returns > 1:
-            await self._settler.take_apart(original, members)
+            await self._settler.split_bundle(original, members)
             return
         run = self._runs[bundle.message.id] = _Run(bundle.message.id, original, len(members))
         if len(self._runs) > _REMEMBERED:

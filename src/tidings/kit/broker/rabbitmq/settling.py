@@ -79,10 +79,10 @@ class MessageSettler:
         """Send a message that left a waiting queue too early to the next one."""
         return await self._replace(original, [self._following(delivery, not_before)])
 
-    async def take_apart(self, original: Original, members: Sequence[Delivery]) -> bool:
+    async def split_bundle(self, original: Original, members: Sequence[Delivery]) -> bool:
         """Publish the messages of a bundle one by one.
 
-        So if consumers die of one of them, the broker only dead-letters that one.
+        If one of them crashes its consumers, the broker then dead-letters only that message.
         """
         route = self._layout.route(members[0].queue)
         copies = [outgoing(one.message, attempt=one.attempt, redelivered=True) for one in members]

@@ -94,7 +94,7 @@ class Sns:
         self._tokens = {**others, token: topic_arn}
         self._confirmed.discard(topic_arn)
         query = urlencode({"Action": "ConfirmSubscription", "TopicArn": topic_arn, "Token": token})
-        message = {
+        fields = {
             "Type": "SubscriptionConfirmation",
             "MessageId": str(uuid4()),
             "Token": token,
@@ -103,7 +103,7 @@ class Sns:
             "To confirm the subscription, visit the SubscribeURL included in this message.",
             "SubscribeURL": f"{self._own_url}/sns/?{query}",
         }
-        return self._posting(message, _CONFIRMATION)
+        return self._posting(fields, _CONFIRMATION)
 
     def confirm(self, topic_arn: str, token: str) -> bool:
         """Whether the token belongs to the topic. If so, notifications are sent from now on."""
@@ -119,7 +119,7 @@ class Sns:
         self, topic_arn: str, message_id: UUID, content: object, *, subject: str | None = None
     ) -> EventPosting:
         """A notification whose message is `content` as JSON."""
-        message = {
+        fields = {
             "Type": "Notification",
             "MessageId": str(message_id),
             "TopicArn": topic_arn,
@@ -127,10 +127,10 @@ class Sns:
             "Message": msgspec.json.encode(content).decode(),
             "UnsubscribeURL": f"{self._own_url}/sns/?Action=Unsubscribe&SubscriptionArn={topic_arn}:1",
         }
-        return self._posting(message, _NOTIFICATION)
+        return self._posting(fields, _NOTIFICATION)
 
-    def _posting(self, message: Mapping[str, str], signed: tuple[str, ...]) -> EventPosting:
-        whole = {**message, "Timestamp": zulu(now())}
+    def _posting(self, fields: Mapping[str, str], signed: tuple[str, ...]) -> EventPosting:
+        whole = {**fields, "Timestamp": zulu(now())}
         to_sign = "".join(f"{name}\n{whole[name]}\n" for name in signed if name in whole)
         whole |= {
             "SignatureVersion": "2",

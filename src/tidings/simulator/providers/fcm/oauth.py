@@ -163,8 +163,8 @@ async def exchange(
 
 def _fault_error(fault: GoogleTokenFault, status: int) -> Exception:
     headers = wait_header(fault.retry_after)
-    message = {"error": "internal_failure", "error_description": phrase(status)}
-    return ApiError(json_reply(status, message, headers))
+    body = {"error": "internal_failure", "error_description": phrase(status)}
+    return ApiError(json_reply(status, body, headers))
 
 
 def _render_refusal(_request: Request[Any, Any, Any], error: GrantRefused) -> Response[dict[str, str]]:

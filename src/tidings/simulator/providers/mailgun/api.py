@@ -102,10 +102,10 @@ async def _serve(
     request: Request[Any, Any, Any], responder: ApiResponder, email: TakenEmail, form: FormMultiDict
 ) -> Response[bytes]:
     # Test mode: the request is checked, but no email is sent.
-    rehearses = form.get("o:testmode") in {"yes", "true", "True"}
+    is_test_mode = form.get("o:testmode") in {"yes", "true", "True"}
 
     def take() -> Reply:
-        if not rehearses:
+        if not is_test_mode:
             responder.keep("mailgun", email)
         return json_reply(200, {"id": f"<{email.reference}>", "message": "Queued. Thank you."})
 

@@ -75,7 +75,7 @@ async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiRe
     asked, emails = await asyncio.to_thread(_read, body, message_id)
 
     def take() -> Reply:
-        if asked.rehearses:
+        if asked.is_sandboxed:
             return Reply(200, b"")
         for email in emails:
             responder.keep("sendgrid", email)

@@ -104,7 +104,7 @@ class SendGridRequest(_Shape, frozen=True):
     tracking_settings: dict[str, Any] = {}
 
     @property
-    def rehearses(self) -> bool:
+    def is_sandboxed(self) -> bool:
         """Sandbox mode: the request is checked, but no email is sent."""
         return (self.mail_settings.get("sandbox_mode") or {}).get("enable") is True
 
