@@ -36,9 +36,8 @@ from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.timing import timing_of
 from tidings.gateway.broadcasts.checks import SECRET_PERSON, has_secret_person
-from tidings.gateway.broadcasts.lacking import details_in, lack_warnings
 from tidings.gateway.broadcasts.store import PlannedBroadcast
-from tidings.gateway.broadcasts.warnings import in_notification, warnings_about
+from tidings.gateway.broadcasts.warnings import details_in, in_notification, lack_warnings, warnings_about
 from tidings.gateway.providers.client import ProviderReader
 from tidings.kit.auth import Principal
 from tidings.kit.errors import (

@@ -1,7 +1,7 @@
 """The export of a user's data: from the user service, with the gateway's data and the inbox."""
 
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from http import HTTPStatus
 from uuid import UUID
@@ -15,8 +15,11 @@ from litestar.response.streaming import ASGIStreamingResponse
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.inboxes import InboxesClient
 from tidings.contracts.inboxes import InboxItem, InboxOwner
+from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import Notification, NotificationFilter
-from tidings.gateway.proxy.export_store import contents_of, waiting_broadcasts
+from tidings.contracts.secrets import hidden
+from tidings.contracts.users.people import ExportedContent, WaitingBroadcast
+from tidings.gateway.outbox.id_spans import span_of
 from tidings.gateway.schedules.planner import Planner
 from tidings.gateway.schedules.store import ScheduleStore
 from tidings.gateway.search.store import SearchStore
@@ -55,7 +58,7 @@ class UserExports:
         schedules = await ScheduleStore(self.database).of_user(user_id, only_tests=only_tests)
         parts: dict[str, object] = {
             "schedules": [await planner.without_secrets(one) for one in schedules],
-            "broadcasts": await waiting_broadcasts(self.database, user_id, only_tests=only_tests),
+            "broadcasts": await _waiting_broadcasts(self.database, user_id, only_tests=only_tests),
         }
         if self.inboxes is not None:
             parts["inbox_messages"] = await _messages(self.inboxes, user_id, only_tests=only_tests)
@@ -109,7 +112,41 @@ async def _extended(
     yield b'],"contents":['
     separator = b""
     for start in range(0, len(ids), CONTENTS_AT_ONCE):
-        if contents := await contents_of(database, ids[start : start + CONTENTS_AT_ONCE]):
+        if contents := await _contents_of(database, ids[start : start + CONTENTS_AT_ONCE]):
             yield separator + msgspec.json.encode(contents)[1:-1]
             separator = b","
     yield b"]}"
+
+
+async def _waiting_broadcasts(
+    database: Database, user_id: UUID, *, only_tests: bool
+) -> list[WaitingBroadcast]:
+    """The broadcasts that have listed the user and have not ended, oldest first."""
+    rows = await database.fetch(_WAITING, user_id, only_tests)
+    return [msgspec.convert(dict(row), WaitingBroadcast) for row in rows]
+
+
+async def _contents_of(database: Database, ids: Sequence[UUID]) -> list[ExportedContent]:
+    """The variables and the content that notifications came with, newest first, with dots for secrets."""
+    rows = await database.fetch(_MESSAGES, *span_of(ids))
+    return [
+        ExportedContent(
+            notification_id=row["id"],
+            variables=message.variables,
+            content=msgspec.to_builtins(message.content),
+        )
+        for row in rows
+        for message in [hidden(msgspec.convert(row["message"], DeliveryMessage))]
+    ]
+
+
+_MESSAGES = """
+select id, message from notifications
+where id = any($1::uuid[]) and id between $2 and $3 and redacted_at is null order by id desc
+"""
+_WAITING = """
+select b.id, b.request ->> 'name' as name, b.status, b.sandbox, r.due_at
+from broadcast_recipients r join broadcasts b on b.id = r.broadcast_id
+where r.user_id = $1 and r.due_at is not null and b.finished_at is null and (b.sandbox or not $2)
+order by b.id
+"""

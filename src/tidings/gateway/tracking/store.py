@@ -1,5 +1,6 @@
 """Stores the reports of workers and providers in timelines, and updates states."""
 
+from collections import Counter
 from collections.abc import Container, Sequence
 from dataclasses import dataclass
 from datetime import datetime
@@ -11,12 +12,11 @@ import msgspec
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.decoding import known
-from tidings.contracts.messages import RecordedRecipient, StatusEvent
+from tidings.contracts.messages import SENT_AGAIN, RecordedRecipient, StatusEvent
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.channels.fallbacks import First
 from tidings.gateway.channels.store import follow, with_fallbacks
 from tidings.gateway.outbox.id_spans import span_of
-from tidings.gateway.tracking.repeats import REMARK_REPEATS, possible_repeats, repeat_parameters
 from tidings.kit.database import Database
 from tidings.kit.ids import now
 
@@ -62,8 +62,8 @@ class TrackingStore:
             fallbacks = {row["id"]: row["fallback_id"] for row in rows if row["fallback_id"]}
             await connection.execute(_INSERT_EVENTS, *_event_columns(known))
             sent_before = {own_id for own_id, (status, _) in states.items() if status in _FROM_PROVIDERS}
-            if repeats := possible_repeats(known, sent_before):
-                await connection.execute(REMARK_REPEATS, *repeat_parameters(repeats, span.first, span.last))
+            if repeats := _possible_repeats(known, sent_before):
+                await connection.execute(_REMARK_REPEATS, *_repeat_parameters(repeats, span.first, span.last))
             moves = _moves(states, known)
             sent = _sendings(rows, moves)
             if moves:
@@ -186,6 +186,41 @@ def _storable(value: object) -> object:
     return value.replace("\0", "") if isinstance(value, str) else value
 
 
+def _possible_repeats(events: Sequence[StatusEvent], sent: Container[UUID]) -> list[StatusEvent]:
+    """The reports of sends that may not be the first ones of their attempts.
+
+    `sent` contains the notifications that had been sent before these reports.
+    """
+    sends = [event for event in events if event.status is Status.SENT and event.attempt]
+    times = Counter(map(_identity, sends))
+    return [event for event in sends if event.notification_id in sent or times[_identity(event)] > 1]
+
+
+def _identity(event: StatusEvent) -> tuple[UUID, int, str | None]:
+    return event.notification_id, event.attempt, event.target
+
+
+def _repeat_parameters(events: Sequence[StatusEvent], first: UUID, last: UUID) -> list[Any]:
+    """The parameters of `_REMARK_REPEATS`. The ids of all notifications are between `first` and `last`."""
+    return [
+        [event.notification_id for event in events],
+        [event.attempt for event in events],
+        [event.target or "" for event in events],
+        [event.at for event in events],
+        [_remark(event) for event in events],
+        first,
+        last,
+        SENT_AGAIN,
+    ]
+
+
+def _remark(event: StatusEvent) -> str:
+    _, found, reason = (event.detail or "").partition(SENT_AGAIN)
+    return (
+        found + reason or f"{SENT_AGAIN}{event.provider} also accepted it at {event.at:%Y-%m-%dT%H:%M:%SZ}]"
+    )
+
+
 _LOCK_STATES = """
 select id, status, reason, fallback_id, redacted_at, channel, message ->> 'priority' as priority,
     coalesce(send_at, accepted_at) as due_at
@@ -214,4 +249,15 @@ set status = moved.status, reason = moved.reason, provider = coalesce(moved.prov
 from unnest($1::uuid[], $2::text[], $3::text[], $4::timestamptz[], $5::text[], $6::timestamptz[])
     as moved (id, status, reason, at, provider, queued_at)
 where n.id = moved.id and n.id between $8 and $9
+"""
+# If a worker finds a send in the ledger, it reports the send again with the same time. Another time means
+# another send, and the timeline only has one step for both.
+_REMARK_REPEATS = """
+update events e set detail = concat_ws(' ', e.detail, again.remark)
+from unnest($1::uuid[], $2::smallint[], $3::text[], $4::timestamptz[], $5::text[])
+    as again (notification_id, attempt, target, at, remark)
+where e.notification_id = again.notification_id and e.notification_id between $6 and $7
+    and e.attempt = again.attempt and e.status = 'sent' and coalesce(e.reason, '') = ''
+    and coalesce(e.target, '') = again.target and e.at <> again.at
+    and strpos(coalesce(e.detail, ''), $8) = 0
 """

@@ -1,6 +1,7 @@
 """Compiles the content of a version once, when it is published, so that sending only fills it in."""
 
-from collections.abc import Mapping
+import re
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from html import escape
 from typing import Any
@@ -11,6 +12,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
 from tidings.rendering import Fault, TemplateReader
+from tidings.rendering.faults import without_place
 from tidings.rendering.markup import pieces
 from tidings.rendering.plaintext import text_from_html
 from tidings.rendering.source import path_to
@@ -18,7 +20,6 @@ from tidings.rendering.tags import TAGS, readable
 from tidings.templates.compiling.css import NestedTooDeep, inline_css
 from tidings.templates.compiling.expansion import Expansion, ExpansionError
 from tidings.templates.compiling.mjml import MjmlError, translate_mjml
-from tidings.templates.compiling.origins import with_origin
 
 Place = tuple[str, Channel]
 """A locale and a channel."""
@@ -31,6 +32,7 @@ _PREHEADER_STYLE = (
 )
 # Clients fill the line up with the text that follows; these print nothing and keep it from following.
 _PREHEADER_PADDING = "&#847;&zwnj;&nbsp;" * 90
+_MARK = re.compile("\0([^\0:]*):(\\d+)\0")
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,7 +138,7 @@ class _Compiler:
             try:
                 sources["html"], sheet = translate_mjml(mjml)
             except MjmlError as error:
-                message = with_origin(str(error), written["mjml"], self._partials)
+                message = _with_origin(str(error), written["mjml"], self._partials)
                 sources["html"] = self._fault(place, "mjml", message)
         if (html := sources.get("html")) is not None:
             html = self._styled(place, html, sheet)
@@ -180,3 +182,41 @@ def _top_of_body(html: str) -> int:
         if (piece.kind, piece.name) in {("end", "head"), ("start", "html")}:
             at = piece.end
     return at
+
+
+def _with_origin(message: str, source: str, partials: Mapping[str, str]) -> str:
+    """Replace the line number in an error about the expanded `source` with that in the source or partial."""
+    line, text = without_place(message)
+    if line is None:
+        return message
+    marked = {name: "".join(_marked(partial, name)) for name, partial in partials.items()}
+    try:
+        lines = Expansion(marked).expand("".join(_marked(source, ""))).split("\n")
+    except ExpansionError:  # with its marks the source is too long
+        return message
+    # A line with nothing but tags has no mark, and follows the line before.
+    for distance, mark in enumerate(map(_MARK.search, reversed(lines[:line]))):
+        if mark:
+            place = f"line {int(mark[2]) + distance}: {text}"
+            return f"partial {mark[1]}, {place}" if mark[1] else place
+    return message
+
+
+def _marked(source: str, name: str) -> Iterator[str]:
+    """The source, with a mark of its name and line number before the first letter of each line of text.
+
+    Spaces stay at the ends of a text, because tags may trim them.
+    """
+    line = 1
+    for at, piece in enumerate(TAGS.split(source)):
+        if at % 2:
+            yield piece
+            line += piece.count("\n")
+            continue
+        for number, written in enumerate(piece.split("\n")):
+            text = written.lstrip()
+            yield "\n" if number else ""
+            yield (
+                f"{written[: len(written) - len(text)]}\0{name}:{line + number}\0{text}" if text else written
+            )
+        line += piece.count("\n")

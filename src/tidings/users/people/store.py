@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 from datetime import datetime
 from hashlib import sha256
-from uuid import UUID
+from uuid import UUID, uuid4
 
 import asyncpg
 import msgspec
@@ -23,7 +23,6 @@ from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FI
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.erasures import add_erasure
-from tidings.users.people.filters import remove_from_filters
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.rules import merged
 from tidings.users.replies.store import replies_of
@@ -94,6 +93,12 @@ SELECT_LISTS = """
     select audiences.id from audience_members join audiences on number = audience
     where user_id = $1 order by audiences.id
 """
+_EXTERNAL_ID = "select external_id from users where id = $1"
+_FILTERS_WITH_ID = """
+    select id, filter from audiences where strpos(filter::text, to_json($1::text)::text) > 0
+    order by id for update
+"""
+_CHANGE_FILTER = "update audiences set filter = $2 where id = $1"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -232,7 +237,7 @@ class UserStore:
             except Gone:
                 return
             await self._opt_outs.outlive(connection, user_id)
-            await remove_from_filters(connection, user_id)
+            await _remove_from_filters(connection, user_id)
             await end_placeholders(connection, [user_id])
             for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
                 await connection.execute(statement, user_id)
@@ -329,3 +334,26 @@ def _taken(external_id: str | None) -> Conflict:
         code="external_id_taken",
         errors=[fault],
     )
+
+
+async def _remove_from_filters(connection: Connection, user_id: UUID) -> None:
+    """Replace the user's external id in the filters of audiences with an unused one, so they stay valid."""
+    external_id = await connection.fetchval(_EXTERNAL_ID, user_id)
+    if external_id is None:
+        return
+    unused = f"erased-{uuid4().hex}"
+    for row in await connection.fetch(_FILTERS_WITH_ID, external_id):
+        await connection.execute(_CHANGE_FILTER, row["id"], _replaced(row["filter"], external_id, unused))
+
+
+def _replaced(part: object, old: str, new: str, *, is_value: bool = False) -> object:
+    match part:
+        case dict():
+            compares = part.get("field") == "external_id"
+            return {
+                name: _replaced(one, old, new, is_value=compares and name != "field")
+                for name, one in part.items()
+            }
+        case list():
+            return [_replaced(one, old, new, is_value=is_value) for one in part]
+    return new if is_value and part == old else part

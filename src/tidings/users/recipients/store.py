@@ -30,7 +30,6 @@ from tidings.users.devices.store import DeviceStore
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
 from tidings.users.people.store import Forget, fields_given
-from tidings.users.recipients.devices import missing_devices, register_missing
 from tidings.users.recipients.rules import Key, Named, as_new, changes, each_once
 
 _BY_ADDRESS = ", ".join(
@@ -83,6 +82,18 @@ RESERVE = """
     on conflict (external_id) do nothing returning id, external_id
 """
 GIVE_BACK = "delete from users where id = any($1)"
+# The devices of a user with an external id only change in requests with that id, like all other details.
+FIND_MISSING = """
+    select given.place
+    from unnest($1::uuid[], $2::text[], $3::bytea[], $4::bool[]) with ordinality
+        as given (user_id, provider, token_sha256, by_external_id, place)
+    join users on users.id = given.user_id and (given.by_external_id or users.external_id is null)
+    where not exists (
+        select from push_tokens
+        where user_id = given.user_id and provider = given.provider and token_sha256 = given.token_sha256
+    )
+    order by given.token_sha256
+"""
 
 Found = dict[Key, UUID | None]
 Row = dict[str, Any]
@@ -157,7 +168,7 @@ class RecipientStore:
                 # Users that another transaction has stored meanwhile are found in the next look.
                 found |= await self._settle(connection, left)
                 left = {key: one for key, one in left.items() if key not in found}
-        await register_missing(connection, self._devices, named, found)
+        await _register_missing(connection, self._devices, named, found)
         return found
 
     async def _settle(self, connection: Connection, wanted: Mapping[Key, Named]) -> Found:
@@ -229,7 +240,7 @@ async def _known(connection: Connection, named: Sequence[Named]) -> tuple[Found,
     """Separate the recipients that are already stored with the same details from all others."""
     wanted = each_once(named)
     found = _settled(await _look(connection, wanted), wanted)
-    lacking = {one.key for _, one in await missing_devices(connection, named, found)}
+    lacking = {one.key for _, one in await _missing_devices(connection, named, found)}
     left = [one for one in named if one.key not in found or one.key in lacking]
     return found, left
 
@@ -302,3 +313,29 @@ def _row(fields: Mapping[str, Any]) -> tuple[object, ...]:
 
 def _columns(rows: Iterable[tuple[object, ...]]) -> list[list[object]]:
     return [list(column) for column in zip(*rows, strict=True)]
+
+
+async def _missing_devices(
+    connection: Connection, named: Iterable[Named], found: Found
+) -> list[tuple[UUID, Named]]:
+    """The users who do not have their device yet, in the order in which devices are locked."""
+    asked = [(user_id, one) for one in named if one.device and (user_id := found.get(one.key))]
+    if not asked:
+        return []
+    rows = await connection.fetch(
+        FIND_MISSING,
+        [user_id for user_id, _ in asked],
+        [one.device.provider for _, one in asked if one.device],
+        [one.device.digest for _, one in asked if one.device],
+        [one.person.external_id is not None for _, one in asked],
+    )
+    return [asked[row["place"] - 1] for row in rows]
+
+
+async def _register_missing(
+    connection: Connection, store: DeviceStore, named: Iterable[Named], found: Found
+) -> None:
+    """Register the devices, in the transaction that found or stored the users."""
+    for user_id, one in await _missing_devices(connection, named, found):
+        if one.device:
+            await store.register(connection, user_id, one.device, actor=one.actor)

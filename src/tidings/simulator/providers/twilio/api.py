@@ -3,10 +3,12 @@
 https://www.twilio.com/docs/messaging/api/message-resource
 """
 
+import re
 from base64 import b64decode
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Annotated, Any, Final
 
+import msgspec
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
 from litestar.exceptions import HTTPException
@@ -20,7 +22,7 @@ from tidings.simulator.phones.opt_outs import OptOuts
 from tidings.simulator.providers.events import EventPosting, EventTarget
 from tidings.simulator.providers.http import API_KEY, ApiError, Reply, json_reply, provider_api, wait_header
 from tidings.simulator.providers.sms import SmsEvent, SmsResponder
-from tidings.simulator.providers.twilio.errors import CODES, status_of, twilio_error
+from tidings.simulator.providers.twilio.errors import CODES, magic_error, status_of, twilio_error
 from tidings.simulator.providers.twilio.listing import page_of
 from tidings.simulator.providers.twilio.messages import (
     ACCOUNT_SID,
@@ -29,12 +31,28 @@ from tidings.simulator.providers.twilio.messages import (
     TwilioMessages,
     new_sid,
 )
-from tidings.simulator.providers.twilio.request import TwilioRequest, read_message
 from tidings.simulator.providers.twilio.webhook import signed, status_fields, statuses_after
 
 KEY_SID: Final = "SK51301a70000000000000000000000001"
 """An API key, which can be used instead of the account's SID and token. Its secret is the same."""
 _BY_STATUS: Final = {401: 20003, 403: 20003, 404: 20404, 429: 20429, 500: 20500, 503: 20503}
+LONGEST = 1600
+MAX_VALIDITY = 36_000
+_NUMBER = re.compile(r"\+[1-9][0-9]{6,14}")
+_SENDER = re.compile(r"\+?[0-9]{3,15}|(?=.*[A-Za-z])[A-Za-z0-9 +_&-]{1,11}")
+_URL = re.compile(r"https?://[^/\s_]+(/\S*)?")
+_SERVICE = re.compile(r"MG[0-9a-fA-F]{32}")
+
+
+class TwilioRequest(msgspec.Struct, frozen=True, rename="pascal"):
+    """The parameters that the simulator uses. Real numbers have the form `+447900900123`."""
+
+    to: str = ""
+    sender: str = msgspec.field(name="From", default="")
+    messaging_service_sid: str = ""
+    body: str = ""
+    status_callback: str = ""
+    validity_period: str = ""
 
 
 class TwilioFault(SmsFault, frozen=True, kw_only=True, tag_field="provider", tag="twilio"):
@@ -77,7 +95,7 @@ async def create(
 ) -> Response[bytes]:
     """Create a message. Twilio sends it twice if the request is repeated."""
     _check(request, account_sid)
-    asked = await read_message(request)
+    asked = await _read_message(request)
     service = asked.messaging_service_sid or None
     is_blocked = asked.to in opt_outs.blocked("twilio", service or asked.sender)
     if is_blocked and not service:
@@ -200,3 +218,32 @@ def _fault_error(fault: TwilioFault, status: int) -> ApiError:
 
 def _refusal(error: HTTPException) -> ApiError:
     return twilio_error(_BY_STATUS.get(error.status_code, 20001), status=error.status_code)
+
+
+async def _read_message(request: Request[Any, Any, Any]) -> TwilioRequest:
+    """The parameters of a new message.
+
+    Raises:
+        ApiError: a parameter is missing or not valid.
+    """
+    form: Mapping[str, Any] = await request.form()
+    asked = msgspec.convert({name: str(value) for name, value in form.items()}, TwilioRequest)
+    if code := _fault(asked):
+        mentioned = asked.status_callback if code == 21609 else asked.to  # noqa: PLR2004 - the error about the URL
+        raise twilio_error(code, to=mentioned, sender=asked.sender)
+    return asked
+
+
+def _fault(asked: TwilioRequest) -> int | None:
+    validity = asked.validity_period
+    checks = {
+        21604: not asked.to,
+        21603: not asked.sender and not _SERVICE.fullmatch(asked.messaging_service_sid),
+        21602: not asked.body.strip(),
+        21617: len(asked.body) > LONGEST,
+        21211: not _NUMBER.fullmatch(asked.to),
+        21212: bool(asked.sender) and not _SENDER.fullmatch(asked.sender),
+        21609: bool(asked.status_callback) and not _URL.fullmatch(asked.status_callback),
+        21624: bool(validity) and not (validity.isdecimal() and 1 <= int(validity) <= MAX_VALIDITY),
+    }
+    return next((code for code, is_wrong in checks.items() if is_wrong), magic_error(asked.to, asked.sender))

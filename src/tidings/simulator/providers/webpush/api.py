@@ -5,15 +5,19 @@ The standards are RFC 8030, 8188, 8291 and 8292; the error bodies are those of M
 Here, service and browser are one, and an independent library decrypts.
 """
 
+import base64
 import re
 import secrets
 from collections.abc import Mapping
+from datetime import timedelta
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import urlsplit
 
 import http_ece  # type: ignore[import-untyped] # it has no annotations
+import jwt
 import msgspec
+from cryptography.hazmat.primitives.asymmetric import ec
 from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
 from litestar.exceptions import HTTPException
@@ -31,7 +35,6 @@ from tidings.simulator.providers.http import (
     wait_header,
 )
 from tidings.simulator.providers.webpush.subscriptions import Browser, Browsers
-from tidings.simulator.providers.webpush.vapid import Misidentified, check_vapid
 from tidings.simulator.pushes import ArrivedPush, Pushes
 
 MAX_BODY_BYTES = 4096
@@ -40,6 +43,11 @@ _TOPIC = re.compile(r"[A-Za-z0-9_-]{1,32}")
 
 _BAD_SUBSCRIPTION, _GONE, _TOO_LARGE, _UNIDENTIFIED, _BAD_ENCRYPTION = 102, 106, 104, 109, 110
 _NO_TTL, _BAD_TTL, _BAD_TOPIC, _BACK_OFF, _UNKNOWN = 111, 112, 113, 201, 999
+MAX_LIFETIME = timedelta(hours=24)
+CLOCK_SKEW = timedelta(minutes=1)
+
+_PARAMETER = re.compile(r"\s*([a-z]+)=([A-Za-z0-9_.=-]+)\s*")
+_SUBJECT = re.compile(r"mailto:[^@]+@.+|https://.+")
 
 
 class WebPushFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", tag="webpush"):
@@ -107,7 +115,7 @@ def _browser(name: str, subscriptions: Browsers) -> Browser:
 
 def _check_sender(authorization: str, origin: str, browser: Browser) -> None:
     try:
-        key = check_vapid(authorization, origin)
+        key = _check_vapid(authorization, origin)
     except Misidentified as error:
         raise _error(HTTPStatus.UNAUTHORIZED, _UNIDENTIFIED, str(error)) from error
     if browser.application_server_key not in {None, key}:
@@ -164,3 +172,39 @@ def _fault_error(fault: WebPushFault, status: int) -> ApiError:
 
 def _refusal(error: HTTPException) -> ApiError:
     return _error(error.status_code, _UNKNOWN, error.detail)
+
+
+class Misidentified(Exception):
+    """The sender did not identify itself according to the standard."""
+
+
+def _check_vapid(authorization: str, origin: str) -> str:
+    """The sender's public key in base64url, if the `Authorization` header is valid.
+
+    Raises:
+        Misidentified: the header is invalid, with the reason.
+    """
+    scheme, _, rest = authorization.partition(" ")
+    found = [_PARAMETER.fullmatch(part) for part in rest.split(",")]
+    parameters = {each[1]: each[2] for each in found if each}
+    if scheme.lower() != "vapid" or not {"t", "k"} <= set(parameters):
+        raise Misidentified("Missing or malformed VAPID Authorization header")
+    key = str(parameters["k"]).rstrip("=")
+    try:
+        point = base64.urlsafe_b64decode(key + "=" * (-len(key) % 4))
+        public_key = ec.EllipticCurvePublicKey.from_encoded_point(ec.SECP256R1(), point)
+        claims = jwt.decode(
+            parameters["t"],
+            public_key,
+            algorithms=["ES256"],
+            audience=origin,
+            options={"require": ["aud", "exp", "sub"]},
+            leeway=CLOCK_SKEW,
+        )
+    except (ValueError, jwt.InvalidTokenError) as error:
+        raise Misidentified(f"Invalid VAPID claims: {error}") from error
+    if claims["exp"] > (now() + MAX_LIFETIME + CLOCK_SKEW).timestamp():
+        raise Misidentified("Invalid VAPID claims: exp is more than 24 hours away")
+    if not _SUBJECT.fullmatch(str(claims["sub"])):
+        raise Misidentified("Invalid VAPID claims: sub is neither mailto: nor https:")
+    return key
