@@ -23,10 +23,10 @@ from tidings.email.api import list_sending_domains, send_test_email
 from tidings.email.attachments import Attachments, AttachmentsClient
 from tidings.email.channel import EmailChannel
 from tidings.email.diagnosis.domains import look_at_domains
+from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.sandbox import EmailSandboxProvider
-from tidings.email.providers.smtp.refresh_tokens import TokenStore
 from tidings.email.receipts.bounce_mailbox import bounce_mailbox
 from tidings.email.receipts.rules import EMAIL_RECEIPTS
 from tidings.email.return_path import ReturnPath

@@ -25,9 +25,9 @@ from support.smtp_provider import (
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import ProviderAccepted
+from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.errors import SmtpError
-from tidings.email.providers.smtp.refresh_tokens import TokenStore
 from tidings.kit.cache import open_redis
 
 REFRESH = {

@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import aiohttp
 
-from tidings.email.providers.smtp.refresh_tokens import TokenStore
+from tidings.email.providers.refresh_tokens import TokenStore
 from tidings.email.return_path import ReturnPath
 from tidings.kit.outbound import Outbound
 

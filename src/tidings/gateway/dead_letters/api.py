@@ -22,7 +22,7 @@ from tidings.contracts.scopes import Scope
 from tidings.gateway.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.dead_letters import examples
 from tidings.gateway.dead_letters.editor import DEAD_LETTER, DeadLetterEditor
-from tidings.gateway.dead_letters.filters import BY_QUERY
+from tidings.gateway.dead_letters.filters import BY_QUERY, INVALID
 from tidings.gateway.dead_letters.reader import DeadLetterReader
 from tidings.gateway.dead_letters.replays.replayer import Replayer, ReplayTerms
 from tidings.gateway.dead_letters.store import DeadLetterStore
@@ -32,7 +32,6 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.routes import Routes
 
-INVALID = "`invalid_request` or `naive_time`: `errors` lists each invalid field"
 UNKNOWN = "`unknown_dead_letter`"
 CHANGED = "`dead_letter_changed`"
 UNDELIVERABLE = (

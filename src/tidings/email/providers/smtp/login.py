@@ -10,9 +10,9 @@ from typing import Final, Literal
 import aiohttp
 import msgspec
 
+from tidings.email.providers.refresh_tokens import RefreshToken, TokenStore
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.errors import ConversationLost, OperatorNeeded
-from tidings.email.providers.smtp.refresh_tokens import RefreshToken, TokenStore
 from tidings.email.providers.smtp.replies import Stage
 from tidings.email.providers.smtp.server import GOOGLE_TOKEN_URL
 from tidings.kit.settings import SettingsError

@@ -10,7 +10,7 @@ from litestar.params import FromPath, JSONBody, QueryParameter
 
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob, ReplayJobs, ReplayPlan
 from tidings.gateway.dead_letters import examples
-from tidings.gateway.dead_letters.api import INVALID
+from tidings.gateway.dead_letters.filters import INVALID
 from tidings.gateway.dead_letters.replays.store import ReplayStore
 from tidings.gateway.dead_letters.replays.worker import ReplayWorker
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
