@@ -153,9 +153,8 @@ class Cell:
         """How the last notification ends: `sent`, or else its reason or its state."""
         if not self.id:
             return SENT
-        found = await self._row_when(lambda row: Status(row["status"]).settled)
-        if self.way.name == "single":  # the API shows the row in the same way, however it was sent
-            found = await self.notification()
+        await self._row_when(lambda row: Status(row["status"]).settled)
+        found = await self.notification()
         return SENT if found["status"] in {"sent", "delivered"} else found["reason"] or found["status"]
 
     async def outcome(self, way: "Way | None" = None) -> str:

@@ -3,8 +3,6 @@
 from collections.abc import Iterable, Mapping
 
 from rules.cell import SENT, Cell
-from rules.channels import TRAITS
-from rules.ways import SINGLE, WAYS
 from support.polling import eventually
 
 API = (
@@ -31,18 +29,12 @@ async def records(cell: Cell) -> dict[str, str]:
 
 
 async def everything(cell: Cell) -> dict[str, str]:
-    """The API, the console and the callbacks. The last notification must be finished.
-
-    The console only shows what the API returns. So its common pages are read for each channel and for each
-    way, and not for each pair.
-    """
+    """The API, the console and the callbacks. The last notification must be finished."""
     if not cell.id:
         return {}
     if await cell.ending() != SENT:
         await cell.find_dead_letter()
-    has_turn = cell.way is SINGLE or cell.channel == list(TRAITS)[WAYS.index(cell.way) % len(TRAITS)]
-    pages = [*CONSOLE, *cell.paths] if has_turn else cell.paths
-    return await api(cell) | await _read(cell, pages) | await callbacks(cell)
+    return await api(cell) | await _read(cell, [*CONSOLE, *cell.paths]) | await callbacks(cell)
 
 
 def containing(places: Mapping[str, str], texts: Iterable[str]) -> list[str]:

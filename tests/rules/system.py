@@ -168,7 +168,7 @@ class System:
 
 
 _NOTIFICATIONS = """
-select n.id::text, n.user_id, n.channel, n.status, n.reason, letter.id::text as dead_letter
+select n.id::text, n.user_id, n.channel, n.status, letter.id::text as dead_letter
 from gateway.notifications n left join gateway.dead_letters letter on letter.notification_id = n.id
 where accepted_at > $1 order by n.id
 """
