@@ -31,7 +31,7 @@ async def database(postgres_admin_url: str) -> AsyncIterator[tuple[str, asyncpg.
 async def after_restore(url: str) -> tuple[int, str]:
     """The exit code and the output of the command, without the log lines of the services in this process."""
     code, shown = await run_command("after-restore", env={"TIDINGS_GATEWAY_DATABASE_URL": url})
-    return code, re.sub(r"(?m)^\d{4}-\d\d-\d\d .*\n", "", shown)
+    return code, re.sub(r"(?m)^\d{4}-\d\d-\d\d[T ].*\n", "", shown)
 
 
 async def test_restored_work_is_paused(
