@@ -71,10 +71,8 @@ async def test_chart_links_to_notifications(stack, page, check):
 
 
 async def test_overview_of_a_new_installation(stack, browser):
-    """Before the first notification, the page shows how to send one. Then it starts to count.
-
-    No other test of the console sends with a test key.
-    """
+    """Before the first notification, the page shows how to send one. Then it starts to count."""
+    # No other test of the console sends with a test key.
     context = await open_context(stack, browser)
     page = await context.new_page()
     await start_session(context, stack.ready["test_api_key"])

@@ -86,10 +86,9 @@ async def test_page_without_a_token_says_why(site: Site) -> None:
     async def sign_in(route: Route) -> None:
         await route.fulfill(content_type="text/html", body="<p>Sign in</p>")
 
-    page = await site.open()
     await site.context.route(f"{SITE}/inbox-token", sign_in)
-    async with page.expect_console_message(lambda one: one.type == "warning") as message:
-        await page.reload()
+    async with site.context.expect_console_message(lambda one: one.type == "warning") as message:
+        await site.open()
     assert f"{SITE}/inbox-token did not respond with JSON" in (await message.value).text
 
 

@@ -155,8 +155,7 @@ async def test_rendering_again_keeps_the_list(site: Site) -> None:
 @pytest.mark.parametrize("response", [{"status": 404}, {"content_type": "text/html", "body": "Shop"}])
 async def test_missing_url_is_named(site: Site, response: dict) -> None:
     """If the own site responds instead of Tidings, the console names the attribute."""
-    page = await site.open()
     await site.context.route(f"{SITE}/v1/**", lambda route: route.fulfill(**response))
-    async with page.expect_console_message(lambda one: one.type == "warning") as message:
-        await page.reload()
+    async with site.context.expect_console_message(lambda one: one.type == "warning") as message:
+        await site.open()
     assert "Set `url` to the address of your gateway" in (await message.value).text
