@@ -47,7 +47,7 @@ def test_secrets_are_hidden() -> None:
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("words", "expected"),
     [
         (f"550 the URL {LINK} is listed", f"550 the URL {HIDDEN} is listed"),
         ("550 blocked: example.com/reset?token=b7c1f0.", f"550 blocked: {HIDDEN}."),
@@ -55,25 +55,25 @@ def test_secrets_are_hidden() -> None:
         ("550 5.7.1 mail from 192.0.2.1 refused", "550 5.7.1 mail from 192.0.2.1 refused"),
     ],
 )
-def test_quoted_secrets_are_hidden(words: str, said: str) -> None:
+def test_quoted_secrets_are_hidden(words: str, expected: str) -> None:
     """Secrets in a provider's response are hidden, even in part. Its codes and addresses stay."""
     in_variable = message(variables={"link": LINK}, secrets=[["variables", "link"]])
     content = MessageContent(category="general", email=RenderedEmail(subject="Hi", text=f"Open {LINK} now"))
     in_content = message(content=content, secrets=[["content", "email"]])
-    assert [without_secrets(words, one) for one in (in_variable, in_content)] == [said, said]
+    assert [without_secrets(words, one) for one in (in_variable, in_content)] == [expected, expected]
 
 
 @pytest.mark.parametrize(
-    ("error", "said"),
+    ("error", "expected"),
     [
         ("link is not a link: 'SHOP://X'; it isn't Ada's", f"link is not a link: {HIDDEN}; it isn't Ada's"),
         ("""date: "it's kqzw… is not a date""", f"date: {HIDDEN} is not a date"),
     ],
 )
-def test_errors_of_rendering_quote_no_values(error: str, said: str) -> None:
+def test_errors_of_rendering_quote_no_values(error: str, expected: str) -> None:
     """A quoted value may be a secret that was changed or cut. Messages without secrets keep their errors."""
     secret = message(variables={"link": LINK}, secrets=[["variables", "link"]])
-    assert [without_quoted_values(error, one) for one in (secret, message())] == [said, error]
+    assert [without_quoted_values(error, one) for one in (secret, message())] == [expected, error]
 
 
 @pytest.mark.parametrize(

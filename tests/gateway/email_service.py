@@ -137,17 +137,19 @@ def explained() -> Followed:
     async def read(
         client: httpx.AsyncClient,
         notification_id: str,
-        enough: Callable[[dict[str, Any]], bool] = lambda said: said["status"] not in ON_THE_WAY,
+        enough: Callable[[dict[str, Any]], bool] = lambda explanation: (
+            explanation["status"] not in ON_THE_WAY
+        ),
     ) -> dict[str, Any]:
-        said: dict[str, Any] = {}
+        explanation: dict[str, Any] = {}
 
         async def holds() -> bool:
             answer = await client.get(f"/v1/notifications/{notification_id}/explain")
             assert answer.status_code == 200, answer.text
-            said.update(answer.json())
-            return enough(said)
+            explanation.update(answer.json())
+            return enough(explanation)
 
         await eventually(holds)
-        return said
+        return explanation
 
     return read

@@ -104,16 +104,16 @@ async def test_export_contains_what_still_waits(installation):
     await api.put(
         f"/v1/audiences/{name}", json={"name": "One", "filter": {"field": "external_id", "is": name}}
     )
-    said = {"channel": "inbox", "content": {"inbox": {"title": "kqzwvhx"}}}
+    notification = {"channel": "inbox", "content": {"inbox": {"title": "kqzwvhx"}}}
     later = f"{now() + timedelta(days=2):%Y-%m-%dT09:00}"
-    repeated = {**said, "user_id": user, "confidential": True}
+    repeated = {**notification, "user_id": user, "confidential": True}
     schedule = await api.post(
         "/v1/schedules",
         json={"rrule": "FREQ=DAILY", "start_at_local": f"{later}:00", "notification": repeated},
     )
     soon = f"{now() + timedelta(hours=2):%Y-%m-%dT%H:%M:00}"
     request = {"request_id": name, "audience": name, "send_at_local": soon, "late": "skip"}
-    broadcast = await api.post("/v1/broadcasts", json={**request, "notification": said})
+    broadcast = await api.post("/v1/broadcasts", json={**request, "notification": notification})
     assert (schedule.is_success, broadcast.is_success) == (True, True), (schedule.text, broadcast.text)
 
     async def exported(key):

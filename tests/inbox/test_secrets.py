@@ -15,14 +15,14 @@ SECRET = "kqzwvhxjmtrbnpdfgs"
 async def send(installation, inbox):
     """Send SECRET as the variable `code` of a template, or without one as confidential content."""
     api, name = installation.api, f"s{uuid4().hex}"
-    said = {"content": {"inbox": {"title": SECRET, "link": f"/reset/{SECRET}"}}, "confidential": True}
+    fields = {"content": {"inbox": {"title": SECRET, "link": f"/reset/{SECRET}"}}, "confidential": True}
     if inbox is not None:
         schema = {"properties": {"code": {"type": "string", "writeOnly": True}}}
         template = {"id": name, "schema": schema, "content": {"en": {"inbox": inbox}}}
         stored = await api.post("/v1/templates", json=template | {"sample": {"code": "long-enough"}})
         assert stored.is_success, stored.text
-        said = {"template_id": name, "variables": {"code": SECRET}}
-    request = {"request_id": name, "channel": "inbox", "to": {"external_id": name}, **said}
+        fields = {"template_id": name, "variables": {"code": SECRET}}
+    request = {"request_id": name, "channel": "inbox", "to": {"external_id": name}, **fields}
     path = f"/v1/notifications/{(await api.post('/v1/notifications', json=request)).json()['id']}"
 
     async def is_finished():

@@ -7,9 +7,14 @@ import pytest
 from support.polling import eventually
 
 
-async def user_of(installation, **said):
+async def user_of(installation, **fields):
     """Send a message to an inbox, wait for it, and return the id of its user."""
-    request = {"request_id": uuid4().hex, "channel": "inbox", "content": {"inbox": {"title": "News"}}, **said}
+    request = {
+        "request_id": uuid4().hex,
+        "channel": "inbox",
+        "content": {"inbox": {"title": "News"}},
+        **fields,
+    }
     path = (
         f"/v1/notifications/{(await installation.api.post('/v1/notifications', json=request)).json()['id']}"
     )

@@ -51,6 +51,6 @@ def test_readable_tags_stay_as_they_are(source):
     assert email.subject == source
 
 
-def test_html_is_told_from_mjml():
+def test_html_is_distinguished_from_mjml():
     """HTML that is given as MJML is refused with a hint."""
     assert "For HTML, use `html`" in faults(mjml="<p>Hello</p>")["$.content.en.email.mjml"]

@@ -1,6 +1,6 @@
 """Each version shows who published it and why."""
 
-SAID = {"note": "Shorter", "published_by": "Ada"}
+NOTE_AND_AUTHOR = {"note": "Shorter", "published_by": "Ada"}
 
 
 async def history(templates, template_id):
@@ -12,7 +12,7 @@ async def test_notes_in_the_history(templates, fresh_id, email):
     """All ways to create a version accept a note, which the history shows."""
     name = fresh_id()
     path = f"/templates/{name}"
-    added = await templates.post("/templates", json={"id": name, **email("1"), **SAID})
+    added = await templates.post("/templates", json={"id": name, **email("1"), **NOTE_AND_AUTHOR})
     assert (added.json()["note"], added.json()["published_by"]) == ("Shorter", "Ada")
     await templates.put(path, json=email("2") | {"note": "Second", "published_by": "Grace"})
     draft = await templates.put(f"{path}/draft", json=email("3") | {"published_by": "Mary"})
@@ -34,5 +34,5 @@ async def test_version_without_a_name(templates, template_id):
 async def test_notes_do_not_change_the_entity_tag(templates, template_id, email):
     """A tag that was read before notes were added still names the same version."""
     tag = (await templates.get(f"/templates/{template_id}")).headers["etag"]
-    answer = await templates.put(f"/templates/{template_id}", json=email("v1") | SAID)
+    answer = await templates.put(f"/templates/{template_id}", json=email("v1") | NOTE_AND_AUTHOR)
     assert answer.headers["etag"] == tag

@@ -34,11 +34,11 @@ async def a_list(users: httpx.AsyncClient, *ids: str) -> str:
 
 async def test_adding_and_replacing_an_audience(users: httpx.AsyncClient) -> None:
     """PUT returns 201 for a new audience, and 200 for one that it replaces. The filter stays as written."""
-    said = {"name": "Germans", "filter": {"is": "DE", "field": "locale"}}
-    added = await users.put("/audiences/germans", json=said)
+    body = {"name": "Germans", "filter": {"is": "DE", "field": "locale"}}
+    added = await users.put("/audiences/germans", json=body)
     read = await users.get("/audiences/germans")
     replaced = await users.put("/audiences/germans", json={"name": "Speak German", "filter": GERMANS})
-    assert (added.status_code, added.json()) == (201, {"id": "germans", **said})
+    assert (added.status_code, added.json()) == (201, {"id": "germans", **body})
     assert list(read.json()["filter"]) == ["is", "field"]
     assert (replaced.status_code, replaced.json()["name"]) == (200, "Speak German")
 
@@ -120,8 +120,8 @@ async def test_why_a_user_is_in_an_audience(users: httpx.AsyncClient, add_user: 
     ada = await add_user(external_id="why-ada", locale="de", attributes={"plan": "free"})
     friends = await a_list(users, ada)
     conditions = [GERMANS, {"field": "attributes.plan", "is": "pro"}, {"field": "audience", "is": friends}]
-    said = {"all": [conditions[0], {"not": {"any": conditions[1:]}}]}
-    await users.put("/audiences/why", json={"name": "Why", "filter": said})
+    nested = {"all": [conditions[0], {"not": {"any": conditions[1:]}}]}
+    await users.put("/audiences/why", json={"name": "Why", "filter": nested})
     answer = (await users.get("/audiences/why/members/why-ada")).json()
     listed = (await users.get(f"/audiences/{friends}/members/{ada}")).json()
     unknown = [await users.get(f"/audiences/{path}") for path in ("why/members/nobody", "no/members/why-ada")]
@@ -138,12 +138,12 @@ async def test_why_a_user_is_in_an_audience(users: httpx.AsyncClient, add_user: 
 
 async def test_audiences_in_filters(users: httpx.AsyncClient) -> None:
     """An audience cannot depend on itself, and cannot be deleted while another one depends on it."""
-    for name, said in {
+    for name, condition in {
         "a": GERMANS,
         "b": {"field": "audience", "is": "a"},
         "c": {"field": "audience", "is": "b"},
     }.items():
-        answer = await users.put(f"/audiences/{name}", json={"name": name, "filter": said})
+        answer = await users.put(f"/audiences/{name}", json={"name": name, "filter": condition})
         assert answer.status_code == 201, answer.text
     circle = [
         await users.put("/audiences/a", json={"name": "a", "filter": {"field": "audience", "is": name}})

@@ -181,8 +181,8 @@ async def test_entry_names_changed_fields_without_values(users: httpx.AsyncClien
     user_id = await add_user(name="Ada", locale="en")
     await users.patch(f"/users/{user_id}", json={"name": "Ada", "locale": "fr", "attributes": {"a": 1}})
     await users.put(f"/users/{user_id}/preferences", json={"push": False})
-    said = [(entry["action"], entry["detail"]) for entry in await entries(users, subject=user_id)]
-    assert said == [
+    logged = [(entry["action"], entry["detail"]) for entry in await entries(users, subject=user_id)]
+    assert logged == [
         ("preferences.changed", {"fields": ["push"]}),
         ("user.changed", {"fields": ["locale", "attributes"]}),
         ("user.created", {"fields": ["name", "email", "locale"]}),

@@ -70,9 +70,9 @@ async def test_only_services_can_read_erasures(
     users: httpx.AsyncClient, service_token: Callable[..., str]
 ) -> None:
     """Other credentials, and requests without one, are rejected."""
-    told = {"Authorization": f"Bearer {service_token('users', 'users:read')}"}
+    headers = {"Authorization": f"Bearer {service_token('users', 'users:read')}"}
     answers = [
-        await users.get("/erasures", headers=told),
+        await users.get("/erasures", headers=headers),
         await users.get("/erasures", headers={"Authorization": ""}),
     ]
     assert [answer.status_code for answer in answers] == [403, 401]

@@ -156,11 +156,11 @@ async def test_address_and_opt_out_columns_never_become_attributes(
 
 
 @pytest.mark.parametrize(
-    ("column", "cell", "said"),
+    ("column", "cell", "warnings"),
     [("SMS permission", "no", 0), ("SMS opt-out timestamp", "", 0), ("SMS status", "platinum", 1)],
 )
 async def test_unclear_choice_about_text_messages(
-    users: httpx.AsyncClient, column: str, cell: str, said: int
+    users: httpx.AsyncClient, column: str, cell: str, warnings: int
 ) -> None:
     """The user is stored without the phone number, which stays an attribute, so they get no text messages."""
     address = f"{uuid4().hex}@example.com"
@@ -168,7 +168,7 @@ async def test_unclear_choice_about_text_messages(
     assert '"created":1' not in (await sent(users, content)).text
     answer = await sent(users, content, other_columns="attributes")
     assert '"created":1,"updated":0,"failed":0' in answer.text
-    assert answer.text.count("without the phone number") == said
+    assert answer.text.count("without the phone number") == warnings
     person = await person_at(users, address)
     assert (person["phone"], person["attributes"]["phone"]) == (None, "+447900900123")
 

@@ -123,8 +123,8 @@ async def test_exports_give_the_same_people_consent_and_audiences(
         ({"field": f"attributes.{joined}", "more": "2025-06-01"}, {"ada"}),
         ({"field": f"attributes.{tags}", "is": "beta"}, {"ada", "zoe"}),
     ):
-        said = {"all": [{"field": "audience", "is": name}, condition]}
-        sample = (await users.post("/audiences/preview", json={"filter": said})).json()["sample"]
+        in_audience = {"all": [{"field": "audience", "is": name}, condition]}
+        sample = (await users.post("/audiences/preview", json={"filter": in_audience})).json()["sample"]
         assert {user["email"].partition("@")[0] for user in sample} == expected, condition
 
 

@@ -53,26 +53,26 @@ async def choose(users: httpx.AsyncClient, user_id: str, channel: str, *, wants:
 async def test_opt_out_applies_to_all_users_with_address(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """It applies to present and future users with the address, in upper or lower case, and to no others."""
     address = new_address()
-    said, twin = await add_user(email=address), await add_user(email=address.upper())
+    person, twin = await add_user(email=address), await add_user(email=address.upper())
     other = await add_user(email=new_address())
-    assert [await wanted(users, one) for one in (said, twin, other)] == [True, True, True]
-    await unsubscribe(users, said)
+    assert [await wanted(users, one) for one in (person, twin, other)] == [True, True, True]
+    await unsubscribe(users, person)
     later = await add_user(email=address)
-    assert [await wanted(users, one) for one in (said, twin, later, other)] == [False, False, False, True]
+    assert [await wanted(users, one) for one in (person, twin, later, other)] == [False, False, False, True]
     assert (await users.get(f"/users/{later}/preferences")).json()["email"] is True
 
 
 async def test_user_contains_opt_outs(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """A user's response lists the recipient's own opt-outs with their dates, without changes by callers."""
     address = new_address()
-    said, twin = await add_user(email=address), await add_user(email=address)
-    await users.patch(f"/users/{said}/preferences", json={"push": False})
-    await unsubscribe(users, said)
-    (told,), (same,) = [(await users.get(f"/users/{one}")).json()["opt_outs"] for one in (said, twin)]
-    assert (told["channel"], told["category"]) == ("email", "marketing")
-    assert same == told
+    person, twin = await add_user(email=address), await add_user(email=address)
+    await users.patch(f"/users/{person}/preferences", json={"push": False})
+    await unsubscribe(users, person)
+    (opt_out,), (same,) = [(await users.get(f"/users/{one}")).json()["opt_outs"] for one in (person, twin)]
+    assert (opt_out["channel"], opt_out["category"]) == ("email", "marketing")
+    assert same == opt_out
     listed = (await users.get("/users", params={"email": address})).json()["users"]
-    assert [one["opt_outs"] for one in listed] == [[told], [told]]
+    assert [one["opt_outs"] for one in listed] == [[opt_out], [opt_out]]
 
 
 async def test_opt_out_survives_an_erasure(
@@ -95,10 +95,10 @@ async def test_opt_out_survives_an_erasure(
 async def test_opt_out_of_a_phone(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """An opt-out from text messages applies to the number, even after an erasure. Others do not."""
     phone = fresh_phone()
-    said, twin = [await add_user(email=None, phone=phone), await add_user(phone=phone)]
+    person, twin = [await add_user(email=None, phone=phone), await add_user(phone=phone)]
     for channel in ("sms", "email"):
-        await choose(users, said, channel, wants=False)
-    await users.delete(f"/users/{said}")
+        await choose(users, person, channel, wants=False)
+    await users.delete(f"/users/{person}")
     later = await add_user(phone=phone)
     for user_id in (twin, later):
         assert [await wanted(users, user_id, channel) for channel in ("sms", "email")] == [False, True]
@@ -138,11 +138,11 @@ async def test_opt_out_after_changed_address(
 ) -> None:
     """It stays with the user and applies to both addresses."""
     old, new, names = {field: fresh()}, {field: fresh()}, (uuid4().hex, uuid4().hex)
-    said, twin = [await add_user(**old, external_id=name) for name in names]
-    await choose(users, said, channel, wants=False)
+    person, twin = [await add_user(**old, external_id=name) for name in names]
+    await choose(users, person, channel, wants=False)
     bystander = await add_user(**new)
     assert await wanted(users, bystander, channel) is True
-    for user_id, name in ((twin, names[1]), (said, names[0])):
+    for user_id, name in ((twin, names[1]), (person, names[0])):
         match way:
             case "patch":
                 answer = await users.patch(f"/users/{user_id}", json=new)
@@ -153,7 +153,7 @@ async def test_opt_out_after_changed_address(
                 headers = {"Content-Type": "application/x-ndjson"}
                 answer = await users.post("/users/import", content=line, headers=headers)
         assert answer.status_code == 200, answer.text
-    everybody = [said, twin, bystander, await add_user(**old), await add_user(**new)]
+    everybody = [person, twin, bystander, await add_user(**old), await add_user(**new)]
     assert [await wanted(users, one, channel) for one in everybody] == [False] * 5
 
 
@@ -174,26 +174,26 @@ async def test_callers_cannot_remove_opt_outs(users: httpx.AsyncClient, add_user
 async def test_opting_in_again(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """Recipients can do so in the preference centre, or through a caller who says that it is their choice."""
     address = new_address()
-    said, twin = await add_user(email=address), await add_user(email=address)
-    await unsubscribe(users, said)
+    person, twin = await add_user(email=address), await add_user(email=address)
+    await unsubscribe(users, person)
     await turn(users, twin, marketing_email=True)
-    assert [await wanted(users, one) for one in (said, twin)] == [True, True]
+    assert [await wanted(users, one) for one in (person, twin)] == [True, True]
     patch = {"categories": {"marketing": {"email": False}}}
-    path = f"/users/{said}/preferences"
+    path = f"/users/{person}/preferences"
     await users.patch(path, params={"by": "recipient"}, json=patch)
-    assert [await wanted(users, one) for one in (said, twin)] == [False, False]
+    assert [await wanted(users, one) for one in (person, twin)] == [False, False]
     patch["categories"]["marketing"]["email"] = True
     await users.patch(path, params={"by": "recipient"}, json=patch)
-    assert [await wanted(users, one) for one in (said, twin)] == [True, True]
+    assert [await wanted(users, one) for one in (person, twin)] == [True, True]
 
 
 async def test_opt_out_from_push_stays_with_device(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """A new user of the device gets no such push notifications either, but still gets emails."""
     device = {"provider": "fcm", "token": uuid4().hex}
-    said = await add_user(email=None)
-    await users.post(f"/users/{said}/tokens", json=device)
-    await turn(users, said, marketing_push=False)
-    await users.delete(f"/users/{said}")
+    person = await add_user(email=None)
+    await users.post(f"/users/{person}/tokens", json=device)
+    await turn(users, person, marketing_push=False)
+    await users.delete(f"/users/{person}")
     later = await add_user(email=None)
     assert await wanted(users, later, "push") is True
     await users.post(f"/users/{later}/tokens", json=device)

@@ -65,14 +65,14 @@ async def why_suppressed(users: httpx.AsyncClient, user_id: str, field: str = "e
 @BY_ADDRESS
 async def test_adding_an_address(users: httpx.AsyncClient, field: str, fresh: Callable[[], str]) -> None:
     """The list contains the entry as it was sent, with an id and a date."""
-    said = {field: fresh(), "reason": "complaint", "source": "feedback loop"}
-    answer = await users.post("/suppressions", json=said)
+    body = {field: fresh(), "reason": "complaint", "source": "feedback loop"}
+    answer = await users.post("/suppressions", json=body)
     entry = answer.json()
     assert answer.status_code == 201
-    assert said.items() <= entry.items()
+    assert body.items() <= entry.items()
     assert UUID(entry["id"]).version == 7
     assert (entry["token"], entry["expires_at"]) == (None, None)
-    assert await listed(users, **{field: said[field]}) == [entry]
+    assert await listed(users, **{field: body[field]}) == [entry]
 
 
 @pytest.mark.parametrize("reason", list(SuppressionReason))

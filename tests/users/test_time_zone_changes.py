@@ -43,9 +43,9 @@ async def test_only_services_can_read_changes(
     users: httpx.AsyncClient, service_token: Callable[..., str]
 ) -> None:
     """Other callers are rejected."""
-    told = {"Authorization": f"Bearer {service_token('users', 'templates:read')}"}
+    headers = {"Authorization": f"Bearer {service_token('users', 'templates:read')}"}
     answers = [
-        await users.get("/moves", headers=told),
+        await users.get("/moves", headers=headers),
         await users.get("/moves", headers={"Authorization": ""}),
     ]
     assert [answer.status_code for answer in answers] == [403, 401]

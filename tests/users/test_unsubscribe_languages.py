@@ -94,10 +94,10 @@ async def test_translated_categories(users: httpx.AsyncClient, add_user: AddUser
 async def test_built_in_categories_have_words_in_every_language(users: httpx.AsyncClient) -> None:
     """The pages translate exactly the English texts that a new service has."""
     for category in ("transactional", "security", "marketing"):
-        said = (await users.get(f"/categories/{category}")).json()
+        stored = (await users.get(f"/categories/{category}")).json()
         for tag in ("en", "de", "es", "fr", "pt", "ar"):
             message = language_for(tag, "").words.built_in[category]
-            assert (message.name == said["name"], message.description == said["description"]) == (
+            assert (message.name == stored["name"], message.description == stored["description"]) == (
                 tag == "en",
             ) * 2
 

@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 from gateway.conftest import OpenGateway
-from gateway.credentials.conftest import NewKey, bearer, told
+from gateway.credentials.conftest import NewKey, bearer, status_and_code
 from support.ports import free_port
 from tidings.kit.ids import now
 
@@ -98,7 +98,7 @@ async def test_audit_log_during_an_outage(
         refused = [await alone.get(LOG, params={"service": one}) for one in ("users", "all")]
     assert [entry["action"] for entry in page["entries"]] == ["api_key.created"]
     assert page["unavailable"] == ["users"]
-    assert [*map(told, refused)] == [(503, "users_unavailable")] * 2
+    assert [*map(status_and_code, refused)] == [(503, "users_unavailable")] * 2
     complete = await gateway.get(LOG, params={"service": "all"})
     assert complete.json()["unavailable"] == []
 
@@ -121,7 +121,7 @@ async def test_invalid_audit_log_queries(
     gateway: httpx.AsyncClient, params: dict[str, str], status: int, code: str
 ) -> None:
     """A time without an offset, an invalid cursor and U+0000 are rejected."""
-    assert told(await gateway.get(LOG, params=params)) == (status, code)
+    assert status_and_code(await gateway.get(LOG, params=params)) == (status, code)
 
 
 @pytest.mark.parametrize(

@@ -150,7 +150,7 @@ class Caller:
 
 
 @dataclass(frozen=True)
-class Desk:
+class OwnGateway:
     """A gateway with its own database and broker."""
 
     app: Litestar
@@ -167,7 +167,7 @@ class Desk:
             yield Caller(http, self.broker, self.new_body)
 
 
-OpenDesk = Callable[..., AbstractAsyncContextManager[Desk]]
+OpenOwnGateway = Callable[..., AbstractAsyncContextManager[OwnGateway]]
 
 
 def step(
@@ -219,11 +219,13 @@ def impatient(settings: GatewaySettings, hooks: Hooks) -> GatewaySettings:
 
 
 @pytest.fixture(scope="session")
-def open_desk(impatient: GatewaySettings, postgres_admin_url: str, new_body: NewBody) -> OpenDesk:
+def open_own_gateway(
+    impatient: GatewaySettings, postgres_admin_url: str, new_body: NewBody
+) -> OpenOwnGateway:
     """Opens a gateway, optionally with other settings."""
 
     @asynccontextmanager
-    async def open_it(**changed: object) -> AsyncIterator[Desk]:
+    async def open_it(**changed: object) -> AsyncIterator[OwnGateway]:
         database = await create_migrated_database(postgres_admin_url)
         settings = msgspec.structs.replace(
             impatient,
@@ -238,20 +240,20 @@ def open_desk(impatient: GatewaySettings, postgres_admin_url: str, new_body: New
             )
             admin = await asyncpg.connect(database, server_settings={"search_path": "gateway"})
             stack.push_async_callback(admin.close)
-            yield Desk(app, settings, admin, broker, new_body)
+            yield OwnGateway(app, settings, admin, broker, new_body)
 
     return open_it
 
 
 @pytest.fixture(scope="session")
-async def desk(open_desk: OpenDesk) -> AsyncIterator[Desk]:
+async def own_gateway(open_own_gateway: OpenOwnGateway) -> AsyncIterator[OwnGateway]:
     """The gateway that these tests share."""
-    async with open_desk() as desk:
-        yield desk
+    async with open_own_gateway() as own_gateway:
+        yield own_gateway
 
 
 @pytest.fixture
-async def caller(desk: Desk) -> AsyncIterator[Caller]:
+async def caller(own_gateway: OwnGateway) -> AsyncIterator[Caller]:
     """A caller with a new key, so that events of other tests do not arrive."""
-    async with desk.caller() as caller:
+    async with own_gateway.caller() as caller:
         yield caller

@@ -3,7 +3,7 @@
 import pytest
 from aiohttp import web
 
-from gateway.callbacks.conftest import Caller, Desk, Hooks, OpenDesk
+from gateway.callbacks.conftest import Caller, Hooks, OpenOwnGateway, OwnGateway
 from support.polling import eventually
 
 PATH = "/v1/callback-endpoints"
@@ -18,11 +18,11 @@ async def test_secret_is_only_shown_once(caller: Caller, hooks: Hooks) -> None:
     assert (await caller.http.get(PATH)).json() == {"endpoints": [shown], "next_cursor": None}
 
 
-async def test_endpoints_are_private(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_endpoints_are_private(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """Another key gets a 404 at every path, unless it has the scope `*`."""
     endpoint = await caller.add(hooks.new())
     one = f"{PATH}/{endpoint['id']}"
-    async with desk.caller() as other, desk.caller("*") as admin:
+    async with own_gateway.caller() as other, own_gateway.caller("*") as admin:
         answers = [
             await other.http.get(one),
             await other.http.patch(one, json={"enabled": False}),
@@ -140,29 +140,29 @@ async def test_long_response_is_truncated(caller: Caller, hooks: Hooks) -> None:
     assert (await caller.ask(endpoint, "test"))["taken"] is True
 
 
-async def test_endpoint_times_out(open_desk: OpenDesk, hooks: Hooks) -> None:
+async def test_endpoint_times_out(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
     """A timeout counts as a failure, and is shown as such."""
     hook = hooks.new()
     hook.close()
-    async with open_desk(callback_seconds=0.2) as desk, desk.caller() as caller:
+    async with open_own_gateway(callback_seconds=0.2) as own_gateway, own_gateway.caller() as caller:
         tested = await caller.ask(await caller.add(hook), "test")
     hook.opened.set()
     assert tested["attempt"]["error"] == f"{hooks.place} did not answer within 0.2 s"
 
 
-async def test_endpoint_added_during_slow_refresh(open_desk: OpenDesk, hooks: Hooks) -> None:
+async def test_endpoint_added_during_slow_refresh(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
     """A slow refresh that began before an endpoint was added does not remove it."""
-    async with open_desk() as desk, desk.caller() as caller:
+    async with open_own_gateway() as own_gateway, own_gateway.caller() as caller:
         await caller.add(hooks.new())
-        await desk.admin.execute(_HOLD_THE_NEXT_READING)
+        await own_gateway.admin.execute(_HOLD_THE_NEXT_READING)
 
         async def is_held() -> bool:
-            return bool(await desk.admin.fetchval("select is_called from readings"))
+            return bool(await own_gateway.admin.fetchval("select is_called from readings"))
 
         await eventually(is_held)
         hook = hooks.new()
         await caller.add(hook)
-        await desk.admin.execute("select pg_advisory_unlock(1)")
+        await own_gateway.admin.execute("select pg_advisory_unlock(1)")
         await caller.sent()
         await hook.wait_for(1)
 
@@ -202,18 +202,18 @@ async def test_invalid_endpoints(caller: Caller, changed: dict[str, object], fie
     assert field in answer.text
 
 
-async def test_limit_on_endpoints(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_limit_on_endpoints(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """A key can have 50 endpoints."""
     hook = hooks.new()
     for _ in range(50):
         await caller.add(hook)
     answer = await caller.http.post(PATH, json={"url": hook.url})
     assert (answer.status_code, answer.json()["code"]) == (409, "too_many_callback_endpoints")
-    async with desk.caller() as other:
+    async with own_gateway.caller() as other:
         await other.add(hook)
 
 
-async def test_endpoint_changes_are_audited(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_endpoint_changes_are_audited(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """Each change adds an entry with the caller, and without secrets."""
     endpoint = await caller.add(hooks.new())
     await caller.http.patch(f"{PATH}/{endpoint['id']}", json={"channels": ["email"]})
@@ -221,7 +221,7 @@ async def test_endpoint_changes_are_audited(desk: Desk, caller: Caller, hooks: H
     await caller.ask(endpoint, "recover", since=endpoint["created_at"])
     await caller.ask(endpoint, "resume")
     await caller.http.delete(f"{PATH}/{endpoint['id']}")
-    rows = await desk.admin.fetch(
+    rows = await own_gateway.admin.fetch(
         "select actor, action, detail::text from audit_log where subject = $1 order by id", endpoint["id"]
     )
     actions = [row["action"].partition(".")[2] for row in rows]

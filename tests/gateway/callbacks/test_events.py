@@ -5,7 +5,7 @@ from datetime import timedelta
 import jsonschema_rs
 import msgspec
 
-from gateway.callbacks.conftest import Caller, Desk, Hooks, step
+from gateway.callbacks.conftest import Caller, Hooks, OwnGateway, step
 from support.polling import eventually
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import DeliveryMessage, RecordedRecipient
@@ -51,10 +51,10 @@ async def test_bodies_match_openapi_webhooks(caller: Caller, hooks: Hooks) -> No
 
     fits = {
         name: jsonschema_rs.validator_for(
-            told["post"]["requestBody"]["content"]["application/json"]["schema"]
+            webhook["post"]["requestBody"]["content"]["application/json"]["schema"]
             | {"components": document["components"]}
         )
-        for name, told in document["webhooks"].items()
+        for name, webhook in document["webhooks"].items()
     }
     found = [[name for name, schema in fits.items() if schema.is_valid(event)] for event in hook.events]
     assert sorted(found) == [["callbackEndpointEvent"], ["notificationEvent"]]
@@ -103,8 +103,8 @@ async def test_repeated_report_is_one_event(caller: Caller, hooks: Hooks) -> Non
     await caller.report(step(end, Status.SENT))
     await eventually(lambda: str(end) in {event["data"]["id"] for event in hook.events})
 
-    told = [delivery["type"] for delivery in await caller.deliveries(endpoint)]
-    assert sorted(told) == sorted(
+    event_types = [delivery["type"] for delivery in await caller.deliveries(endpoint)]
+    assert sorted(event_types) == sorted(
         [f"notification.{one}" for one in ("sent", "delivered", "clicked", "bounced", "sent")]
     )
 
@@ -151,11 +151,11 @@ async def test_endpoint_gets_only_selected_events(caller: Caller, hooks: Hooks) 
     assert [event["data"]["id"] for event in pushes.events] == [str(other)]
 
 
-async def test_events_only_go_to_the_sender(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_events_only_go_to_the_sender(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """Events go to the endpoints of the API key that sent the notification."""
     mine, theirs = hooks.new(), hooks.new()
     await caller.add(mine)
-    async with desk.caller() as other:
+    async with own_gateway.caller() as other:
         endpoint = await other.add(theirs)
         await caller.sent()
         await mine.wait_for(1)
@@ -175,12 +175,12 @@ async def test_both_secrets_sign_after_rotation(caller: Caller, hooks: Hooks) ->
     assert rotated["old_secret_until"] is not None
 
 
-async def test_old_secret_expires(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_old_secret_expires(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """After that day, only the new secret signs."""
     hook = hooks.new()
     endpoint = await caller.add(hook)
     await caller.ask(endpoint, "rotate-secret")
-    await desk.admin.execute("update callback_endpoints set old_secret_until = now()")
+    await own_gateway.admin.execute("update callback_endpoints set old_secret_until = now()")
     await caller.sent()
     await hook.wait_for(1)
 

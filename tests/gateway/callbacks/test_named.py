@@ -3,7 +3,7 @@
 import asyncio
 from collections import Counter
 
-from gateway.callbacks.conftest import Caller, Desk, Hooks
+from gateway.callbacks.conftest import Caller, Hooks, OwnGateway
 from gateway.keys import add_key
 from support.servers import client_of
 
@@ -13,10 +13,10 @@ SECRET = "whsec_" + "c2VjcmV0IHNlY3JldCBzZWNyZXQgc2VjcmV0ISE="
 OTHER_SECRET = "whsec_" + "b3RoZXIgb3RoZXIgb3RoZXIgb3RoZXIgb3RoZXI="
 
 
-async def test_concurrent_processes_create_one_endpoint(desk: Desk, hooks: Hooks) -> None:
+async def test_concurrent_processes_create_one_endpoint(own_gateway: OwnGateway, hooks: Hooks) -> None:
     """Ten processes that start together share one endpoint, which gets each event once."""
-    key, hook = await add_key(desk.admin, "*"), hooks.new()
-    clients = [client_of(desk.app, key) for _ in range(10)]
+    key, hook = await add_key(own_gateway.admin, "*"), hooks.new()
+    clients = [client_of(own_gateway.app, key) for _ in range(10)]
     wanted = {"url": hook.url, "secret": SECRET}
     answers = await asyncio.gather(*(client.put(NAMED, json=wanted) for client in clients))
     assert Counter(one.status_code for one in answers) == {201: 1, 200: 9}
@@ -59,10 +59,10 @@ async def test_replacing_the_secret(caller: Caller, hooks: Hooks) -> None:
     assert hook.verified(SECRET) == hook.verified(OTHER_SECRET) != []
 
 
-async def test_names_belong_to_the_api_key(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_names_belong_to_the_api_key(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """Each API key has its own names. Forbidden URLs are rejected as for other endpoints."""
     endpoint = (await caller.http.put(NAMED, json={"url": hooks.new().url})).json()
-    async with desk.caller() as other:
+    async with own_gateway.caller() as other:
         theirs = await other.http.put(NAMED, json={"url": hooks.new().url})
         assert (theirs.status_code, theirs.json()["id"] != endpoint["id"]) == (201, True)
         refused = await other.http.put(NAMED, json={"url": "https://10.0.0.1/"})

@@ -4,7 +4,7 @@ from uuid import uuid4
 
 from aiohttp import web
 
-from gateway.callbacks.conftest import Caller, Desk, Hooks, OpenDesk
+from gateway.callbacks.conftest import Caller, Hooks, OpenOwnGateway, OwnGateway
 from support.polling import eventually
 from tidings.kit.ids import now
 
@@ -55,11 +55,13 @@ async def test_backlog_counts_undelivered_events(caller: Caller, hooks: Hooks) -
     assert (await caller.ask(endpoint, "recover", since=endpoint["created_at"]))["recovered"] == 3
 
 
-async def test_recover_sends_waiting_events_immediately(open_desk: OpenDesk, hooks: Hooks) -> None:
+async def test_recover_sends_waiting_events_immediately(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks
+) -> None:
     """An endpoint that is back need not wait hours for the next attempt."""
     hook = hooks.new()
     hook.answers = [web.Response(status=503)]
-    async with open_desk(callback_retry_delays=(3600,)) as desk, desk.caller() as caller:
+    async with open_own_gateway(callback_retry_delays=(3600,)) as own_gateway, own_gateway.caller() as caller:
         endpoint = await caller.add(hook)
         await caller.sent()
 
@@ -78,11 +80,11 @@ def counts(**some: int) -> dict[str, int]:
     return {"pending": 0, "waiting": 0, "failed": 0, "missed": 0} | some
 
 
-async def test_endpoint_for_another_key(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_endpoint_for_another_key(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """Only a key with the scope `*` can add endpoints for the events of other keys."""
     hook = hooks.new()
     endpoint = await caller.add(hooks.new())
-    async with desk.caller("*") as admin, desk.caller() as other:
+    async with own_gateway.caller("*") as admin, own_gateway.caller() as other:
         added = await admin.add(hook, owner=endpoint["owner"])
         refused = [
             await who.http.post(PATH, json={"url": hook.url, "owner": owner})

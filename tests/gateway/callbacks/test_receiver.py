@@ -10,7 +10,7 @@ import httpx
 import pytest
 
 from docs.markdown import ROOT, blocks
-from gateway.callbacks.conftest import Hook, OpenDesk, step
+from gateway.callbacks.conftest import Hook, OpenOwnGateway, step
 from support.polling import eventually
 from support.ports import free_port
 from tidings.contracts.codes import Status
@@ -51,10 +51,13 @@ async def _listens(port: int) -> bool:
             return False
 
 
-async def test_receiver_from_docs_checks_signatures(open_desk: OpenDesk, program: Path) -> None:
+async def test_receiver_from_docs_checks_signatures(open_own_gateway: OpenOwnGateway, program: Path) -> None:
     """The receiver in the docs accepts signed events once and in order, and rejects unsigned ones."""
     port = free_port()
-    async with open_desk(callback_hosts=(f"127.0.0.1:{port}",)) as desk, desk.caller() as caller:
+    async with (
+        open_own_gateway(callback_hosts=(f"127.0.0.1:{port}",)) as own_gateway,
+        own_gateway.caller() as caller,
+    ):
         endpoint = await caller.add(Hook(f"http://127.0.0.1:{port}/"))
         async with running(program, port, endpoint["secret"]) as printed:
             assert (await caller.ask(endpoint, "test"))["taken"] is True

@@ -8,7 +8,7 @@ import httpx
 import msgspec
 from aiohttp import web
 
-from gateway.callbacks.conftest import SCOPES, Caller, Desk, Hooks, OpenDesk
+from gateway.callbacks.conftest import SCOPES, Caller, Hooks, OpenOwnGateway, OwnGateway
 from gateway.conftest import NewBody
 from gateway.keys import add_key
 from support.polling import eventually
@@ -110,13 +110,13 @@ async def test_slow_endpoint_delays_no_others(caller: Caller, hooks: Hooks) -> N
     assert len(set(slow.ids)) == 40
 
 
-async def test_failing_endpoint_is_paused(open_desk: OpenDesk, hooks: Hooks) -> None:
+async def test_failing_endpoint_is_paused(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
     """Nothing is sent for a while, waiting events lose no attempt, and the last response is still shown."""
     dead, works = hooks.new(), hooks.new()
     dead.usually = 500
     async with (
-        open_desk(callback_rest_seconds=3600, callback_retry_delays=(3600,)) as desk,
-        desk.caller() as caller,
+        open_own_gateway(callback_rest_seconds=3600, callback_retry_delays=(3600,)) as own_gateway,
+        own_gateway.caller() as caller,
     ):
         endpoint = await caller.add(dead)
         await caller.sent(5)
@@ -142,11 +142,14 @@ async def test_failing_endpoint_is_paused(open_desk: OpenDesk, hooks: Hooks) -> 
         await eventually(responds)
 
 
-async def test_endpoint_is_suspended_after_days(open_desk: OpenDesk, hooks: Hooks) -> None:
+async def test_endpoint_is_suspended_after_days(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
     """A suspended endpoint gets nothing, its owner is told, and missed events can be recovered."""
     hook, other = hooks.new(), hooks.new()
     hook.usually = 500
-    async with open_desk(callback_suspend_hours=1 / 3600 / 5) as desk, desk.caller() as caller:
+    async with (
+        open_own_gateway(callback_suspend_hours=1 / 3600 / 5) as own_gateway,
+        own_gateway.caller() as caller,
+    ):
         endpoint = await caller.add(hook, events=["notification.sent"])
         await caller.add(other, events=["callback_endpoint.suspended"])
         await caller.sent(2)
@@ -154,7 +157,7 @@ async def test_endpoint_is_suspended_after_days(open_desk: OpenDesk, hooks: Hook
         found = await caller.read(endpoint)
         assert found["status"] == "suspended"
         assert "It responded with 500" in found["status_because"]
-        (action,) = await desk.admin.fetch(
+        (action,) = await own_gateway.admin.fetch(
             "select actor from audit_log where action = 'callback_endpoint.suspended' and subject = $1",
             endpoint["id"],
         )
@@ -176,14 +179,14 @@ async def test_endpoint_is_suspended_after_days(open_desk: OpenDesk, hooks: Hook
         await eventually(lambda: len(set(hook.ids)) == 3)
 
 
-async def test_retry_after_of_an_endpoint(open_desk: OpenDesk, hooks: Hooks) -> None:
+async def test_retry_after_of_an_endpoint(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
     """`Retry-After` is respected between once and twice the usual delay."""
     expected = {"700": 700, "0": 500, "86400": 1000}
     delays = """
         select endpoint_id::text, extract(epoch from due_at - (log -> 0 ->> 'at')::timestamptz)
         from callback_deliveries where log -> 0 is not null
     """
-    async with open_desk(callback_retry_delays=(500,)) as desk, desk.caller() as caller:
+    async with open_own_gateway(callback_retry_delays=(500,)) as own_gateway, own_gateway.caller() as caller:
         asked = {}
         for seconds in expected:
             hook = hooks.new()
@@ -192,18 +195,20 @@ async def test_retry_after_of_an_endpoint(open_desk: OpenDesk, hooks: Hooks) -> 
         await caller.sent()
 
         async def tried() -> bool:
-            return len(await desk.admin.fetch(delays)) == len(expected)
+            return len(await own_gateway.admin.fetch(delays)) == len(expected)
 
         await eventually(tried)
-        assert {asked[endpoint]: delay for endpoint, delay in await desk.admin.fetch(delays)} == expected
+        assert {
+            asked[endpoint]: delay for endpoint, delay in await own_gateway.admin.fetch(delays)
+        } == expected
 
 
-async def test_gateways_share_callbacks(desk: Desk, caller: Caller, hooks: Hooks) -> None:
+async def test_gateways_share_callbacks(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
     """Two gateways together respect an endpoint's limit, and send each event once."""
     hook = hooks.new()
     hook.close()
     endpoint = await caller.add(hook)
-    async with open_app(desk.settings):
+    async with open_app(own_gateway.settings):
         await caller.sent(40)
 
         async def written_down() -> bool:
@@ -217,12 +222,14 @@ async def test_gateways_share_callbacks(desk: Desk, caller: Caller, hooks: Hooks
         assert len(hook.ids) == 40
 
 
-async def test_gateway_killed_while_posting(open_desk: OpenDesk, hooks: Hooks, new_body: NewBody) -> None:
+async def test_gateway_killed_while_posting(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks, new_body: NewBody
+) -> None:
     """Events that a killed gateway had taken off the queue are posted by the next one, with the same id."""
     hook = hooks.new()
-    async with open_desk() as desk:
-        key = await add_key(desk.admin, *SCOPES)
-        settings = msgspec.structs.replace(desk.settings, port=free_port())
+    async with open_own_gateway() as own_gateway:
+        key = await add_key(own_gateway.admin, *SCOPES)
+        settings = msgspec.structs.replace(own_gateway.settings, port=free_port())
     hook.close()
     async with service_process("gateway", settings) as process:
         base, headers = f"http://127.0.0.1:{settings.port}", {"Authorization": f"Bearer {key}"}

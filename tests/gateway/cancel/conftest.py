@@ -24,7 +24,7 @@ from tidings.kit.cache import open_redis
 
 
 @dataclass(frozen=True)
-class Desk:
+class Caller:
     """A caller of a gateway."""
 
     http: httpx.AsyncClient
@@ -87,20 +87,20 @@ async def ledger(world: World) -> AsyncIterator[Ledger]:
 
 
 @pytest.fixture(scope="module")
-async def desk(
+async def caller(
     open_gateway: OpenGateway, world: World, ledger: Ledger, new_body: NewBody
-) -> AsyncIterator[Desk]:
+) -> AsyncIterator[Caller]:
     """A caller of a gateway that shares Redis with the workers."""
     del ledger  # marks the ledger as used by a worker
     async with open_gateway(cache_url=world.cache_url) as http:
-        yield Desk(http, new_body)
+        yield Caller(http, new_body)
 
 
 @pytest.fixture(scope="module")
-async def other_desk(open_gateway: OpenGateway, world: World, new_body: NewBody) -> AsyncIterator[Desk]:
+async def other_caller(open_gateway: OpenGateway, world: World, new_body: NewBody) -> AsyncIterator[Caller]:
     """A caller of a second gateway on the same database and Redis."""
     async with open_gateway(cache_url=world.cache_url) as http:
-        yield Desk(http, new_body)
+        yield Caller(http, new_body)
 
 
 @pytest.fixture

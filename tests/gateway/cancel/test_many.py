@@ -6,7 +6,7 @@ import asyncpg
 import httpx
 import pytest
 
-from gateway.cancel.conftest import Desk, in_a_while
+from gateway.cancel.conftest import Caller, in_a_while
 from gateway.conftest import NewBody
 from gateway.keys import add_key
 from support.world import World, fresh_address
@@ -15,16 +15,16 @@ from tidings.contracts.codes import Status
 from tidings.delivery.ledger import Ledger
 
 
-async def test_many_are_cancelled_independently(desk: Desk, ledger: Ledger) -> None:
+async def test_many_are_cancelled_independently(caller: Caller, ledger: Ledger) -> None:
     """Each is cancelled or rejected as it would be alone, and unknown request ids are listed."""
     names = [f"many-{uuid4()}" for _ in range(4)]
     sent = [
-        await desk.send_queued(request_id=names[0]),
-        await desk.send_queued(request_id=names[1]),
-        await desk.send(request_id=names[2], send_at=in_a_while()),
+        await caller.send_queued(request_id=names[0]),
+        await caller.send_queued(request_id=names[1]),
+        await caller.send(request_id=names[2], send_at=in_a_while()),
     ]
     await ledger.claim(sent[1], "email", "smtp")
-    answer = await desk.cancel_many(request_ids=names, reason="The shop is closed")
+    answer = await caller.cancel_many(request_ids=names, reason="The shop is closed")
     assert (answer["cancelled"], answer["refused"], answer["left"], answer["unknown"]) == (2, 1, 0, names[3:])
     assert [item["id"] for item in answer["items"]] == [str(one) for one in sent]
     assert [item.get("problem", {}).get("code") for item in answer["items"]] == [
@@ -33,13 +33,13 @@ async def test_many_are_cancelled_independently(desk: Desk, ledger: Ledger) -> N
         None,
     ]
     assert [item["status"] for item in answer["items"]] == ["cancelled", "queued", "cancelled"]
-    found = await desk.read(sent[2])
+    found = await caller.read(sent[2])
     assert found["timeline"][-1]["detail"] == "The shop is closed"
-    again = await desk.cancel_many(request_ids=names)
+    again = await caller.cancel_many(request_ids=names)
     assert (again["cancelled"], again["refused"]) == (2, 1)
 
 
-async def test_cancelling_a_group_with_fallback(desk: Desk, world: World) -> None:
+async def test_cancelling_a_group_with_fallback(caller: Caller, world: World) -> None:
     """A group contains all notifications of a request. A waiting fallback is cancelled with its first one."""
     user_id = await world.add_user(email=fresh_address())
     await world.add_device(user_id, f"device-{uuid4()}")
@@ -51,19 +51,19 @@ async def test_cancelling_a_group_with_fallback(desk: Desk, world: World) -> Non
     }
     for whole in (True, False):
         request_id = f"group-{uuid4()}"
-        first = await desk.send_queued(request_id=request_id, **body)
+        first = await caller.send_queued(request_id=request_id, **body)
         if whole:
-            answer = await desk.cancel_many(group_id=str(first))
+            answer = await caller.cancel_many(group_id=str(first))
             assert (answer["cancelled"], answer["left"], len(answer["items"])) == (2, 0, 2)
         else:
-            assert (await desk.cancel(first)).status_code == 200
-        page = (await desk.http.get("/v1/notifications", params={"request_id": request_id})).json()
+            assert (await caller.cancel(first)).status_code == 200
+        page = (await caller.http.get("/v1/notifications", params={"request_id": request_id})).json()
         assert [one["status"] for one in page["notifications"]] == ["cancelled"] * 2
 
 
-async def test_cancelling_a_schedule_in_steps(desk: Desk, admin: asyncpg.Connection) -> None:
+async def test_cancelling_a_schedule_in_steps(caller: Caller, admin: asyncpg.Connection) -> None:
     """A call cancels the 1,000 oldest waiting ones, ignores finished ones, and returns how many are left."""
-    schedule_id, model = uuid4(), await desk.send(send_at=in_a_while())
+    schedule_id, model = uuid4(), await caller.send(send_at=in_a_while())
     columns = await admin.fetchval(
         """
         select string_agg(quote_ident(attname), ', ') from pg_attribute
@@ -76,12 +76,12 @@ async def test_cancelling_a_schedule_in_steps(desk: Desk, admin: asyncpg.Connect
         select gen_random_uuid(), $1, {columns} from notifications, generate_series(1, $3) where id = $2
     """  # noqa: S608 - the columns that the table has
     await admin.execute(statement, schedule_id, model, MAX_CANCELS + 3)
-    first = await desk.cancel_many(schedule_id=str(schedule_id))
-    second = await desk.cancel_many(schedule_id=str(schedule_id))
-    third = await desk.cancel_many(schedule_id=str(schedule_id))
+    first = await caller.cancel_many(schedule_id=str(schedule_id))
+    second = await caller.cancel_many(schedule_id=str(schedule_id))
+    third = await caller.cancel_many(schedule_id=str(schedule_id))
     counts = [(one["cancelled"], one["left"], len(one["items"])) for one in (first, second, third)]
     assert counts == [(MAX_CANCELS, 3, MAX_CANCELS), (3, 0, 3), (0, 0, 0)]
-    assert (await desk.read(model))["status"] == Status.SCHEDULED
+    assert (await caller.read(model))["status"] == Status.SCHEDULED
 
 
 async def copy(
@@ -102,41 +102,41 @@ async def copy(
     await admin.execute(statement, model, request_id, status, count)
 
 
-async def test_waiting_notifications_come_first(desk: Desk, admin: asyncpg.Connection) -> None:
+async def test_waiting_notifications_come_first(caller: Caller, admin: asyncpg.Connection) -> None:
     """If thousands share a request id, all waiting ones are cancelled before finished ones are listed."""
     name = f"many-{uuid4()}"
-    waiting = [await desk.send(request_id=name, send_at=in_a_while())]
+    waiting = [await caller.send(request_id=name, send_at=in_a_while())]
     await copy(admin, waiting[0], 2 * MAX_CANCELS, request_id=name, status=Status.DELIVERED)
-    answer = await desk.cancel_many(request_ids=[name])
+    answer = await caller.cancel_many(request_ids=[name])
     assert (answer["cancelled"], answer["refused"], answer["left"]) == (1, MAX_CANCELS - 1, 0)
     assert answer["items"][0]["id"] == str(waiting[0])
     assert answer["unknown"] == []
 
 
-async def test_left_is_limited(desk: Desk, admin: asyncpg.Connection) -> None:
+async def test_left_is_limited(caller: Caller, admin: asyncpg.Connection) -> None:
     """However many are waiting, a call does limited work: `left` is at most 10,000."""
     name = f"many-{uuid4()}"
-    model = await desk.send(send_at=in_a_while())
+    model = await caller.send(send_at=in_a_while())
     await copy(admin, model, MAX_CANCELS + MAX_LEFT + 3, request_id=name, status=Status.SCHEDULED)
-    first = await desk.cancel_many(request_ids=[name])
+    first = await caller.cancel_many(request_ids=[name])
     assert (first["cancelled"], first["left"]) == (MAX_CANCELS, MAX_LEFT)
     await admin.execute("delete from notifications where request_id = $1", name)
 
 
-async def test_request_ids_belong_to_the_api_key(desk: Desk, admin: asyncpg.Connection) -> None:
+async def test_request_ids_belong_to_the_api_key(caller: Caller, admin: asyncpg.Connection) -> None:
     """A key cancels only its own request ids; with the scope `*`, those of all keys."""
     name = f"many-{uuid4()}"
     other = {"Authorization": f"Bearer {await add_key(admin, 'notifications:write')}"}
-    body = desk.new_body(request_id=name, send_at=in_a_while())
-    theirs = (await desk.http.post("/v1/notifications", json=body, headers=other)).json()["id"]
-    mine = await desk.send(request_id=name, send_at=in_a_while())
+    body = caller.new_body(request_id=name, send_at=in_a_while())
+    theirs = (await caller.http.post("/v1/notifications", json=body, headers=other)).json()["id"]
+    mine = await caller.send(request_id=name, send_at=in_a_while())
     ask = {"request_ids": [name]}
-    answer = (await desk.http.post("/v1/notifications/cancel", json=ask, headers=other)).json()
+    answer = (await caller.http.post("/v1/notifications/cancel", json=ask, headers=other)).json()
     assert [item["id"] for item in answer["items"]] == [theirs]
-    assert (await desk.read(mine))["status"] == Status.SCHEDULED
-    everyone = await desk.cancel_many(**ask)
+    assert (await caller.read(mine))["status"] == Status.SCHEDULED
+    everyone = await caller.cancel_many(**ask)
     assert {item["id"] for item in everyone["items"]} == {theirs, str(mine)}
-    unknown = await desk.http.post(
+    unknown = await caller.http.post(
         "/v1/notifications/cancel", json={"request_ids": [str(uuid4()), name]}, headers=other
     )
     assert len(unknown.json()["unknown"]) == 1
@@ -144,23 +144,23 @@ async def test_request_ids_belong_to_the_api_key(desk: Desk, admin: asyncpg.Conn
 
 async def test_cancelling_many_without_redis(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
     """Notifications that PostgreSQL can decide are cancelled; the others are rejected for now."""
-    desk = Desk(gateway, new_body)
+    caller = Caller(gateway, new_body)
     names = [f"many-{uuid4()}" for _ in range(2)]
-    await desk.send_queued(request_id=names[0])
-    await desk.send(request_id=names[1], send_at=in_a_while())
-    answer = await desk.cancel_many(request_ids=names)
+    await caller.send_queued(request_id=names[0])
+    await caller.send(request_id=names[1], send_at=in_a_while())
+    answer = await caller.cancel_many(request_ids=names)
     assert (answer["cancelled"], answer["refused"]) == (1, 1)
     assert answer["items"][0]["problem"]["code"] == "cache_unavailable"
     assert answer["items"][0]["problem"]["status"] == 503
 
 
-async def test_cancelling_many_is_audited(desk: Desk) -> None:
+async def test_cancelling_many_is_audited(caller: Caller) -> None:
     """The audit log contains the caller, the filter and the number, but no reason. Zero is not logged."""
-    group = await desk.send(send_at=in_a_while())
+    group = await caller.send(send_at=in_a_while())
     for _ in range(2):
-        await desk.cancel_many(group_id=str(group), reason="Ada Lovelace moved")
+        await caller.cancel_many(group_id=str(group), reason="Ada Lovelace moved")
     query = {"action": "notifications.cancelled"}
-    entries = (await desk.http.get("/v1/audit-log", params=query)).json()["entries"]
+    entries = (await caller.http.get("/v1/audit-log", params=query)).json()["entries"]
     mine = [entry for entry in entries if entry["subject"] == str(group)]
     assert [entry["detail"] for entry in mine] == [{"cancelled": 1}]
 
@@ -177,38 +177,38 @@ async def test_cancelling_many_is_audited(desk: Desk) -> None:
     ],
     ids=["nothing", "no filter", "two", "none", "too many", "unstorable"],
 )
-async def test_cancelling_needs_exactly_one_selection(desk: Desk, body: dict[str, object]) -> None:
+async def test_cancelling_needs_exactly_one_selection(caller: Caller, body: dict[str, object]) -> None:
     """Exactly one filter must be given, with up to 1,000 request ids."""
-    answer = await desk.http.post("/v1/notifications/cancel", json=body)
+    answer = await caller.http.post("/v1/notifications/cancel", json=body)
     assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request")
 
 
-async def test_cancelling_by_filter(desk: Desk, world: World, ledger: Ledger) -> None:
+async def test_cancelling_by_filter(caller: Caller, world: World, ledger: Ledger) -> None:
     """A dry run counts the waiting notifications. The cancel takes them in steps."""
     user_id = await world.add_user(email=fresh_address())
-    waiting = [await desk.send(user_id=user_id, send_at=in_a_while()) for _ in range(3)]
-    begun = await desk.send_queued(user_id=user_id)
+    waiting = [await caller.send(user_id=user_id, send_at=in_a_while()) for _ in range(3)]
+    begun = await caller.send_queued(user_id=user_id)
     await ledger.claim(begun, "email", "smtp")
     wanted = {"filter": {"user_id": user_id, "channel": "email"}}
-    planned = await desk.cancel_many(**wanted, dry_run=True)
+    planned = await caller.cancel_many(**wanted, dry_run=True)
     assert (planned["cancelled"], planned["left"], planned["items"]) == (0, 4, [])
-    none = await desk.cancel_many(filter={"user_id": user_id, "status": ["sent"]})
-    answer = await desk.cancel_many(**wanted)
+    none = await caller.cancel_many(filter={"user_id": user_id, "status": ["sent"]})
+    answer = await caller.cancel_many(**wanted)
     assert (none["cancelled"], answer["cancelled"], answer["refused"], answer["left"]) == (0, 3, 1, 0)
     assert [item["id"] for item in answer["items"]] == [str(one) for one in (begun, *reversed(waiting))]
-    rest = await desk.cancel_many(**wanted, before=answer["items"][0]["id"])
+    rest = await caller.cancel_many(**wanted, before=answer["items"][0]["id"])
     assert rest["items"] == []
 
 
-async def test_cancelling_by_filter_needs_permission(desk: Desk, admin: asyncpg.Connection) -> None:
+async def test_cancelling_by_filter_needs_permission(caller: Caller, admin: asyncpg.Connection) -> None:
     """It needs the scope to search notifications, and a filter that is not empty."""
     key = await add_key(admin, "notifications:write")
     body = {"filter": {"channel": "email"}}
     refused = [
-        await desk.http.post(
+        await caller.http.post(
             "/v1/notifications/cancel", json=body, headers={"Authorization": f"Bearer {key}"}
         ),
-        await desk.http.post("/v1/notifications/cancel", json={"filter": {}}),
+        await caller.http.post("/v1/notifications/cancel", json={"filter": {}}),
     ]
     assert [(one.status_code, one.json()["code"]) for one in refused] == [
         (403, "missing_scope"),

@@ -66,12 +66,12 @@ async def test_events_of_finished_notification(tidings: Tidings, workers: Worker
     """Past events are returned from the start or after a given one; `follow` waits for more."""
     one = await workers.accept()
     await workers.report([step(one, Status.SENT)])
-    told = [found async for found in tidings.notifications.events(one)]
-    assert [found.status for found in told] == [Status.ACCEPTED, Status.QUEUED, Status.SENT]
-    assert {(found.notification_id, found.template_id) for found in told} == {(one, "welcome")}
-    rest = tidings.notifications.events(one, after=told[1].event_id)
+    events = [found async for found in tidings.notifications.events(one)]
+    assert [found.status for found in events] == [Status.ACCEPTED, Status.QUEUED, Status.SENT]
+    assert {(found.notification_id, found.template_id) for found in events} == {(one, "welcome")}
+    rest = tidings.notifications.events(one, after=events[1].event_id)
     assert [found.status async for found in rest] == [Status.SENT]
-    async with aclosing(tidings.notifications.events(one, follow=True, after=told[-1].event_id)) as steps:
+    async with aclosing(tidings.notifications.events(one, follow=True, after=events[-1].event_id)) as steps:
         await workers.report([step(one, Status.DELIVERED, 0)])
         assert await take(steps, 1) == [(Status.DELIVERED, 0)]
 

@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from gateway.conftest import API_KEY, TEST_API_KEY, NewBody, OpenGateway
-from gateway.credentials.conftest import NewKey, NewToken, bearer, told
+from gateway.credentials.conftest import NewKey, NewToken, bearer, status_and_code
 from support.ports import free_port
 from support.servers import PATIENCE, SERVICE_SECRET, client_of, provision
 from support.serving import serving
@@ -62,21 +62,24 @@ async def test_token_with_fewer_scopes(gateway: httpx.AsyncClient) -> None:
         "scope": "notifications:read users:read",
     }
     assert (await gateway.get("/v1/notifications", headers=bearer(token))).status_code == 200
-    assert told(await gateway.get("/v1/api-keys", headers=bearer(token))) == (403, "missing_scope")
+    assert status_and_code(await gateway.get("/v1/api-keys", headers=bearer(token))) == (403, "missing_scope")
 
 
 async def test_token_with_more_scopes_than_its_key(gateway: httpx.AsyncClient, new_key: NewKey) -> None:
     """A scope that the key does not have is a 403 that names it."""
     key = (await new_key("users:read"))["key"]
     refused = await gateway.post("/v1/tokens", json={"scopes": ["users:write"]}, headers=bearer(key))
-    assert told(refused) == (403, "cannot_grant")
+    assert status_and_code(refused) == (403, "cannot_grant")
     assert "users:write" in refused.json()["detail"]
 
 
 async def test_token_cannot_be_exchanged_for_a_token(gateway: httpx.AsyncClient, new_token: NewToken) -> None:
     """Only an API key can be exchanged."""
     token = await new_token(API_KEY)
-    assert told(await gateway.post("/v1/tokens", json={}, headers=bearer(token))) == (403, "api_key_required")
+    assert status_and_code(await gateway.post("/v1/tokens", json={}, headers=bearer(token))) == (
+        403,
+        "api_key_required",
+    )
 
 
 async def test_lifetime_of_a_token(gateway: httpx.AsyncClient, new_key: NewKey) -> None:
@@ -113,11 +116,11 @@ async def test_service_verifies_tokens(
         token = await new_token(API_KEY, scopes=["users:read"])
         assert (await users.get("/users", headers=bearer(token))).status_code == 200
         refused = await users.post("/users", json={"name": "Ada"}, headers=bearer(token))
-        assert told(refused) == (403, "missing_scope")
+        assert status_and_code(refused) == (403, "missing_scope")
         assert (await gateway.post("/v1/tokens/rotate-keys")).status_code == 200
 
 
 async def test_service_rejects_unpublished_signing_key(users: httpx.AsyncClient) -> None:
     """A token signed with a key that the gateway does not publish is rejected everywhere."""
     forged = jwt.encode({"sub": "x"}, SERVICE_SECRET, headers={"typ": "at+jwt", "kid": "unknown"})
-    assert told(await users.get("/users", headers=bearer(forged))) == (401, "invalid_token")
+    assert status_and_code(await users.get("/users", headers=bearer(forged))) == (401, "invalid_token")

@@ -7,7 +7,7 @@ import asyncpg
 import httpx
 
 from gateway.conftest import API_KEY, TEST_API_KEY, OpenGateway
-from gateway.credentials.conftest import NewKey, NewToken, bearer, told
+from gateway.credentials.conftest import NewKey, NewToken, bearer, status_and_code
 from gateway.keys import add_key
 from support.polling import eventually
 from tidings.kit.ids import now
@@ -90,7 +90,7 @@ async def test_rotated_first_key_does_not_return(open_gateway: OpenGateway, fres
         key = (await gateway.post(path, json={"overlap_seconds": 0})).json()["key"]
         await gateway.post(path, json={"overlap_seconds": 0}, headers=bearer(key))
     async with open_gateway(database_url=fresh_url, background=False) as gateway:
-        assert told(await gateway.get(KEYS)) == (401, "unknown_api_key")
+        assert status_and_code(await gateway.get(KEYS)) == (401, "unknown_api_key")
 
 
 async def test_revoked_key_ends_immediately(
@@ -105,8 +105,11 @@ async def test_revoked_key_ends_immediately(
             assert await opens(other, credential)
         for _ in range(2):
             assert (await gateway.delete(f"{KEYS}/{made['id']}")).status_code == 204
-        assert told(await gateway.get(KEYS, headers=bearer(made["key"]))) == (401, "unknown_api_key")
-        assert told(await gateway.get(KEYS, headers=bearer(token))) == (401, "invalid_token")
+        assert status_and_code(await gateway.get(KEYS, headers=bearer(made["key"]))) == (
+            401,
+            "unknown_api_key",
+        )
+        assert status_and_code(await gateway.get(KEYS, headers=bearer(token))) == (401, "invalid_token")
 
         async def refused_elsewhere() -> bool:
             return not (await opens(other, made["key"]) or await opens(other, token))
@@ -114,7 +117,7 @@ async def test_revoked_key_ends_immediately(
         await eventually(refused_elsewhere)
     assert (await gateway.get(f"{KEYS}/{made['id']}")).json()["revoked_at"] is not None
     rotated = await gateway.post(f"{KEYS}/{made['id']}/rotate", json={})
-    assert told(rotated) == (409, "ended_api_key")
+    assert status_and_code(rotated) == (409, "ended_api_key")
 
 
 async def test_api_key_expires(
@@ -125,8 +128,11 @@ async def test_api_key_expires(
     assert await opens(gateway, made["key"])
     other = await new_key()
     await admin.execute("update api_keys set expires_at = now() where id = $1", other["id"])
-    assert told(await gateway.get(KEYS, headers=bearer(other["key"]))) == (401, "unknown_api_key")
-    assert told(await gateway.post(f"{KEYS}/{other['id']}/rotate", json={})) == (409, "ended_api_key")
+    assert status_and_code(await gateway.get(KEYS, headers=bearer(other["key"]))) == (401, "unknown_api_key")
+    assert status_and_code(await gateway.post(f"{KEYS}/{other['id']}/rotate", json={})) == (
+        409,
+        "ended_api_key",
+    )
 
 
 async def test_last_use_of_a_key_is_stored(
@@ -146,16 +152,16 @@ async def test_revoking_last_key_needs_force(fresh: httpx.AsyncClient) -> None:
     """Revoking the last key that can create keys would lock everyone out: 409 without `force`."""
     keys = (await fresh.get(KEYS)).json()["api_keys"]
     last = next(key["id"] for key in keys if key["mode"] == "live")
-    assert told(await fresh.delete(f"{KEYS}/{last}")) == (409, "last_api_key")
+    assert status_and_code(await fresh.delete(f"{KEYS}/{last}")) == (409, "last_api_key")
     await fresh.post(KEYS, json={"name": "reader", "role": "operator"})
-    assert told(await fresh.delete(f"{KEYS}/{last}")) == (409, "last_api_key")
+    assert status_and_code(await fresh.delete(f"{KEYS}/{last}")) == (409, "last_api_key")
     another = (await fresh.post(KEYS, json={"name": "manager", "role": "admin"})).json()
     assert (await fresh.delete(f"{KEYS}/{last}")).status_code == 204
     forced = await fresh.delete(
         f"{KEYS}/{another['id']}", params={"force": "true"}, headers=bearer(another["key"])
     )
     assert forced.status_code == 204
-    assert told(await fresh.get(KEYS, headers=bearer(another["key"]))) == (401, "unknown_api_key")
+    assert status_and_code(await fresh.get(KEYS, headers=bearer(another["key"]))) == (401, "unknown_api_key")
 
 
 async def test_first_keys_have_all_scopes(gateway: httpx.AsyncClient) -> None:

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from gateway.conftest import API_KEY
-from gateway.credentials.conftest import NewToken, bearer, told
+from gateway.credentials.conftest import NewToken, bearer, status_and_code
 from support.servers import SERVICE_SECRET
 from tidings.kit.encryption import unseal
 from tidings.kit.ids import new_id, now
@@ -100,19 +100,19 @@ async def test_invalid_claims(
     gateway: httpx.AsyncClient, mint: Mint, claims: dict[str, Any], code: str
 ) -> None:
     """A signed token that is expired, incomplete, from the future, or from or for others is rejected."""
-    assert told(await ask(gateway, mint.token(**claims))) == (401, code)
+    assert status_and_code(await ask(gateway, mint.token(**claims))) == (401, code)
 
 
 @pytest.mark.parametrize("key_id", ["unknown", "", "../../etc/passwd", None])
 async def test_unknown_signing_key(gateway: httpx.AsyncClient, mint: Mint, key_id: str | None) -> None:
     """A token that names no key of the gateway is rejected, whatever the name contains."""
-    assert told(await ask(gateway, mint.token({"kid": key_id}))) == (401, "invalid_token")
+    assert status_and_code(await ask(gateway, mint.token({"kid": key_id}))) == (401, "invalid_token")
 
 
 @pytest.mark.parametrize("algorithm", ["none", "None", "NONE", "", "HS256", "EdDSA"])
 async def test_unsigned_token(gateway: httpx.AsyncClient, mint: Mint, algorithm: str) -> None:
     """A token without a signature is rejected, whatever algorithm it names."""
-    assert told(await ask(gateway, unsigned(mint.token(), algorithm))) == (401, "invalid_token")
+    assert status_and_code(await ask(gateway, unsigned(mint.token(), algorithm))) == (401, "invalid_token")
 
 
 @pytest.mark.parametrize("typ", ["at+jwt", "JWT"])
@@ -150,7 +150,7 @@ async def test_service_token_as_access_token(
     claims = jwt.decode(service_token("gateway"), options={"verify_signature": False})
     headers = {"kid": mint.key_id, "typ": "at+jwt"}
     disguised = jwt.encode(claims, SERVICE_SECRET, algorithm="HS256", headers=headers)
-    assert told(await ask(gateway, disguised)) == (401, "invalid_token")
+    assert status_and_code(await ask(gateway, disguised)) == (401, "invalid_token")
     assert (await ask(gateway, service_token("gateway"))).status_code == 200
 
 
@@ -166,7 +166,7 @@ async def test_changed_character_in_token(gateway: httpx.AsyncClient, mint: Mint
 @pytest.mark.parametrize("end", [-1, -2, -86])
 async def test_truncated_token(gateway: httpx.AsyncClient, mint: Mint, end: int) -> None:
     """A truncated access token is rejected as such, and not as a service's token."""
-    assert told(await ask(gateway, mint.token()[:end])) == (401, "invalid_token")
+    assert status_and_code(await ask(gateway, mint.token()[:end])) == (401, "invalid_token")
 
 
 def hmac_token(claims: dict[str, Any], secret: bytes, header: dict[str, str]) -> str:

@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from gateway.conftest import API_KEY, TEST_API_KEY
-from gateway.credentials.conftest import NewKey, NewToken, bearer, told
+from gateway.credentials.conftest import NewKey, NewToken, bearer, status_and_code
 from tidings.kit.ids import now
 
 KEYS = "/v1/api-keys"
@@ -32,7 +32,7 @@ async def test_new_key_needs_scopes_of_its_creator(
     """A key cannot create keys with more permissions than its own, by scope or by role."""
     key = (await new_key("api-keys:write", "users:read"))["key"]
     refused = await gateway.post(KEYS, json={"name": "more", **wanted}, headers=bearer(key))
-    assert told(refused) == (403, "cannot_grant")
+    assert status_and_code(refused) == (403, "cannot_grant")
     assert missing in refused.json()["detail"].partition("You do not have ")[2].split(", ")
     granted = await gateway.post(KEYS, json={"name": "same", "scopes": ["users:read"]}, headers=bearer(key))
     assert granted.status_code == 201
@@ -42,7 +42,7 @@ async def test_rotation_needs_scopes_of_the_key(gateway: httpx.AsyncClient, new_
     """Rotating reveals a secret, so the caller needs all scopes of the key."""
     weak, strong = await new_key("api-keys:write"), await new_key("*")
     refused = await gateway.post(f"{KEYS}/{strong['id']}/rotate", json={}, headers=bearer(weak["key"]))
-    assert told(refused) == (403, "cannot_grant")
+    assert status_and_code(refused) == (403, "cannot_grant")
     assert (await gateway.get(KEYS, headers=bearer(strong["key"]))).status_code == 200
 
 
@@ -60,7 +60,10 @@ async def test_new_key_expires_with_its_creator(
         assert made.status_code == 201, made.text
         assert made.json()["expires_at"] <= end
         longer = {**wanted, "expires_at": in_hours(2)}
-        assert told(await gateway.post(KEYS, json=longer, headers=bearer(shown))) == (403, "cannot_grant")
+        assert status_and_code(await gateway.post(KEYS, json=longer, headers=bearer(shown))) == (
+            403,
+            "cannot_grant",
+        )
     shorter = await gateway.post(
         KEYS, json={**wanted, "expires_at": in_hours(0.5)}, headers=bearer(key["key"])
     )
@@ -74,10 +77,13 @@ async def test_rotation_cannot_extend_access(
     endless = await new_key("api-keys:write")
     path = f"{KEYS}/{endless['id']}/rotate"
     token = await new_token(endless["key"])
-    assert told(await gateway.post(path, json={}, headers=bearer(token))) == (403, "cannot_grant")
+    assert status_and_code(await gateway.post(path, json={}, headers=bearer(token))) == (403, "cannot_grant")
     replaced = endless["key"]
     assert (await gateway.post(path, json={}, headers=bearer(replaced))).status_code == 200
-    assert told(await gateway.post(path, json={}, headers=bearer(replaced))) == (403, "cannot_grant")
+    assert status_and_code(await gateway.post(path, json={}, headers=bearer(replaced))) == (
+        403,
+        "cannot_grant",
+    )
     ending = await new_key("api-keys:write", expires_at=in_hours(1))
     itself = f"{KEYS}/{ending['id']}/rotate"
     rotated = await gateway.post(itself, json={}, headers=bearer(ending["key"]))
@@ -97,10 +103,13 @@ async def test_test_key_cannot_manage_live_keys(gateway: httpx.AsyncClient, new_
     test, live = bearer(TEST_API_KEY), await new_key("users:read")
     path = f"{KEYS}/{live['id']}"
     wanted = {"name": "trial", "scopes": ["users:read"]}
-    assert told(await gateway.post(KEYS, json=wanted, headers=test)) == (403, "cannot_grant")
-    assert told(await gateway.post(f"{path}/rotate", json={}, headers=test)) == (403, "cannot_grant")
-    assert told(await gateway.delete(path, headers=test)) == (403, "cannot_grant")
-    assert told(await gateway.get(path, headers=test)) == (404, "unknown_api_key")
+    assert status_and_code(await gateway.post(KEYS, json=wanted, headers=test)) == (403, "cannot_grant")
+    assert status_and_code(await gateway.post(f"{path}/rotate", json={}, headers=test)) == (
+        403,
+        "cannot_grant",
+    )
+    assert status_and_code(await gateway.delete(path, headers=test)) == (403, "cannot_grant")
+    assert status_and_code(await gateway.get(path, headers=test)) == (404, "unknown_api_key")
     listed = (await gateway.get(KEYS, headers=test)).json()["api_keys"]
     assert {one["mode"] for one in listed} == {"test"}
     made = await gateway.post(KEYS, json={**wanted, "mode": "test"}, headers=test)
@@ -129,7 +138,7 @@ async def test_invalid_api_key_requests(
 ) -> None:
     """The request needs either known scopes or a role, and a future expiry. Errors name the field."""
     refused = await gateway.post(KEYS, json={"name": "shop", **changed})
-    assert told(refused) == (422, "invalid_request")
+    assert status_and_code(refused) == (422, "invalid_request")
     assert field in refused.json()["detail"] or refused.json()["errors"][0]["field"] == field
 
 
@@ -156,4 +165,4 @@ async def test_scopes_for_managing_keys(
     key = (await new_key(scope))["key"]
     body = {"name": "shop", "role": "viewer"} if method == "POST" else None
     refused = await gateway.request(method, path, json=body, headers=bearer(key))
-    assert told(refused) == (403, "missing_scope")
+    assert status_and_code(refused) == (403, "missing_scope")

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from gateway.conftest import OpenGateway
-from gateway.credentials.conftest import bearer, told
+from gateway.credentials.conftest import bearer, status_and_code
 from support.openid_provider import CLIENT, SECRET, OpenIdProviderProcess, openid_provider
 from support.ports import free_port
 
@@ -50,7 +50,7 @@ async def test_role_from_groups(gateway: httpx.AsyncClient, provider: OpenIdProv
     assert (answer.status_code, session["person"], session["role"]) == (201, "ada@example.com", "operator")
     ada = bearer(session["token"])
     refused = await gateway.put("/v1/partials/x", json={"source": "x"}, headers=ada)
-    assert told(refused) == (403, "missing_scope")
+    assert status_and_code(refused) == (403, "missing_scope")
     user_id = (await gateway.post("/v1/users", json={}, headers=ada)).json()["id"]
     query = {"service": "all", "actor": "ada@example.com"}
     entries = (await gateway.get("/v1/audit-log", params=query, headers=ada)).json()["entries"]
@@ -59,7 +59,7 @@ async def test_role_from_groups(gateway: httpx.AsyncClient, provider: OpenIdProv
         ("session.started", session["id"]),
     ]
     assert (await gateway.delete("/v1/sessions/current", headers=ada)).status_code == 204
-    assert told(await gateway.get("/v1/sessions/current", headers=ada)) == (401, "unknown_api_key")
+    assert status_and_code(await gateway.get("/v1/sessions/current", headers=ada)) == (401, "unknown_api_key")
 
 
 async def test_keys_of_people_without_a_role(
@@ -77,7 +77,7 @@ async def test_keys_of_people_without_a_role(
     await sign_in(gateway, await provider.id_token("lee"))
     assert (await gateway.get(path, headers=key)).json()["creator_active"] is True
     await provider.add("lee", email="lee@example.com", groups=[])
-    assert told(await sign_in(gateway, await provider.id_token("lee"))) == (403, "no_role")
+    assert status_and_code(await sign_in(gateway, await provider.id_token("lee"))) == (403, "no_role")
     assert (await gateway.get(path, headers=key)).json()["creator_active"] is False
 
 
@@ -91,7 +91,7 @@ async def test_people_with_the_same_name(gateway: httpx.AsyncClient, provider: O
     asked = {"headers": one | {"Idempotency-Key": "same"}, "json": {"url": "https://localhost/x"}}
     endpoint = await gateway.post("/v1/callback-endpoints", **asked)
     path = endpoint.headers["location"]
-    assert told(await gateway.get(path, headers=other)) == (404, "unknown_callback_endpoint")
+    assert status_and_code(await gateway.get(path, headers=other)) == (404, "unknown_callback_endpoint")
     asked["headers"] = other | {"Idempotency-Key": "same"}
     assert (await gateway.post("/v1/callback-endpoints", **asked)).json()["id"] != endpoint.json()["id"]
     # Only the name changes.
@@ -142,14 +142,17 @@ async def test_roles_in_the_userinfo_response(
         await gateway.post(SIGN_IN, json=body | more)
         for more in ({}, {"access_token": others["access_token"]}, {"access_token": tokens["access_token"]})
     ]
-    assert [told(answer) for answer in answers[:2]] == [(403, "no_role"), (401, "invalid_id_token")]
+    assert [status_and_code(answer) for answer in answers[:2]] == [
+        (403, "no_role"),
+        (401, "invalid_id_token"),
+    ]
     assert (answers[2].status_code, answers[2].json()["role"]) == (201, "operator")
 
 
 async def test_sign_in_without_a_role(gateway: httpx.AsyncClient, provider: OpenIdProviderProcess) -> None:
     """The error contains the groups that the provider has sent."""
     answer = await sign_in(gateway, await provider.id_token("bob"))
-    assert told(answer) == (403, "no_role")
+    assert status_and_code(answer) == (403, "no_role")
     assert "bob@example.com" in answer.json()["detail"]
     assert "groups contains staff" in answer.json()["detail"]
 
@@ -162,7 +165,7 @@ async def test_id_tokens_for_others(gateway: httpx.AsyncClient, provider: OpenId
         "nonce": await sign_in(gateway, await provider.id_token("ada"), secret="t" * 43),
     }
     for what, answer in others.items():
-        assert told(answer) == (401, "invalid_id_token")
+        assert status_and_code(answer) == (401, "invalid_id_token")
         assert what in answer.json()["detail"]
 
 
@@ -173,7 +176,7 @@ async def test_forged_id_tokens(gateway: httpx.AsyncClient, provider: OpenIdProv
     unsigned = _encoded({"typ": "JWT", "alg": "none"})
     forged = [f"{header}.{promoted}.{signature}", f"{unsigned}.{promoted}.", "nothing of the kind"]
     answers = [await sign_in(gateway, token) for token in forged]
-    assert [told(answer) for answer in answers] == [(401, "invalid_id_token")] * 3
+    assert [status_and_code(answer) for answer in answers] == [(401, "invalid_id_token")] * 3
 
 
 async def test_expired_id_token(open_gateway: OpenGateway) -> None:
@@ -183,7 +186,7 @@ async def test_expired_id_token(open_gateway: OpenGateway) -> None:
         open_gateway(openid_issuer=provider.url, openid_client_id=CLIENT, background=False) as gateway,
     ):
         answer = await sign_in(gateway, await provider.id_token("ada"))
-    assert told(answer) == (401, "invalid_id_token")
+    assert status_and_code(answer) == (401, "invalid_id_token")
     assert "expired" in answer.json()["detail"]
 
 
@@ -192,9 +195,9 @@ async def test_provider_is_down(open_gateway: OpenGateway, provider: OpenIdProvi
     token = await provider.id_token("ada")
     away = f"http://127.0.0.1:{free_port()}"
     async with open_gateway(openid_issuer=away, openid_client_id=CLIENT, background=False) as gateway:
-        assert told(await sign_in(gateway, token)) == (503, "openid_unavailable")
+        assert status_and_code(await sign_in(gateway, token)) == (503, "openid_unavailable")
     async with open_gateway(background=False) as gateway:
-        assert told(await sign_in(gateway, token)) == (404, "no_openid_provider")
+        assert status_and_code(await sign_in(gateway, token)) == (404, "no_openid_provider")
 
 
 def _encoded(part: dict[str, object]) -> str:

@@ -7,7 +7,7 @@ import asyncpg
 import httpx
 
 from gateway.conftest import API_KEY, TEST_API_KEY, NewBody, OpenGateway
-from gateway.credentials.conftest import NewKey, NewToken, bearer, told
+from gateway.credentials.conftest import NewKey, NewToken, bearer, status_and_code
 
 SESSIONS = "/v1/sessions"
 CURRENT = f"{SESSIONS}/current"
@@ -27,8 +27,8 @@ async def test_session_has_permissions_of_its_key(gateway: httpx.AsyncClient, ne
     found = (await gateway.get(CURRENT, headers=ada)).json()
     assert (found["person"], found["role"], found["api_key_id"]) == ("Ada", "viewer", key["id"])
     assert (await gateway.get("/v1/users", headers=ada)).status_code == 200
-    assert told(await gateway.post("/v1/users", json={}, headers=ada)) == (403, "missing_scope")
-    assert told(await gateway.get("/v1/api-keys", headers=ada)) == (403, "missing_scope")
+    assert status_and_code(await gateway.post("/v1/users", json={}, headers=ada)) == (403, "missing_scope")
+    assert status_and_code(await gateway.get("/v1/api-keys", headers=ada)) == (403, "missing_scope")
 
 
 async def test_a_session_ends_with_its_key(gateway: httpx.AsyncClient, new_key: NewKey) -> None:
@@ -36,7 +36,7 @@ async def test_a_session_ends_with_its_key(gateway: httpx.AsyncClient, new_key: 
     key = await new_key()
     ada = await signed_in(gateway, key["key"])
     await gateway.delete(f"/v1/api-keys/{key['id']}")
-    assert told(await gateway.get(CURRENT, headers=ada)) == (401, "unknown_api_key")
+    assert status_and_code(await gateway.get(CURRENT, headers=ada)) == (401, "unknown_api_key")
     assert key["id"] not in {one["api_key_id"] for one in (await gateway.get(SESSIONS)).json()["sessions"]}
 
 
@@ -53,7 +53,10 @@ async def test_sessions_end_with_their_secret(
     for credential in old:
         made = await gateway.post("/v1/api-keys", json={"name": "x", "scopes": ["*"]}, headers=credential)
         assert made.json()["expires_at"] is not None
-        assert told(await gateway.post(rotate, json={}, headers=credential)) == (403, "cannot_grant")
+        assert status_and_code(await gateway.post(rotate, json={}, headers=credential)) == (
+            403,
+            "cannot_grant",
+        )
     leaked = await signed_in(gateway, second)
     third = (await gateway.post(rotate, json={"overlap_seconds": 0})).json()["key"]
     kept = [await signed_in(gateway, third), bearer(await new_token(third))]
@@ -77,7 +80,7 @@ async def test_sessions_of_the_previous_release(
     )
     assert (await gateway.get(CURRENT, headers=bearer(token))).status_code == 200
     await gateway.post(f"/v1/api-keys/{key['id']}/rotate", json={"overlap_seconds": 0})
-    assert told(await gateway.get(CURRENT, headers=bearer(token))) == (401, "unknown_api_key")
+    assert status_and_code(await gateway.get(CURRENT, headers=bearer(token))) == (401, "unknown_api_key")
 
 
 async def test_session_expires(open_gateway: OpenGateway, admin: asyncpg.Connection, new_key: NewKey) -> None:
@@ -87,7 +90,7 @@ async def test_session_expires(open_gateway: OpenGateway, admin: asyncpg.Connect
         ada = await signed_in(gateway, key["key"])
         await admin.execute("update sessions set ends_at = now() where api_key_id = $1", key["id"])
     async with open_gateway(background=False) as gateway:
-        assert told(await gateway.get(CURRENT, headers=ada)) == (401, "unknown_api_key")
+        assert status_and_code(await gateway.get(CURRENT, headers=ada)) == (401, "unknown_api_key")
 
 
 async def test_ending_a_session(gateway: httpx.AsyncClient, new_key: NewKey) -> None:
@@ -97,7 +100,7 @@ async def test_ending_a_session(gateway: httpx.AsyncClient, new_key: NewKey) -> 
     session_id = (await gateway.get(CURRENT, headers=other)).json()["id"]
     assert (await gateway.delete(CURRENT, headers=one)).status_code == 204
     assert (await gateway.delete(f"{SESSIONS}/{session_id}")).status_code == 204
-    assert [told(await gateway.get(CURRENT, headers=who))[0] for who in (one, other)] == [401, 401]
+    assert [status_and_code(await gateway.get(CURRENT, headers=who))[0] for who in (one, other)] == [401, 401]
     entries = (await gateway.get("/v1/audit-log", params={"subject": session_id})).json()["entries"]
     assert [entry["action"] for entry in entries] == ["session.ended", "session.started"]
     assert entries[1]["actor"] == key["id"]
@@ -107,8 +110,8 @@ async def test_session_is_not_an_api_key(gateway: httpx.AsyncClient) -> None:
     """A session cannot be exchanged for another session or an access token, and a key is not a session."""
     ada = await signed_in(gateway, API_KEY)
     for path in (SESSIONS, "/v1/tokens"):
-        assert told(await gateway.post(path, headers=ada, json={})) == (403, "api_key_required")
-    assert told(await gateway.get(CURRENT)) == (403, "session_required")
+        assert status_and_code(await gateway.post(path, headers=ada, json={})) == (403, "api_key_required")
+    assert status_and_code(await gateway.get(CURRENT)) == (403, "session_required")
 
 
 async def test_key_created_in_session_outlives_it(gateway: httpx.AsyncClient) -> None:
@@ -128,7 +131,7 @@ async def test_test_key_cannot_end_live_sessions(gateway: httpx.AsyncClient, new
         assert {one["sandbox"] for one in listed} == {True}
         assert trial_id in {one["id"] for one in listed}
         refused = await gateway.delete(f"{SESSIONS}/{live_id}", headers=test_key)
-        assert told(refused) == (403, "cannot_grant")
+        assert status_and_code(refused) == (403, "cannot_grant")
     assert {live_id, trial_id} <= {one["id"] for one in (await gateway.get(SESSIONS)).json()["sessions"]}
     ended = await gateway.delete(f"{SESSIONS}/{trial_id}", headers=bearer(TEST_API_KEY))
     assert ended.status_code == 204
@@ -140,7 +143,7 @@ async def test_session_of_test_key(gateway: httpx.AsyncClient, new_body: NewBody
     trial = await signed_in(gateway, TEST_API_KEY)
     assert (await gateway.get(CURRENT, headers=trial)).json()["sandbox"] is True
     live = (await gateway.post("/v1/notifications", json=new_body())).json()["id"]
-    assert told(await gateway.get(f"/v1/notifications/{live}", headers=trial)) == (
+    assert status_and_code(await gateway.get(f"/v1/notifications/{live}", headers=trial)) == (
         404,
         "unknown_notification",
     )

@@ -43,11 +43,11 @@ async def dry_batch(
     headers = {"Idempotency-Key": key} if key else {}
     answer = await client.post(BATCH, params={"dry_run": True}, json=body, headers=headers)
     assert answer.status_code == 200, answer.text
-    said: dict[str, Any] = answer.json()
-    assert [item["index"] for item in said["items"]] == list(range(len(items)))
+    dry_run: dict[str, Any] = answer.json()
+    assert [item["index"] for item in dry_run["items"]] == list(range(len(items)))
     for would in ("send", "wait", "not_send", "unknown"):
-        assert said[would] == sum(item["would"] == would for item in said["items"])
-    return said
+        assert dry_run[would] == sum(item["would"] == would for item in dry_run["items"])
+    return dry_run
 
 
 async def test_dry_run_of_batch_equals_single_dry_runs(
@@ -65,19 +65,21 @@ async def test_dry_run_of_batch_equals_single_dry_runs(
         body | {"dedupe_seconds": 60},
         used,
     ]
-    said = await dry_batch(caller, items)
+    dry_run = await dry_batch(caller, items)
     alone = [await dry(caller, item) for item in items]
-    assert said["items"] == [one | {"index": index} for index, one in enumerate(alone)]
-    assert [item["would"] for item in said["items"]] == ["send", "wait", "send", *["not_send"] * 4]
-    assert said["items"][-1]["replay_of"] == first
+    assert dry_run["items"] == [one | {"index": index} for index, one in enumerate(alone)]
+    assert [item["would"] for item in dry_run["items"]] == ["send", "wait", "send", *["not_send"] * 4]
+    assert dry_run["items"][-1]["replay_of"] == first
 
 
 async def test_dry_run_of_malformed_notification(caller: httpx.AsyncClient, body: dict[str, Any]) -> None:
     """It does not stop the others, and gets the error that the batch would return for it."""
-    said = await dry_batch(caller, [7, body | {"chanel": "email"}, body])
-    assert [item["code"] for item in said["items"]] == ["invalid_request", "invalid_request", None]
-    assert "$.chanel" in said["items"][1]["detail"]
-    assert [(step["step"], step["verdict"]) for step in said["items"][1]["steps"]] == [("request", "stopped")]
+    dry_run = await dry_batch(caller, [7, body | {"chanel": "email"}, body])
+    assert [item["code"] for item in dry_run["items"]] == ["invalid_request", "invalid_request", None]
+    assert "$.chanel" in dry_run["items"][1]["detail"]
+    assert [(step["step"], step["verdict"]) for step in dry_run["items"][1]["steps"]] == [
+        ("request", "stopped")
+    ]
 
 
 async def test_dry_run_uses_the_keys_of_the_batch(caller: httpx.AsyncClient, body: dict[str, Any]) -> None:
@@ -87,8 +89,8 @@ async def test_dry_run_uses_the_keys_of_the_batch(caller: httpx.AsyncClient, bod
     keyless = await dry_batch(caller, [body])
     assert keyless["items"][0]["code"] == "missing_request_id"
     taken = await caller.post(BATCH, json={"notifications": [body]}, headers={"Idempotency-Key": key})
-    said = await dry_batch(caller, [body, body, body | {"request_id": f"own-{request_id}"}], key=key)
-    assert [item["replay_of"] for item in said["items"]] == [taken.json()["items"][0]["id"], None, None]
+    dry_run = await dry_batch(caller, [body, body, body | {"request_id": f"own-{request_id}"}], key=key)
+    assert [item["replay_of"] for item in dry_run["items"]] == [taken.json()["items"][0]["id"], None, None]
 
 
 async def test_dry_run_uses_the_defaults_of_the_batch(
@@ -97,8 +99,8 @@ async def test_dry_run_uses_the_defaults_of_the_batch(
     """The defaults apply as in the batch itself."""
     defaults = {name: body[name] for name in ("channel", "template_id", "user_id")}
     items = [{"request_id": "own-variables", "variables": {"name": "Ada"}}, {"request_id": "none"}]
-    said = await dry_batch(caller, items, defaults=defaults)
-    assert [item["code"] for item in said["items"]] == [None, "missing_variable"]
+    dry_run = await dry_batch(caller, items, defaults=defaults)
+    assert [item["code"] for item in dry_run["items"]] == [None, "missing_variable"]
 
 
 async def test_dry_run_of_batch_stores_nothing(
@@ -120,8 +122,8 @@ async def test_dry_run_of_batch_counts_as_one_request(
     async with open_gateway(**known, limit_recipient_per_hour=1, background=False) as client:
         assert (await dry_batch(client, items))["send"] == 3
         assert (await client.post("/v1/notifications", json=body)).status_code == 202
-        said = await dry_batch(client, items)
-    assert {(item["would"], item["code"]) for item in said["items"]} == {("not_send", "rate_limited")}
+        dry_run = await dry_batch(client, items)
+    assert {(item["would"], item["code"]) for item in dry_run["items"]} == {("not_send", "rate_limited")}
 
 
 async def test_dry_runs_of_batches_share_a_concurrency_limit(
@@ -173,5 +175,5 @@ async def test_dry_run_of_batch_from_python(
         serving(app, free_port()) as url,
         Tidings(url, API_KEY) as tidings,
     ):
-        said = await tidings.notifications.dry_run_batch(NewBatch(notifications=[whole, {}]))
-    assert [(item.index, item.would) for item in said.items] == [(0, Would.SEND), (1, Would.NOT_SEND)]
+        dry_run = await tidings.notifications.dry_run_batch(NewBatch(notifications=[whole, {}]))
+    assert [(item.index, item.would) for item in dry_run.items] == [(0, Would.SEND), (1, Would.NOT_SEND)]

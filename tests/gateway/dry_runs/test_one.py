@@ -34,8 +34,8 @@ async def dry(client: httpx.AsyncClient, body: dict[str, Any], **headers: str) -
     """Dry-run a notification and return the response."""
     answer = await client.post("/v1/notifications", params={"dry_run": True}, json=body, headers=headers)
     assert answer.status_code == 200, answer.text
-    said: dict[str, Any] = answer.json()
-    return said
+    dry_run: dict[str, Any] = answer.json()
+    return dry_run
 
 
 def verdicts(steps: list[dict[str, Any]]) -> list[tuple[str, str]]:
@@ -84,20 +84,23 @@ async def test_dry_run_predicts_the_outcome(
     if situation.arrange is not None:
         await situation.arrange(world, body["user_id"])
     before = await kept(admin, engines, body), await unknown_deliveries(admin, engines)
-    said = await dry(caller, body)
+    dry_run = await dry(caller, body)
     assert (await kept(admin, engines, body), await unknown_deliveries(admin, engines)) == before
 
     answer = await caller.post("/v1/notifications", json=body)
     if answer.status_code != 202:
-        assert (said["would"], said["code"]) == ("not_send", answer.json()["code"])
-        assert said["steps"][-1]["verdict"] == "stopped"
+        assert (dry_run["would"], dry_run["code"]) == ("not_send", answer.json()["code"])
+        assert dry_run["steps"][-1]["verdict"] == "stopped"
         return
     happened = await explained(caller, answer.json()["id"])
     assert (happened["status"], happened["reason"]) == situation.ends
-    assert (said["would"], said["reason"]) == (WOULD.get(happened["status"], "not_send"), happened["reason"])
-    assert said["code"] is None
-    assert "+00:00" not in f"{said}{happened}"  # so that times have the same format
-    of_the_worker = verdicts(said["channels"][0]["steps"])
+    assert (dry_run["would"], dry_run["reason"]) == (
+        WOULD.get(happened["status"], "not_send"),
+        happened["reason"],
+    )
+    assert dry_run["code"] is None
+    assert "+00:00" not in f"{dry_run}{happened}"  # so that times have the same format
+    of_the_worker = verdicts(dry_run["channels"][0]["steps"])
     assert situation.decides in of_the_worker
     decided = [one for one in verdicts(happened["steps"]) if one[0] not in {"provider", "claim"}]
     assert [one for one in of_the_worker if one[0] != "provider"] == [
@@ -110,9 +113,9 @@ async def test_dry_run_sends_nothing(
 ) -> None:
     """No email arrives, and the request id stays unused."""
     for _ in range(3):
-        said = await dry(caller, body)
-        assert said["would"] == "send"
-        assert said["channels"][0]["steps"][-1]["detail"] == "smtp: it would be tried first"
+        dry_run = await dry(caller, body)
+        assert dry_run["would"] == "send"
+        assert dry_run["channels"][0]["steps"][-1]["detail"] == "smtp: it would be tried first"
     found = await caller.get("/v1/notifications", params={"request_id": body["request_id"]})
     assert found.json()["notifications"] == []
     assert await emails_to(email_service.simulator, address) == []
@@ -148,10 +151,10 @@ async def test_dry_run_reports_used_up_limit(
         for _ in range(3):
             assert (await dry(client, body))["would"] == "send"
         assert (await client.post("/v1/notifications", json=body)).status_code == 202
-        said = await dry(client, body | {"request_id": f"{body['request_id']}-second"})
-    assert (said["would"], said["code"]) == ("not_send", "rate_limited")
-    assert verdicts(said["steps"])[-1] == ("limits", "stopped")
-    assert "`recipient`" in said["detail"]
+        dry_run = await dry(client, body | {"request_id": f"{body['request_id']}-second"})
+    assert (dry_run["would"], dry_run["code"]) == ("not_send", "rate_limited")
+    assert verdicts(dry_run["steps"])[-1] == ("limits", "stopped")
+    assert "`recipient`" in dry_run["detail"]
 
 
 async def test_dry_run_while_a_channel_service_is_down(
@@ -161,63 +164,63 @@ async def test_dry_run_while_a_channel_service_is_down(
     async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}", background=False) as client:
         down = await dry(client, body)
     async with open_gateway(background=False) as client:
-        untold = await dry(client, body)
-    for said, message in ((down, "is not responding"), (untold, "TIDINGS_GATEWAY_EMAIL_URL")):
-        assert (said["would"], said["reason"]) == ("unknown", "service_unavailable")
-        assert ("request", "passed") in verdicts(said["steps"])
-        assert verdicts(said["channels"][0]["steps"]) == [("channel_service", "unknown")]
-        assert message in said["detail"]
+        unconfigured = await dry(client, body)
+    for dry_run, message in ((down, "is not responding"), (unconfigured, "TIDINGS_GATEWAY_EMAIL_URL")):
+        assert (dry_run["would"], dry_run["reason"]) == ("unknown", "service_unavailable")
+        assert ("request", "passed") in verdicts(dry_run["steps"])
+        assert verdicts(dry_run["channels"][0]["steps"]) == [("channel_service", "unknown")]
+        assert message in dry_run["detail"]
 
 
 async def test_dry_run_reports_each_channel(caller: httpx.AsyncClient, body: dict[str, Any]) -> None:
     """The result has the steps of each channel, and the best outcome of all."""
-    said = await dry(caller, body | {"also": ["push"]} | WITH_LINK)
-    assert [(one["channel"], one["would"]) for one in said["channels"]] == [
+    dry_run = await dry(caller, body | {"also": ["push"]} | WITH_LINK)
+    assert [(one["channel"], one["would"]) for one in dry_run["channels"]] == [
         ("email", "send"),
         ("push", "unknown"),
     ]
-    assert said["would"] == "send"
+    assert dry_run["would"] == "send"
 
 
 async def test_dry_run_of_a_fallback(caller: httpx.AsyncClient, world: World, body: dict[str, Any]) -> None:
     """The fallback waits for the first channel. If that can never be used, it is due immediately."""
     body |= WITH_LINK
     push_first = body | {"channel": "push", "fallback": {"channel": "email", "after_seconds": 60}}
-    said = await dry(caller, push_first)
-    assert [(one["would"], one["fallback"]) for one in said["channels"]] == [
+    dry_run = await dry(caller, push_first)
+    assert [(one["would"], one["fallback"]) for one in dry_run["channels"]] == [
         ("unknown", False),
         ("wait", True),
     ]
     email_first = body | {"fallback": {"channel": "push"}}
     await world.users.http.put(f"/users/{body['user_id']}/preferences", json={"email": False})
-    said = await dry(caller, email_first)
-    assert [one["would"] for one in said["channels"]] == ["not_send", "unknown"]
+    dry_run = await dry(caller, email_first)
+    assert [one["would"] for one in dry_run["channels"]] == ["not_send", "unknown"]
 
 
 async def test_dry_run_of_a_scheduled_notification(caller: httpx.AsyncClient, body: dict[str, Any]) -> None:
     """The result is `wait` until the sending time, and the channel decides for that time."""
     later = (now() + timedelta(hours=5)).isoformat()
-    said = await dry(caller, body | {"send_at": later})
-    assert said["would"] == "wait"
-    assert said["until"] == said["steps"][-1]["until"]
-    assert ("schedule", "waits") in verdicts(said["steps"])
-    assert said["channels"][0]["steps"][-1]["detail"] == "smtp: it would be tried first"
+    dry_run = await dry(caller, body | {"send_at": later})
+    assert dry_run["would"] == "wait"
+    assert dry_run["until"] == dry_run["steps"][-1]["until"]
+    assert ("schedule", "waits") in verdicts(dry_run["steps"])
+    assert dry_run["channels"][0]["steps"][-1]["detail"] == "smtp: it would be tried first"
 
 
 async def test_dry_run_does_not_fetch_attachments(caller: httpx.AsyncClient, body: dict[str, Any]) -> None:
     """The gateway checks attachments, and neither stores nor fetches them."""
     file = {"filename": "a.txt", "content": base64.b64encode(b"text").decode()}
     linked = {"filename": "b.txt", "url": f"http://127.0.0.1:{free_port()}/b.txt"}
-    said = await dry(caller, body | {"email": {"attachments": [file, linked]}})
-    assert said["would"] == "send"
-    assert verdicts(said["channels"][0]["steps"])[0] == ("attachments", "skipped")
+    dry_run = await dry(caller, body | {"email": {"attachments": [file, linked]}})
+    assert dry_run["would"] == "send"
+    assert verdicts(dry_run["channels"][0]["steps"])[0] == ("attachments", "skipped")
 
 
 async def test_dry_run_without_a_key(caller: httpx.AsyncClient, new_body: NewBody) -> None:
     """The dry run reports the error that the request would get."""
-    said = await dry(caller, new_body(request_id=None))
-    assert (said["would"], said["code"]) == ("not_send", "missing_request_id")
-    assert verdicts(said["steps"]) == [("request", "stopped")]
+    dry_run = await dry(caller, new_body(request_id=None))
+    assert (dry_run["would"], dry_run["code"]) == ("not_send", "missing_request_id")
+    assert verdicts(dry_run["steps"]) == [("request", "stopped")]
     with_header = await dry(caller, new_body(request_id=None), **{"Idempotency-Key": '"of-the-header"'})
     assert with_header["code"] is None
 

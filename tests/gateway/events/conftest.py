@@ -61,7 +61,7 @@ class Reader:
 Follow = Callable[..., AbstractAsyncContextManager[Reader]]
 
 
-def told(events: Sequence[Event]) -> list[tuple[str, int]]:
+def states_of(events: Sequence[Event]) -> list[tuple[str, int]]:
     """The states in the events, each with its attempt."""
     return [(event.data["status"], event.data["attempt"]) for event in events if event.kind == "step"]
 

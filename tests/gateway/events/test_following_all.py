@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from gateway.conftest import API_KEY, Workers, step
-from gateway.events.conftest import Follow, reader_of, told
+from gateway.events.conftest import Follow, reader_of, states_of
 from gateway.keys import add_key
 from support.polling import eventually
 from support.ports import free_port
@@ -39,13 +39,13 @@ async def test_filters_of_the_feed(follow: Follow, workers: Workers, person: str
         )
         event = await reader.next()
         assert event is not None
-        assert told([event]) == [("sent", 2)]
+        assert states_of([event]) == [("sent", 2)]
         assert event.data["notification_id"] == str(mine)
         phone = await workers.accept(
             user_id=person, channel="push", variables={"name": "Ada", "link": "https://example.com"}
         )
         await workers.report([step(phone, Status.SUPPRESSED)])
-        assert told(await push.take(1)) == [("suppressed", 1)]
+        assert states_of(await push.take(1)) == [("suppressed", 1)]
 
 
 @pytest.mark.parametrize("path", [FEED, "notification"])
@@ -108,11 +108,11 @@ async def test_continuing_after_an_event(
     async with follow_anew(FEED, after=opened.id, user_id=person) as reader:
         await reader.next()
         missed = await reader.take(1_200)
-        assert told(missed) == [("retrying", attempt) for attempt in range(1, 1_201)]
+        assert states_of(missed) == [("retrying", attempt) for attempt in range(1, 1_201)]
     async with follow_anew(FEED, after=missed[-2].id, user_id=person) as reader:
         await reader.next()
         await workers.report([step(one, Status.SENT, 1_201)])
-        assert told(await reader.take(2)) == [("retrying", 1_200), ("sent", 1_201)]
+        assert states_of(await reader.take(2)) == [("retrying", 1_200), ("sent", 1_201)]
 
 
 async def are_past(admin: asyncpg.Connection, notification_id: UUID, count: int) -> bool:
@@ -139,7 +139,7 @@ async def test_lost_database_listener(
             " where application_name = 'tidings-gateway-events' and datname = current_database()"
         )
         await workers.report([step(one, Status.SENT)])
-        assert told(await reader.take(1)) == [("sent", 1)]
+        assert states_of(await reader.take(1)) == [("sent", 1)]
 
 
 async def test_slow_reader(settings: GatewaySettings, workers: Workers, person: str) -> None:

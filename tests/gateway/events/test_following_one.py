@@ -4,7 +4,7 @@ import httpx
 import pytest
 
 from gateway.conftest import Workers, step
-from gateway.events.conftest import Follow, told
+from gateway.events.conftest import Follow, states_of
 from tidings.contracts.codes import Reason, Status
 
 
@@ -12,7 +12,7 @@ async def test_following_from_the_start(follow: Follow, workers: Workers) -> Non
     """The reader gets every event, whichever gateway has stored it, and the stream ends with the last."""
     one = await workers.accept()
     async with follow(f"/v1/notifications/{one}/events") as reader:
-        assert told(await reader.take(2)) == [("accepted", 0), ("queued", 0)]
+        assert states_of(await reader.take(2)) == [("accepted", 0), ("queued", 0)]
         await workers.report([step(one, Status.RETRYING, 1, Reason.PROVIDER_THROTTLED)])
         retried = await reader.next()
         assert retried is not None
@@ -20,7 +20,7 @@ async def test_following_from_the_start(follow: Follow, workers: Workers) -> Non
         assert (retried.data["notification_id"], retried.data["template_id"]) == (str(one), "welcome")
         await workers.report([step(one, Status.SENT, 2)])
         sent, last = await reader.take(2)
-        assert told([sent]) == [("sent", 2)]
+        assert states_of([sent]) == [("sent", 2)]
         assert (last.kind, last.data) == ("settled", {"status": "sent"})
         assert await reader.next() is None
 
@@ -42,7 +42,7 @@ async def test_continuing_after_an_event(follow: Follow, workers: Workers) -> No
         (retried, rest),
     ):
         async with follow(path, after=seen.id) as reader:
-            assert told(await reader.rest()) == missing
+            assert states_of(await reader.rest()) == missing
 
 
 async def test_following_finished_notification(follow: Follow, workers: Workers) -> None:
@@ -50,9 +50,9 @@ async def test_following_finished_notification(follow: Follow, workers: Workers)
     one = await workers.accept()
     await workers.report([step(one, Status.SENT)])
     async with follow(f"/v1/notifications/{one}/events", follow="true") as reader:
-        assert told(await reader.take(3)) == [("accepted", 0), ("queued", 0), ("sent", 1)]
+        assert states_of(await reader.take(3)) == [("accepted", 0), ("queued", 0), ("sent", 1)]
         await workers.report([step(one, Status.DELIVERED, 0)])
-        assert told(await reader.take(1)) == [("delivered", 0)]
+        assert states_of(await reader.take(1)) == [("delivered", 0)]
 
 
 @pytest.mark.parametrize("last_event_id", ["12-34", "9" * 30])

@@ -5,7 +5,7 @@ from datetime import timedelta
 import asyncpg
 
 from gateway.conftest import Workers
-from gateway.events.conftest import Follow, told
+from gateway.events.conftest import Follow, states_of
 from tidings.kit.ids import now
 
 
@@ -16,5 +16,5 @@ async def test_following_until_it_is_due(follow: Follow, workers: Workers, admin
     await admin.execute("update notifications set send_at = $2, dispatch_at = $2 where id = $1", one, due)
     async with follow(f"/v1/notifications/{one}/events") as reader:
         accepted, scheduled, queued = await reader.take(3)
-    assert told([accepted, scheduled, queued]) == [("accepted", 0), ("scheduled", 0), ("queued", 0)]
+    assert states_of([accepted, scheduled, queued]) == [("accepted", 0), ("scheduled", 0), ("queued", 0)]
     assert scheduled.data["next_attempt_at"] == due.isoformat().replace("+00:00", "Z")

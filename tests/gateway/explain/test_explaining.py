@@ -26,28 +26,28 @@ async def accept(client: httpx.AsyncClient, body: dict[str, Any]) -> str:
     return str(answer.json()["id"])
 
 
-def steps_of(said: dict[str, Any], name: str) -> list[dict[str, Any]]:
-    return [step for step in said["steps"] if step["step"] == name]
+def steps_of(explanation: dict[str, Any], name: str) -> list[dict[str, Any]]:
+    return [step for step in explanation["steps"] if step["step"] == name]
 
 
 async def test_explaining_a_sent_email(
     caller: httpx.AsyncClient, body: dict[str, Any], explained: Followed
 ) -> None:
     """One ordered list leads from the API key that sent it to the provider that accepted it."""
-    said = await explained(caller, await accept(caller, body))
-    names = [step["step"] for step in said["steps"]]
+    explanation = await explained(caller, await accept(caller, body))
+    names = [step["step"] for step in explanation["steps"]]
     assert names[:3] == ["accepted", "template", "dispatch"]
     assert names[-3:] == ["claim", "provider", "status"]
-    accepted, template, dispatch, *_, status = said["steps"]
+    accepted, template, dispatch, *_, status = explanation["steps"]
     assert accepted["detail"].startswith("from `")
     assert template["detail"] == "welcome, version 1"
     assert dispatch["detail"] == "to the email service, with the priority normal"
     assert (status["status"], status["provider"], status["attempt"]) == ("sent", "smtp", 1)
-    assert said["settled"]
-    assert said["summary"].startswith("It was sent: smtp accepted it at ")
-    assert said["summary"].endswith("Z.")
-    assert (said["waits_for"], said["until"]) == (None, None)
-    times = [step["at"] for step in said["steps"]]
+    assert explanation["settled"]
+    assert explanation["summary"].startswith("It was sent: smtp accepted it at ")
+    assert explanation["summary"].endswith("Z.")
+    assert (explanation["waits_for"], explanation["until"]) == (None, None)
+    times = [step["at"] for step in explanation["steps"]]
     assert times == sorted(times)
 
 
@@ -56,12 +56,16 @@ async def test_explaining_quiet_hours(
 ) -> None:
     """At night, the last step says that the notification waits for the end of the quiet hours."""
     await preferences(quiet_hours=LONG)(world, body["user_id"])
-    said = await explained(caller, await accept(caller, body))
-    assert (said["status"], said["reason"], said["settled"]) == ("parked", "quiet_hours", False)
-    assert "quiet hours end at" in said["waits_for"]
-    assert said["until"] == said["steps"][-1]["until"]
-    assert datetime.fromisoformat(said["until"]) > now()
-    assert said["summary"].startswith("It is waiting until ")
+    explanation = await explained(caller, await accept(caller, body))
+    assert (explanation["status"], explanation["reason"], explanation["settled"]) == (
+        "parked",
+        "quiet_hours",
+        False,
+    )
+    assert "quiet hours end at" in explanation["waits_for"]
+    assert explanation["until"] == explanation["steps"][-1]["until"]
+    assert datetime.fromisoformat(explanation["until"]) > now()
+    assert explanation["summary"].startswith("It is waiting until ")
 
 
 async def test_explaining_each_attempt(
@@ -69,15 +73,15 @@ async def test_explaining_each_attempt(
 ) -> None:
     """The list contains the outage, the delay with the provider's response, and the successful attempt."""
     await misbehave(outside, {"smtp_code": 451, "text": "4.3.0 Disk trouble", "times": 1})
-    said = await explained(caller, await accept(caller, body), lambda now: now["settled"])
-    providers = steps_of(said, "provider")
+    explanation = await explained(caller, await accept(caller, body), lambda now: now["settled"])
+    providers = steps_of(explanation, "provider")
     assert [(one["attempt"], one["detail"]) for one in providers] == [(1, "smtp: outage"), (2, "smtp: taken")]
-    retried, sent = steps_of(said, "status")
+    retried, sent = steps_of(explanation, "status")
     assert (retried["verdict"], retried["status"]) == ("waits", "retrying")
     assert "Disk trouble" in retried["detail"]
     assert retried["until"] is not None
     assert (sent["attempt"], sent["status"]) == (2, "sent")
-    assert [one["detail"] for one in steps_of(said, "ledger")] == ["nothing was sent before"]
+    assert [one["detail"] for one in steps_of(explanation, "ledger")] == ["nothing was sent before"]
 
 
 async def test_failure_and_replay_link_to_each_other(
@@ -87,13 +91,15 @@ async def test_failure_and_replay_link_to_each_other(
     await no_address(world, body["user_id"])
     failed = await accept(caller, body)
     # The report and the dead letter arrive through different queues.
-    said = await explained(caller, failed, lambda now: now["settled"] and now["dead_letter_id"] is not None)
-    assert said["summary"] == ("It was not sent: The user has no email address (no_email_address).")
-    assert steps_of(said, "dead_letter")[0]["detail"] == f"kept as {said['dead_letter_id']}"
-    answer = await caller.post(f"/v1/dead-letters/{said['dead_letter_id']}/replay")
+    explanation = await explained(
+        caller, failed, lambda now: now["settled"] and now["dead_letter_id"] is not None
+    )
+    assert explanation["summary"] == ("It was not sent: The user has no email address (no_email_address).")
+    assert steps_of(explanation, "dead_letter")[0]["detail"] == f"kept as {explanation['dead_letter_id']}"
+    answer = await caller.post(f"/v1/dead-letters/{explanation['dead_letter_id']}/replay")
     assert answer.is_success, answer.text
-    said = await explained(caller, failed, lambda now: now["replays"] != [])
-    replay = await explained(caller, said["replays"][0])
+    explanation = await explained(caller, failed, lambda now: now["replays"] != [])
+    replay = await explained(caller, explanation["replays"][0])
     assert replay["replay_of"] == failed
     assert steps_of(replay, "replay")[0]["detail"] == f"sends {failed} again"
 
@@ -104,10 +110,10 @@ async def test_scheduled_notification(
     """A scheduled notification waits for its time, without any further decisions."""
     later = now() + timedelta(hours=1)
     notification_id = await accept(caller, body | {"send_at": later.isoformat()})
-    said = await explained(caller, notification_id)
-    assert (said["status"], said["waits_for"]) == ("scheduled", "its scheduled time")
-    assert datetime.fromisoformat(said["until"]) == later
-    assert [step["step"] for step in said["steps"]] == ["accepted", "template", "schedule"]
+    explanation = await explained(caller, notification_id)
+    assert (explanation["status"], explanation["waits_for"]) == ("scheduled", "its scheduled time")
+    assert datetime.fromisoformat(explanation["until"]) == later
+    assert [step["step"] for step in explanation["steps"]] == ["accepted", "template", "schedule"]
 
 
 async def test_queued_notification_waits_for_its_channel(
@@ -118,13 +124,13 @@ async def test_queued_notification_waits_for_its_channel(
     answer = await caller.post("/v1/notifications/batch", json={"notifications": several})
     assert answer.is_success, answer.text
     pushed = await accept(caller, body | BY_PUSH)
-    said = await explained(caller, pushed, lambda now: "ahead" in now["summary"])
+    explanation = await explained(caller, pushed, lambda now: "ahead" in now["summary"])
     assert re.fullmatch(
         r"It is waiting for the push service to send it\. About \d+ other notifications on this channel are "
         r"ahead of it\.",
-        said["summary"],
+        explanation["summary"],
     )
-    assert said["reason"] is None
+    assert explanation["reason"] is None
 
 
 async def test_queued_notification_names_a_service_that_is_down(
@@ -133,10 +139,10 @@ async def test_queued_notification_names_a_service_that_is_down(
     """If the channel's service is not responding, that is the reason."""
     async with open_gateway(push_url=f"http://127.0.0.1:{free_port()}") as gateway:
         pushed = await accept(gateway, body | BY_PUSH)
-        said = await explained(gateway, pushed, lambda now: now["status"] == "queued")
-    assert said["summary"].startswith("It is waiting because the push service is not responding.")
-    assert said["reason"] == "service_unavailable"
-    assert "tidings doctor" in said["advice"]
+        explanation = await explained(gateway, pushed, lambda now: now["status"] == "queued")
+    assert explanation["summary"].startswith("It is waiting because the push service is not responding.")
+    assert explanation["reason"] == "service_unavailable"
+    assert "tidings doctor" in explanation["advice"]
 
 
 async def test_explaining_a_fallback(
@@ -145,11 +151,11 @@ async def test_explaining_a_fallback(
     """Both notifications link to each other, and the waiting one says what would make it unnecessary."""
     pushed = body | BY_PUSH
     first = await accept(caller, pushed | {"fallback": {"channel": "email", "after_seconds": 600}})
-    said = await explained(caller, first, lambda now: now["status"] == "queued")
-    fallback = await explained(caller, said["fallback_id"])
+    explanation = await explained(caller, first, lambda now: now["status"] == "queued")
+    fallback = await explained(caller, explanation["fallback_id"])
     assert (fallback["fallback_of"], fallback["group_id"]) == (first, first)
     assert fallback["waits_for"] == f"whether {first} is displayed"
-    assert steps_of(said, "fallback")[0]["detail"] == f"the fallback is {said['fallback_id']}"
+    assert steps_of(explanation, "fallback")[0]["detail"] == f"the fallback is {explanation['fallback_id']}"
     assert steps_of(fallback, "fallback")[0]["verdict"] == "waits"
 
 
@@ -160,8 +166,8 @@ async def test_explaining_an_unchecked_request(
     assert email_service.url
     async with open_gateway(templates_url=f"http://127.0.0.1:{free_port()}") as cut_off:
         notification_id = await accept(cut_off, body)
-        said = await explained(cut_off, notification_id)
-    at_acceptance, of_the_worker = steps_of(said, "template")
+        explanation = await explained(cut_off, notification_id)
+    at_acceptance, of_the_worker = steps_of(explanation, "template")
     assert (at_acceptance["verdict"], of_the_worker["verdict"]) == ("unknown", "passed")
 
 
@@ -178,13 +184,14 @@ async def test_queued_notification_names_the_provider_that_is_down(
 
     await eventually(is_paused)
     waiting = await accept(caller, body)
-    said = await explained(caller, waiting, lambda now: now["reason"] is not None)
-    assert (said["status"], said["reason"]) == ("queued", "provider_unavailable")
+    explanation = await explained(caller, waiting, lambda now: now["reason"] is not None)
+    assert (explanation["status"], explanation["reason"]) == ("queued", "provider_unavailable")
     assert re.match(
-        r"It is waiting because the email provider smtp (has been down since|is recovering)", said["summary"]
+        r"It is waiting because the email provider smtp (has been down since|is recovering)",
+        explanation["summary"],
     )
-    assert said["waits_for"] == "the email provider smtp"
-    assert "retries automatically" in said["advice"]
+    assert explanation["waits_for"] == "the email provider smtp"
+    assert "retries automatically" in explanation["advice"]
     backlog = (await caller.get("/v1/statistics/backlog")).json()["channels"][0]
     assert backlog["waiting"] > 0
     assert backlog["cause"].startswith("the email provider smtp ")

@@ -66,9 +66,9 @@ async def test_thousands_of_concurrent_callers(
     async with asyncio.timeout(PATIENCE):
         callers = await asyncio.gather(*(asyncio.open_connection(url.host, url.port) for _ in range(many)))
         answers = await asyncio.gather(*(answer_to(caller, new_body()) for caller in callers))
-    told = Counter(answer.status_code for answer in answers)
-    print(told)  # noqa: T201 - the proof is to be seen, with `pytest -s` and beside a failure
-    assert told.keys() <= {202, 429, 503}
+    statuses = Counter(answer.status_code for answer in answers)
+    print(statuses)  # noqa: T201 - the proof is to be seen, with `pytest -s` and beside a failure
+    assert statuses.keys() <= {202, 429, 503}
     assert all(int(answer.headers["Retry-After"]) >= 1 for answer in answers if answer.status_code != 202)
     taken = [answer.json()["id"] for answer in answers if answer.status_code == httpx.codes.ACCEPTED]
     stored = "select count(*) from notifications where id = any($1::uuid[])"

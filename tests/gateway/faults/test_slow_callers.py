@@ -51,7 +51,7 @@ async def test_others_are_served_during_slow_requests(gateway: Running, new_body
         *(gateway.http.post("/v1/notifications", json=new_body()) for _ in range(50))
     )
     assert {answer.status_code for answer in answers} == {httpx.codes.ACCEPTED}
-    said = await asyncio.gather(*(reader.read() for reader, _ in slow))
-    assert {problem_in(answer)["code"] for answer in said} == {"too_slow"}
+    responses = await asyncio.gather(*(reader.read() for reader, _ in slow))
+    assert {problem_in(answer)["code"] for answer in responses} == {"too_slow"}
     for _, writer in slow:
         writer.close()

@@ -136,9 +136,11 @@ async def test_two_gateways_share_all_work(
         (notification_id, str(status), attempt) for notification_id in ids for status, attempt, _ in LIFE
     )
     callbacks = await admin.fetch("select notification_id, type from callback_deliveries")
-    told = Counter(map(tuple, callbacks))
-    assert set(told.values()) == {1}
-    assert {notification_id for notification_id, kind in told if kind == "notification.delivered"} == set(ids)
+    counts = Counter(map(tuple, callbacks))
+    assert set(counts.values()) == {1}
+    assert {notification_id for notification_id, kind in counts if kind == "notification.delivered"} == set(
+        ids
+    )
 
 
 async def all_delivered(admin: asyncpg.Connection) -> bool:

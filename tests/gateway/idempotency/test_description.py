@@ -6,7 +6,7 @@ from uuid import uuid4
 
 import httpx
 
-from gateway.idempotency.conftest import told
+from gateway.idempotency.conftest import status_and_code
 
 WRITES = ("post", "put", "patch", "delete")
 
@@ -46,5 +46,5 @@ async def test_all_writes_validate_the_header(gateway: httpx.AsyncClient) -> Non
         if method in WRITES:
             asked = re.sub(r"{\w+}", str(uuid4()), path)
             answer = await gateway.request(method, asked, json={}, headers={"Idempotency-Key": "k" * 300})
-            assert told(answer) == (422, "invalid_request"), (method, path)
+            assert status_and_code(answer) == (422, "invalid_request"), (method, path)
             assert re.search("(?i)idempotency.key", answer.json()["detail"]), (method, path, answer.text)

@@ -11,7 +11,7 @@ import msgspec
 import pytest
 
 from gateway.conftest import API_KEY, OpenGateway
-from gateway.idempotency.conftest import Write, is_replay, told
+from gateway.idempotency.conftest import Write, is_replay, status_and_code
 from support.answering import Answering, answering, http
 from support.polling import eventually
 from support.ports import free_port
@@ -112,7 +112,7 @@ async def test_long_write_keeps_its_key(
         slow.speak.set()
         answer = await running
         again = await write(new_key, "/v1/users", json=PERSON)
-    assert {told(one) for one in meanwhile} == {(409, "idempotency_in_progress")}
+    assert {status_and_code(one) for one in meanwhile} == {(409, "idempotency_in_progress")}
     assert (answer.status_code, is_replay(answer)) == (201, False)
     assert (again.content, is_replay(again)) == (answer.content, True)
     assert sum(request.startswith(b"POST /users ") for request in slow.requests) == 1
@@ -192,9 +192,9 @@ async def test_repeating_a_running_request(
         other = await write(new_key, "/v1/users", json={"name": "Grace"})
         slow.speak.set()
         await running
-    assert {told(answer) for answer in same} == {(409, "idempotency_in_progress")}
+    assert {status_and_code(answer) for answer in same} == {(409, "idempotency_in_progress")}
     assert int(same[0].headers["Retry-After"]) >= 1
-    assert told(other) == (422, "idempotency_key_reused")
+    assert status_and_code(other) == (422, "idempotency_key_reused")
 
 
 async def test_gateway_killed_during_write(
@@ -220,8 +220,8 @@ async def test_gateway_killed_during_write(
     other = await write(new_key, "/v1/users", json={"name": "Grace"})
     retried = await write(new_key, "/v1/users", json=PERSON)
     again = await write(new_key, "/v1/users", json=PERSON)
-    assert told(before) == (409, "idempotency_in_progress")
-    assert told(other) == (422, "idempotency_key_reused")
+    assert status_and_code(before) == (409, "idempotency_in_progress")
+    assert status_and_code(other) == (422, "idempotency_key_reused")
     assert (retried.status_code, is_replay(retried)) == (201, False)
     assert (again.content, is_replay(again)) == (retried.content, True)
 

@@ -8,7 +8,7 @@ import httpx
 import pytest
 
 from gateway.conftest import TEST_API_KEY, NewBody, OpenGateway
-from gateway.idempotency.conftest import KEYS, SHOP, Write, bearer, is_replay, told
+from gateway.idempotency.conftest import KEYS, SHOP, Write, bearer, is_replay, status_and_code
 from support.polling import eventually
 from support.servers import SERVICE_SECRET
 
@@ -70,7 +70,7 @@ async def test_concurrent_writes_with_one_key(
         )
     waiting = [answer for answer in answers if answer.status_code == 409]
     done = [answer for answer in answers if answer.status_code == 201]
-    assert {told(answer) for answer in waiting} <= {(409, "idempotency_in_progress")}
+    assert {status_and_code(answer) for answer in waiting} <= {(409, "idempotency_in_progress")}
     assert len(waiting) + len(done) == 40
     assert sum(not is_replay(answer) for answer in done) == 1
     assert len({answer.content for answer in done}) == 1
@@ -92,7 +92,7 @@ async def test_key_of_another_request_is_rejected(
     """The same key with another body, query, path or method is rejected, and nothing runs."""
     await write(new_key, "/v1/users", json={"name": "Ada"})
     answer = await write(new_key, path, method=method, json=json)
-    assert told(answer) == (422, "idempotency_key_reused")
+    assert status_and_code(answer) == (422, "idempotency_key_reused")
 
 
 async def test_rejected_write_releases_its_key(write: Write, new_key: str) -> None:
@@ -119,7 +119,7 @@ async def test_stored_response_needs_permission(
     headers = {"Authorization": f"Bearer {made['key']}"}
     assert (await write(new_key, "/v1/users", json={}, **headers)).status_code == 201
     assert (await gateway.delete(f"{KEYS}/{made['id']}")).status_code in {200, 204}
-    assert told(await write(new_key, "/v1/users", json={}, **headers)) == (401, "unknown_api_key")
+    assert status_and_code(await write(new_key, "/v1/users", json={}, **headers)) == (401, "unknown_api_key")
 
 
 async def test_stored_responses_need_the_permissions_of_the_first_caller(
@@ -147,13 +147,13 @@ async def test_stored_responses_need_the_permissions_of_the_first_caller(
         again = await write(key, path, json=json, **same)
         assert (done.is_success, is_replay(again), again.content) == (True, True, done.content)
         refused = [await write(key, path, json=json, **other) for other in others]
-        assert [told(answer) for answer in refused] == [(403, "response_withheld")] * len(others)
+        assert [status_and_code(answer) for answer in refused] == [(403, "response_withheld")] * len(others)
 
 
 @pytest.mark.parametrize("key", ["", '""', "k" * 256, "\x7f"])
 async def test_invalid_idempotency_keys(write: Write, key: str) -> None:
     """A key has 1 to 255 printable characters."""
-    assert told(await write(key)) == (422, "invalid_request")
+    assert status_and_code(await write(key)) == (422, "invalid_request")
 
 
 async def test_idempotency_key_expires(
@@ -200,7 +200,7 @@ async def test_response_under_unknown_secret(
     await write(new_key)
     await admin.execute("update kept_answers set sealed = sealed || '\\x00' where key = $1", new_key)
     async with open_gateway(background=False) as other:
-        assert told(await write(new_key, through=other)) == (409, "answer_not_kept")
+        assert status_and_code(await write(new_key, through=other)) == (409, "answer_not_kept")
 
 
 async def test_response_after_changed_service_secret(
@@ -221,7 +221,7 @@ async def test_long_response_is_not_stored(write: Write, new_key: str) -> None:
     again = await write(new_key, "/v1/templates", json=long)
     assert first.status_code == 201, first.text
     assert len(first.content) > 256 * 1024
-    assert told(again) == (409, "answer_not_kept")
+    assert status_and_code(again) == (409, "answer_not_kept")
 
 
 async def test_long_body_with_idempotency_key(gateway: httpx.AsyncClient, new_key: str) -> None:
@@ -235,7 +235,7 @@ async def test_long_body_with_idempotency_key(gateway: httpx.AsyncClient, new_ke
 
     streamed = await gateway.post("/v1/users/import", content=lines(), headers=headers)
     short = [await gateway.post("/v1/users/import", content=line, headers=headers) for _ in range(2)]
-    assert told(too_long) == told(streamed) == (422, "too_long_for_a_key")
+    assert status_and_code(too_long) == status_and_code(streamed) == (422, "too_long_for_a_key")
     assert [(answer.status_code, is_replay(answer)) for answer in short] == [(200, False), (200, True)]
     assert short[0].content == short[1].content
 

@@ -116,9 +116,9 @@ async def test_dedupe_seconds_need_a_key(gateway: httpx.AsyncClient, new_body: N
     assert "Add a `dedupe_key`" in answer.json()["detail"]
     items = [new_body(), new_body() | {"dedupe_seconds": None}, new_body(dedupe_key=str(new_id()))]
     batch = {"defaults": {"dedupe_seconds": 60}, "notifications": items}
-    told = (await gateway.post("/v1/notifications/batch", json=batch)).json()["items"]
-    assert [item.get("problem", {}).get("code") for item in told] == ["invalid_request", None, None]
-    assert told[0]["problem"]["detail"] == answer.json()["detail"]
+    results = (await gateway.post("/v1/notifications/batch", json=batch)).json()["items"]
+    assert [item.get("problem", {}).get("code") for item in results] == ["invalid_request", None, None]
+    assert results[0]["problem"]["detail"] == answer.json()["detail"]
 
 
 async def test_concurrent_requests_with_one_business_key(
@@ -232,10 +232,10 @@ async def test_business_keys_in_a_batch(gateway: httpx.AsyncClient, keyed: NewBo
     answer = await gateway.post(
         "/v1/notifications/batch", json={"defaults": {"dedupe_seconds": 60}, "notifications": items}
     )
-    told = answer.json()["items"]
+    results = answer.json()["items"]
     assert answer.json()["accepted"] == 3
-    assert len({item["id"] for item in told}) == 1
-    assert [item.get("deduplicated", False) for item in told].count(False) == 1
+    assert len({item["id"] for item in results}) == 1
+    assert [item.get("deduplicated", False) for item in results].count(False) == 1
 
 
 @pytest.mark.parametrize(("together", "people"), [(False, 30), (True, 3)])
@@ -245,11 +245,11 @@ async def test_each_recipient_of_a_batch_holds_the_key(
     """Each gets one notification. A later request gets that person's id, or the first id and a warning."""
     addresses = [fresh_address() for _ in range(people)]
     items = [keyed(user_id=None, to=to) for to in addresses * 2]
-    told = await batch_of(gateway, items, all_or_nothing=together)
-    ids = [item["id"] for item in told[:people]]
-    assert [item["id"] for item in told[people:]] == ids
+    results = await batch_of(gateway, items, all_or_nothing=together)
+    ids = [item["id"] for item in results[:people]]
+    assert [item["id"] for item in results[people:]] == ids
     assert len(set(ids)) == await count_of(admin, items[0]["dedupe_key"]) == people
-    assert not any("warnings" in item for item in told)
+    assert not any("warnings" in item for item in results)
 
     later = await batch_of(gateway, [keyed(user_id=None, to=to) for to in (*addresses, fresh_address())])
     assert all(item["deduplicated"] for item in later)
@@ -305,9 +305,9 @@ async def test_warning_if_another_address_has_the_key(
     user, old, new = {"external_id": str(new_id())}, fresh_address(), fresh_address()
     recipients = [user | {"email": one} for one in (old, new, old.upper())] + [user]
     before = [keyed() for _ in range(others)]
-    told = (await batch_of(gateway, before + [keyed(user_id=None, to=to) for to in recipients]))[others:]
+    results = (await batch_of(gateway, before + [keyed(user_id=None, to=to) for to in recipients]))[others:]
     expected = [False, True, False, False]
-    assert ["warnings" in item for item in told] == expected
+    assert ["warnings" in item for item in results] == expected
     for to, warns in zip(recipients, expected, strict=True):
         body = keyed(user_id=None, to=to)
         for dry_run in (True, False, False):

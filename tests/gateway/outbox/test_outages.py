@@ -191,13 +191,13 @@ async def test_accepted_batches_survive_a_power_failure(
     assert set(kept.values()) == {1}
     for batch, answer in zip(batches, answers, strict=True):
         assert answer.status_code in {202, 503}
-        told = answer.json()["items"] if answer.status_code == 202 else []
-        problems = [item["problem"] for item in told if "problem" in item]
+        results = answer.json()["items"] if answer.status_code == 202 else []
+        problems = [item["problem"] for item in results if "problem" in item]
         assert {(one["status"], one["code"]) for one in problems} <= {(503, "database_unavailable")}
-        assert {UUID(item["id"]) for item in told if "id" in item} <= kept.keys()
+        assert {UUID(item["id"]) for item in results if "id" in item} <= kept.keys()
         again = (await on_own_postgres.post("/v1/notifications/batch", json=batch)).json()
         assert again["accepted"] == 250
-        for item in told:
+        for item in results:
             assert "problem" in item or again["items"][item["index"]]["id"] == item["id"]
 
 

@@ -37,7 +37,9 @@ async def push_id(gateway: httpx.AsyncClient, new_body: NewBody) -> UUID:
     return UUID((await gateway.post("/v1/notifications", json=new_body())).json()["id"])
 
 
-async def told_of(gateway: httpx.AsyncClient, push_id: UUID) -> list[tuple[str, str | None, str | None]]:
+async def engagement_of(
+    gateway: httpx.AsyncClient, push_id: UUID
+) -> list[tuple[str, str | None, str | None]]:
     """The reason, device and text of the events that browsers have reported."""
     timeline = (await gateway.get(f"/v1/notifications/{push_id}")).json()["timeline"]
     return [
@@ -60,7 +62,7 @@ async def test_displayed_and_clicked(
     found = (await gateway.get(f"/v1/notifications/{push_id}")).json()
     # `displayed` is never the reason for `delivered`, so the order of the two makes no difference.
     assert (found["status"], found["reason"]) == ("delivered", None)
-    assert await told_of(gateway, push_id) == [
+    assert await engagement_of(gateway, push_id) == [
         ("displayed", str(device), None),
         ("clicked", str(device), "open"),
     ]
@@ -74,7 +76,7 @@ async def test_repeated_browser_reports(
     paths = [phone] * 20 + [laptop] * 20
     answers = await asyncio.gather(*(browser.post(path, json=DISPLAYED) for path in paths))
     assert {answer.status_code for answer in answers} == {204}
-    assert [reason for reason, _, _ in await told_of(gateway, push_id)] == ["displayed", "displayed"]
+    assert [reason for reason, _, _ in await engagement_of(gateway, push_id)] == ["displayed", "displayed"]
 
 
 async def test_request_without_content_type(browser: httpx.AsyncClient, push_id: UUID) -> None:
@@ -129,7 +131,7 @@ async def test_invalid_browser_reports(
     """Only the two known events are accepted."""
     path = path_of(push_id)
     assert_problem(await browser.post(path, content=body), 422, "invalid_request")
-    assert await told_of(gateway, push_id) == []
+    assert await engagement_of(gateway, push_id) == []
 
 
 async def test_too_long_body(browser: httpx.AsyncClient, push_id: UUID) -> None:

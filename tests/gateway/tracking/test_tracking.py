@@ -335,7 +335,7 @@ async def test_timeline_with_several_devices(
 ) -> None:
     """Reports with another reason or device are separate steps, and repeated ones are not."""
     notification_id = await accept(gateway, new_body())
-    told = [(Reason.PROVIDER_THROTTLED, "phone"), (Reason.PROVIDER_THROTTLED, "tablet"), (None, "phone")]
+    retries = [(Reason.PROVIDER_THROTTLED, "phone"), (Reason.PROVIDER_THROTTLED, "tablet"), (None, "phone")]
     events = [
         StatusEvent(
             notification_id=notification_id,
@@ -345,7 +345,7 @@ async def test_timeline_with_several_devices(
             reason=reason,
             target=target,
         )
-        for second, (reason, target) in enumerate(told)
+        for second, (reason, target) in enumerate(retries)
     ]
     await report(world, [events, events])
 
@@ -373,10 +373,10 @@ async def test_failure_of_one_device(gateway: httpx.AsyncClient, world: World, n
         for one in reports:
             await report(world, [[msgspec.structs.replace(one, notification_id=notification_id)]])
 
-        async def both_told(notification_id: UUID = notification_id) -> bool:
+        async def both_reported(notification_id: UUID = notification_id) -> bool:
             return len(await reported(gateway, notification_id)) == 2
 
-        await eventually(both_told)
+        await eventually(both_reported)
         found = (await gateway.get(f"/v1/notifications/{notification_id}")).json()
         assert (found["status"], found["reason"]) == ("sent", None)
 
@@ -384,17 +384,17 @@ async def test_failure_of_one_device(gateway: httpx.AsyncClient, world: World, n
 async def test_receipt_of_one_device(gateway: httpx.AsyncClient, world: World, new_body: NewBody) -> None:
     """If one of several devices did not get it, the state stays `sent` until a receipt is about all."""
     notification_id = await accept(gateway, new_body())
-    told = [(Status.SENT, 1, None), (Status.BOUNCED, 0, "tablet"), (Status.BOUNCED, 0, None)]
+    outcomes = [(Status.SENT, 1, None), (Status.BOUNCED, 0, "tablet"), (Status.BOUNCED, 0, None)]
     sent, one, every = (
         StatusEvent(notification_id=notification_id, status=status, attempt=attempt, at=START, target=target)
-        for status, attempt, target in told
+        for status, attempt, target in outcomes
     )
 
     async def status_after(steps: int) -> str:
-        async def all_told() -> bool:
+        async def all_reported() -> bool:
             return len(await reported(gateway, notification_id)) == steps
 
-        await eventually(all_told)
+        await eventually(all_reported)
         return str((await gateway.get(f"/v1/notifications/{notification_id}")).json()["status"])
 
     await report(world, [[sent, one]])
