@@ -139,7 +139,7 @@ LONG_LINE = b"\r\n" + b"x" * 200_000
         LONG_LINE * 5,
         LONG_LINE + b"\r\n.",
         LINES * 2_000 + b"\r\n." * 9,
-        b"\r\n" * 20_000,
+        b"\r\n" * 70_000,
     ],
     ids=["11 MB", "long lines", "a dot after a long line", "dots", "nothing"],
 )

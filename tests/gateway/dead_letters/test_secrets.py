@@ -102,10 +102,12 @@ async def test_secrets_of_a_dead_letter_are_deleted(
         await admin.execute(
             "update dead_letters set secrets_until = now() where id = $1::text::uuid", letter["id"]
         )
-    await letters.gateway.run("secrets")
-    shown = await letters.read(letter)
-    assert shown["message"]["variables"] == {"name": "Ada", "code": None}
-    assert shown["edits"]["variables"] == {"name": "Grace", "code": None}
+
+    async def are_deleted():
+        return (await letters.read(letter))["message"]["variables"] == {"name": "Ada", "code": None}
+
+    await eventually(are_deleted)
+    assert (await letters.read(letter))["edits"]["variables"] == {"name": "Grace", "code": None}
     refused = await letters.replay(letter, again=True)
     assert (refused.status_code, refused.json()["code"]) == (422, "deleted_secret")
     assert (await letters.edit(letter, variables={"code": "1234"})).status_code == httpx.codes.OK
