@@ -20,7 +20,7 @@ NAMES = {str(channel): channel for channel in Channel} | {
 }
 """The names of channels and of kinds of address, each with its channel."""
 SPELLINGS = {"email": "e-?mail", "sms": "(?<!mechani)sms|text.?message"}
-MOST_FILES = {"email": 240, "push": 73, "inbox": 53, "sms": 33, "phone": 78}
+MOST_FILES = {"email": 240, "push": 73, "inbox": 53, "sms": 33, "phone": 75}
 """How many shared files may name a channel or a kind of address. These numbers may only shrink."""
 MOST_FILES_OF_NEW = 10
 
@@ -81,6 +81,8 @@ def test_few_files_name_a_channel(word: str, channel: Channel) -> None:
         *(path for suffix in ("html", "js", "sql", "toml") for path in PACKAGE.rglob(f"*.{suffix}")),
     ]
     shared = [path for path in files if not str(path.relative_to(PACKAGE)).startswith(own)]
-    mention = re.compile(SPELLINGS.get(word, word), re.IGNORECASE)
+    # A new channel and its new kind of address share one limit.
+    words = [word] if word in MOST_FILES else [one for one in NAMES if NAMES[one] is channel]
+    mention = re.compile("|".join(SPELLINGS.get(one, one) for one in words), re.IGNORECASE)
     found = sorted(shown(path) for path in shared if mention.search(code_of(path)))
     assert len(found) <= MOST_FILES.get(word, MOST_FILES_OF_NEW), "\n".join(found)

@@ -71,8 +71,8 @@ class AsyncTidings:
 
         With a `request_id` of your own you may call it again, even after a crash: it is sent once.
         """
-        said = {"channel": "email", "to": to, "template": template, "variables": variables, **options}
-        body = as_request(said)
+        fields = {"channel": "email", "to": to, "template": template, "variables": variables, **options}
+        body = as_request(fields)
         # With a key in the header, the gateway would take `request_id` as a name only.
         return await self._call(Accepted, "POST", "/v1/notifications", body, once="request_id" not in body)
 
@@ -118,8 +118,8 @@ class AsyncTidings:
 
         You can repeat the call with the same `request_id` at any time. It then returns the same broadcast.
         """
-        said = as_broadcast({"template": template, "variables": variables, **options})
-        body = {"request_id": request_id, "audience": audience, **said}
+        fields = as_broadcast({"template": template, "variables": variables, **options})
+        body = {"request_id": request_id, "audience": audience, **fields}
         return await self._call(Broadcast, "POST", "/v1/broadcasts", body)
 
     async def read_broadcast(self, broadcast_id: UUID | str) -> Broadcast:
@@ -150,8 +150,8 @@ class AsyncTidings:
         self, user_id: UUID | str, provider: str, token: str | None = None, **details: object
     ) -> Device:
         """Register a device, as an app does at each start. `details` are, for browsers, a `subscription`."""
-        said = {"provider": provider, "token": token, **details}
-        return await self._call(Device, "POST", f"/v1/users/{_in_path(user_id)}/tokens", said)
+        fields = {"provider": provider, "token": token, **details}
+        return await self._call(Device, "POST", f"/v1/users/{_in_path(user_id)}/tokens", fields)
 
     async def remove_device(self, user_id: UUID | str, device_id: UUID | str) -> None:
         """Send no more push notifications to a device. Twice is no error."""
@@ -165,8 +165,8 @@ class AsyncTidings:
 
         With `preferences`, it also opens the preferences of that person.
         """
-        said = {"recipient": external_id, "seconds": seconds, "preferences": preferences}
-        return await self._call(dict[str, Any], "POST", "/v1/tokens", said)
+        fields = {"recipient": external_id, "seconds": seconds, "preferences": preferences}
+        return await self._call(dict[str, Any], "POST", "/v1/tokens", fields)
 
     async def find_senders(self, address: str) -> list[Sender]:
         """The senders with this address that the API key can use."""
@@ -180,16 +180,16 @@ class AsyncTidings:
         filter: Mapping[str, Any] | None = None,  # noqa: A002 - its name in the API
     ) -> Audience:
         """Store or replace a group of users: everyone who matches the `filter` or, without one, a list."""
-        said = {"name": name, **({} if filter is None else {"filter": filter})}
-        return await self._call(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", said)
+        fields = {"name": name, **({} if filter is None else {"filter": filter})}
+        return await self._call(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
 
     async def change_members(
         self, audience_id: str, *, add: Iterable[UUID | str] = (), remove: Iterable[UUID | str] = ()
     ) -> ChangedMembers:
         """Add users to a list and remove others, up to 1,000 together, by `id` or `external_id`."""
-        said = {"add": _ids(add), "remove": _ids(remove)}
+        fields = {"add": _ids(add), "remove": _ids(remove)}
         path = f"/v1/audiences/{_in_path(audience_id)}/members"
-        return await self._call(ChangedMembers, "POST", path, said)
+        return await self._call(ChangedMembers, "POST", path, fields)
 
     async def put_callback_endpoint(
         self, name: str, url: str, *, events: Sequence[str] = ("*",), secret: str | None = None
@@ -199,9 +199,9 @@ class AsyncTidings:
         The `secret` that signs them is TIDINGS_CALLBACK_SECRET unless given, as for `verify_callback`.
         """
         secret = secret or read_secret("TIDINGS_CALLBACK_SECRET")
-        said = {"url": url, "events": events, "secret": secret}
+        fields = {"url": url, "events": events, "secret": secret}
         path = f"/v1/callback-endpoints/named/{_in_path(name)}"
-        return await self._call(CallbackEndpoint, "PUT", path, said, once=True)
+        return await self._call(CallbackEndpoint, "PUT", path, fields, once=True)
 
     async def close(self) -> None:
         """Close the kept connections. The client can still be used, and opens new ones."""

@@ -152,24 +152,24 @@ _OF_BROADCAST = (
 )
 
 
-def as_broadcast(said: Mapping[str, Any]) -> dict[str, Any]:
+def as_broadcast(fields: Mapping[str, Any]) -> dict[str, Any]:
     """The options of a broadcast as fields of the API."""
-    own = {name: value for name, value in said.items() if name in _OF_BROADCAST and value is not None}
-    notification = {name: value for name, value in said.items() if name not in _OF_BROADCAST}
+    own = {name: value for name, value in fields.items() if name in _OF_BROADCAST and value is not None}
+    notification = {name: value for name, value in fields.items() if name not in _OF_BROADCAST}
     return {**own, "notification": as_request({"channel": "email", **notification})}
 
 
 def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
     """A notification as fields of the API."""
-    said = {name: value for name, value in notification.items() if value is not None}
-    if "template" in said:
-        said["template_id"] = said.pop("template")
-    if isinstance(said.get("to"), UUID):
-        said["user_id"] = said.pop("to")
-    if said.get("channel") == "sms" and "text" in said:
-        said["content"] = {**said.get("content", {}), "sms": {"text": said.pop("text")}}
-    if email := {name: said.pop(name) for name in ("subject", "text", "html") if name in said}:
-        said["content"] = {**said.get("content", {}), "email": email}
-    if "sender" in said:
-        said["email"] = {"sender": said.pop("sender"), **said.get("email", {})}
-    return said
+    fields = {name: value for name, value in notification.items() if value is not None}
+    if "template" in fields:
+        fields["template_id"] = fields.pop("template")
+    if isinstance(fields.get("to"), UUID):
+        fields["user_id"] = fields.pop("to")
+    if fields.get("channel") == "sms" and "text" in fields:
+        fields["content"] = {**fields.get("content", {}), "sms": {"text": fields.pop("text")}}
+    if email := {name: fields.pop(name) for name in ("subject", "text", "html") if name in fields}:
+        fields["content"] = {**fields.get("content", {}), "email": email}
+    if "sender" in fields:
+        fields["email"] = {"sender": fields.pop("sender"), **fields.get("email", {})}
+    return fields
