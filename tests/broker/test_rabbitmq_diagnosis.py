@@ -32,7 +32,10 @@ def node():
 
 async def test_diagnosis_of_policies_and_alarms(node):
     """A healthy node reports its free disk space. A policy that would lose messages is named."""
-    async with aiohttp.ClientSession() as http, open_broker(node.url, topology()) as broker:
+    async with (
+        aiohttp.ClientSession() as http,
+        open_broker(node.url, topology(), publish_limit=PATIENCE) as broker,
+    ):
         await broker.ping()
         look = look_at_rabbitmq(http, node.api_url, node.url, topology())
 

@@ -12,7 +12,7 @@ from delivery.situations import add_templates
 from simulator.running import Simulator, running, settings_in
 from support.ports import free_port
 from support.reports import Reports, collecting
-from support.servers import ASKED_AGAIN, ValkeyNode
+from support.servers import ASKED_AGAIN, PATIENCE, ValkeyNode
 from support.world import World, fresh_address, open_world
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import DeliveryMessage
@@ -90,7 +90,7 @@ def settings(world: World, shared_simulator: Simulator) -> EmailSettings:
 @pytest.fixture(scope="session")
 async def broker(world: World) -> AsyncIterator[Broker]:
     """The broker that the services share."""
-    async with open_broker(world.broker_url, topology(RETRY_DELAYS)) as broker:
+    async with open_broker(world.broker_url, topology(RETRY_DELAYS), publish_limit=PATIENCE) as broker:
         yield broker
 
 

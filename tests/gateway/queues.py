@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
+from support.servers import PATIENCE
 from tidings.contracts.queues import topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Acknowledge, Delivery, Settlement
@@ -33,7 +34,7 @@ class Taken:
 async def taking(broker_url: str, queue: str) -> AsyncIterator[Taken]:
     """Consume everything from `queue` while the block runs."""
     taken = Taken()
-    async with open_broker(broker_url, topology()) as broker:
+    async with open_broker(broker_url, topology(), publish_limit=PATIENCE) as broker:
         consumer = await broker.consume(queue, taken, concurrency=100)
         try:
             yield taken

@@ -7,7 +7,7 @@ import msgspec
 import pytest
 
 from support.polling import eventually
-from support.servers import open_schema
+from support.servers import PATIENCE, open_schema
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
 from tidings.kit.broker import open_broker
@@ -35,7 +35,7 @@ async def test_reading_at_the_moment_of_the_fallback(installation, gateway_setti
 
     async with (
         open_schema(gateway_settings.database_url, "gateway") as database,
-        open_broker(gateway_settings.broker_url, topology()) as broker,
+        open_broker(gateway_settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
     ):
         consumer = await broker.consume(work_queue(Channel.EMAIL, Priority.NORMAL), take, concurrency=10)
         people = [f"reader-{uuid4()}" for _ in range(people)]

@@ -10,7 +10,7 @@ from push.ways import Outside
 from simulator.running import Simulator, running, settings_in
 from support.ports import free_port
 from support.reports import Reports, collecting
-from support.servers import ASKED_AGAIN
+from support.servers import ASKED_AGAIN, PATIENCE
 from support.world import World, open_world
 from tidings.contracts.queues import topology
 from tidings.kit.broker import open_broker
@@ -69,7 +69,7 @@ def settings(world: World, shared_simulator: Simulator) -> PushSettings:
 @pytest.fixture(scope="session")
 async def broker(world: World) -> AsyncIterator[Broker]:
     """The broker that the services share."""
-    async with open_broker(world.broker_url, topology(RETRY_DELAYS)) as broker:
+    async with open_broker(world.broker_url, topology(RETRY_DELAYS), publish_limit=PATIENCE) as broker:
         yield broker
 
 

@@ -6,7 +6,7 @@ from uuid import UUID, uuid4
 
 import msgspec
 
-from support.servers import create_database, provision
+from support.servers import PATIENCE, create_database, provision
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.contracts.queues import RECEIPTS_QUEUES, topology
@@ -43,7 +43,7 @@ async def test_new_kind_of_receipt_is_ignored(postgres_admin_url):
         reports.put_nowait(msgspec.json.decode(delivery.message.body, type=PreviousReport))
         return Acknowledge()
 
-    async with open_broker(url, topology()) as broker:
+    async with open_broker(url, topology(), publish_limit=PATIENCE) as broker:
         consumer = await broker.consume(RECEIPTS_QUEUES[Channel.EMAIL], read, concurrency=1)
         await receipts_publisher(broker, Channel.EMAIL)([accepted, delivered])
         found = [await reports.get() for _ in range(2)]

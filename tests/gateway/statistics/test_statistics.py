@@ -7,6 +7,7 @@ import msgspec
 import pytest
 
 from support.polling import eventually
+from support.servers import PATIENCE
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import StatusEvent, StatusReport
 from tidings.contracts.queues import STATUS_QUEUE, topology
@@ -25,7 +26,7 @@ async def report(world, ids, status, provider):
     events = [
         StatusEvent(notification_id=one, status=status, provider=provider, attempt=1, at=now()) for one in ids
     ]
-    async with open_broker(world.broker_url, topology()) as broker:
+    async with open_broker(world.broker_url, topology(), publish_limit=PATIENCE) as broker:
         await broker.publish(
             STATUS_QUEUE, [Message(str(uuid4()), msgspec.json.encode(StatusReport(events=events)))]
         )
