@@ -2,6 +2,7 @@
 
 import asyncio
 import signal
+import threading
 from uuid import UUID
 
 import asyncpg
@@ -27,17 +28,21 @@ async def test_gateway_killed_during_calls(
     user_id = await world.add_user(email=fresh_address())
     own = msgspec.structs.replace(settings, port=free_port(), limit_recipient_per_hour=0)
     accepted: list[UUID] = []
+    killed = threading.Event()
 
     def send_all() -> None:
         # With longer time limits than usual, because a process may start slowly in tests.
         with Tidings(f"http://127.0.0.1:{own.port}", API_KEY, patience=120) as tidings:
-            for _ in range(calls):
-                accepted.append(tidings.send(UUID(user_id), "welcome", {"name": "Ada"}).id)  # noqa: PERF401 - watched
+            for number in range(1, calls + 1):
+                if number == calls:  # however late the kill comes, a call is left
+                    killed.wait(timeout=120)
+                accepted.append(tidings.send(UUID(user_id), "welcome", {"name": "Ada"}).id)
 
     async with service_process("gateway", own) as first:
         sending = asyncio.create_task(asyncio.to_thread(send_all))
         await eventually(lambda: len(accepted) > calls // 3)
         await first.end(signal.SIGKILL)
+    killed.set()
     assert len(accepted) < calls
     async with service_process("gateway", own):
         await sending

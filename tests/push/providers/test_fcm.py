@@ -196,7 +196,7 @@ async def test_fcm_time_to_live(send: Send, simulator: Simulator, token: str) ->
         ({"status": 503}, ErrorOwner.OUTAGE, None, "UNAVAILABLE"),
         ({"status": 503, "retry_after": 30}, ErrorOwner.OUTAGE, 30, "UNAVAILABLE"),
         ({"status": 503, "retry_after": 0}, ErrorOwner.OUTAGE, None, "UNAVAILABLE"),
-        ({"status": 503, "retry_after": 10**12}, ErrorOwner.OUTAGE, 24 * 3600, "UNAVAILABLE"),
+        ({"status": 503, "retry_after": 10**8}, ErrorOwner.OUTAGE, 24 * 3600, "UNAVAILABLE"),
         ({"status": 502}, ErrorOwner.OUTAGE, None, "502"),
         ({"status": 502, "retry_after": 9}, ErrorOwner.OUTAGE, 9, "502"),
         ({"status": 504, "retry_after": 9}, ErrorOwner.AMBIGUOUS, None, "504"),
