@@ -8,8 +8,7 @@ READY := .venv/.set-up
 READY_TO_TEST := .venv/.set-up-for-tests
 CORES := $(shell getconf _NPROCESSORS_ONLN)
 # Tests wait for servers as much as they compute.
-PROCESSES := $(shell echo $$((3 * $(CORES))))
-QUICK_PROCESSES := $(shell echo $$((2 * $(CORES))))
+PROCESSES := $(shell echo $$((2 * $(CORES))))
 # Long ones put the system under load.
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
 # These scripts define names for other scripts, which the linter takes for unused.
@@ -23,7 +22,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
-	@echo "make test        run the tests against real servers (about twelve minutes)"
+	@echo "make test        run the tests against real servers (about nine minutes)"
 	@echo "make test-quick  run only the tests that need no server (under a minute)"
 	@echo "make test-long   run the long tests, such as outages at full size"
 	@echo "make check       check style, format, types and imports"
@@ -37,7 +36,7 @@ test: $(READY_TO_TEST)
 	@exec $(BIN)/pytest -n $(PROCESSES) --dist loadfile --no-loadscope-reorder $(ARGS)
 
 test-quick: $(READY_TO_TEST)
-	@exec $(BIN)/pytest -m "not process and not long" -n $(QUICK_PROCESSES) --dist loadfile --no-loadscope-reorder $(ARGS)
+	@exec $(BIN)/pytest -m "not process and not long" -n $(PROCESSES) --dist loadfile --no-loadscope-reorder $(ARGS)
 
 test-long: $(READY_TO_TEST)
 	@scripts/install-packages.sh rabbitmq-server chromium chromium-headless-shell prometheus pgbouncer \

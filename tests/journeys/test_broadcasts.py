@@ -20,7 +20,7 @@ MOST_IN_DOUBT = 20
 """The number of emails that a killed worker may have been sending. They are sent again."""
 FEW = 100
 SEVERAL_ROUNDS = 300
-"""Enough recipients that a broadcast is still running after a restart."""
+"""Enough recipients that a worker is probably sending when it is killed."""
 MANY = 1_000
 TIMES = [
     ("gateway.broadcasts", "started_at"),
@@ -104,10 +104,14 @@ async def broadcasts(stack: Stack) -> AsyncIterator[Broadcasts]:
 
 async def test_broadcast_survives_kills(broadcasts: Broadcasts) -> None:
     """A gateway and a worker are killed in the middle. Each recipient gets one email."""
+    # However fast the others are, the broadcast cannot finish before the second kill.
+    last = f"{broadcasts.group}-{SEVERAL_ROUNDS - 1}@"
+    await broadcasts.stack.faults({"provider": "smtp", "hang": True, "match": last})
     await broadcasts.send(SEVERAL_ROUNDS)
     await broadcasts.wait_for("running", people=1)
     await broadcasts.stack.restart("gateway")
     await broadcasts.wait_for("running", sent=SEVERAL_ROUNDS // 10)
+    await broadcasts.stack.faults()
     await broadcasts.stack.restart("email")
     found = await broadcasts.wait_for("finished")
     assert found["progress"]["sent"] == SEVERAL_ROUNDS
