@@ -1,4 +1,4 @@
-"""What an idle `tidings run all` asks of PostgreSQL: `.venv/bin/python benchmarks/idle.py`.
+"""The load of an idle `tidings run all` on PostgreSQL: `.venv/bin/python benchmarks/idle.py`.
 
 PostgreSQL is also the broker. After one email and a rest, the server logs every statement for a minute,
 including `begin` and `commit`. The exit code is 1 if a limit is exceeded.

@@ -1,4 +1,4 @@
-"""What only the broker on PostgreSQL does."""
+"""Behaviour that only the broker on PostgreSQL has."""
 
 from urllib.parse import urlsplit
 
