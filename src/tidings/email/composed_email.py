@@ -81,7 +81,9 @@ def from_of(outbound: OutboundEmail) -> NamedAddress:
 
 def copies_of(outbound: OutboundEmail) -> dict[str, str]:
     """The copies to send, by their place in the request, such as `cc[0]`, which names no person."""
-    parts = outbound.message.email or _NOTHING_ELSE
+    parts = outbound.message.email
+    if parts is None:
+        return {}
     return {
         f"{field}[{index}]": address
         for field, asked in (("cc", parts.cc), ("bcc", parts.bcc))

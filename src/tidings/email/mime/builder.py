@@ -9,7 +9,6 @@ from tidings.contracts.email import ShownAddress
 from tidings.email.composed_email import OutboundEmail, from_of, have_large_files, parts_of
 from tidings.email.mime.entities import Headers, content_entity, head_of
 from tidings.email.mime.fields import custom, mailbox, unstructured
-from tidings.email.senders.addresses import NamedAddress
 from tidings.kit.mail.addresses import ascii_address
 
 _ONE_CLICK: Final = ("List-Unsubscribe-Post", "List-Unsubscribe=One-Click")
@@ -17,8 +16,8 @@ _AUTO_SUBMITTED: Final = ("Auto-Submitted", "auto-generated")
 _MIME_VERSION: Final = ("MIME-Version", "1.0")
 _THREAD_FROM_SIGNATURES: Final = 8
 
-Draft = Callable[[], bytes]
-"""A written email. Calling it adds the signature, if there is one, and returns the bytes."""
+Draft = bytes | Callable[[], bytes]
+"""A written email, or a function that signs it and returns it."""
 
 
 async def write_emails(outbounds: Sequence[OutboundEmail]) -> list[bytes | Exception]:
@@ -46,7 +45,8 @@ def write_email(outbound: OutboundEmail, *, signed: bool = True) -> bytes:
         UnicodeError: an address is not valid.
         ValueError: callers may not set a custom header.
     """
-    return _draft(outbound, signed=signed)()
+    draft = _draft(outbound, signed=signed)
+    return draft() if callable(draft) else draft
 
 
 def _draft(outbound: OutboundEmail, *, signed: bool) -> Draft:
@@ -55,7 +55,7 @@ def _draft(outbound: OutboundEmail, *, signed: bool) -> Draft:
     signer = outbound.content.sender.domain.signer if signed else None
     unsigned = b"".join([head_of(headers).encode(), *entity.body])
     if signer is None:
-        return lambda: unsigned
+        return unsigned
     sign = signer.prepare(headers, entity.body)
     return lambda: sign() + unsigned
 
@@ -74,7 +74,7 @@ def _finished(drafts: Sequence[Draft | Exception]) -> list[bytes | Exception]:
     emails: list[bytes | Exception] = []
     for draft in drafts:
         try:
-            emails.append(draft if isinstance(draft, Exception) else draft())
+            emails.append(draft() if callable(draft) else draft)
         except Exception as error:  # noqa: BLE001 - as above
             emails.append(_kept(error))
     return emails
@@ -89,24 +89,23 @@ def headers_of(outbound: OutboundEmail) -> Headers:
     """The headers with sender, recipients and subject. Raises the same errors as `write_email`."""
     message, sender = outbound.message, outbound.content.sender
     parts = parts_of(outbound)
+    shown = from_of(outbound)
+    to = _shown(parts.shown_to) if parts.shown_to else None
     headers = [
-        ("From", _from(from_of(outbound))),
-        (
-            "To",
-            _shown(parts.shown_to) or mailbox(outbound.contact.name or "", ascii_address(outbound.target)),
-        ),
+        ("From", _from(shown.name, shown.address)),
+        ("To", to or mailbox(outbound.contact.name or "", ascii_address(outbound.target))),
         ("Subject", unstructured(outbound.content.email.subject)),
         ("Date", _date(int(message.begins_at.timestamp()))),
         ("Message-ID", sender.message_id(message.notification_id)),
         _MIME_VERSION,
     ]
-    for name, others in (("Reply-To", parts.replies), ("Cc", parts.cc)):
-        if others:
-            headers.append((name, ",\r\n ".join([ascii_address(address) for address in others])))
-    if parts.shown_cc and not parts.cc:
-        headers.append(("Cc", _shown(parts.shown_cc)))
+    if replies := parts.replies:
+        headers.append(("Reply-To", _listed(replies)))
+    if parts.cc or parts.shown_cc:
+        headers.append(("Cc", _listed(parts.cc) or _shown(parts.shown_cc)))
     headers += automatic_headers(outbound)
-    headers += [(name, custom(name, value)) for name, value in parts.headers.items()]
+    for name, value in parts.headers.items():
+        headers.append((name, custom(name, value)))
     return headers
 
 
@@ -115,8 +114,8 @@ def automatic_headers(outbound: OutboundEmail) -> Headers:
 
     The sources are RFC 8058, RFC 2919 and RFC 3834. The request can set the last two itself.
     """
-    headers: Headers = []
-    own = {name.lower() for name in parts_of(outbound).headers}
+    headers: list[tuple[str, str]] = []
+    own = set(map(str.lower, parts_of(outbound).headers))
     if outbound.unsubscribe_url:
         headers += (("List-Unsubscribe", _angled(outbound.unsubscribe_url)), _ONE_CLICK)
         category, sender = outbound.content.category, outbound.content.sender
@@ -137,6 +136,10 @@ def addresses(outbound: OutboundEmail) -> list[str]:
     return list(dict.fromkeys(map(ascii_address, (outbound.target, *parts.cc, *parts.bcc))))
 
 
+def _listed(others: Iterable[str]) -> str:
+    return ",\r\n ".join(map(ascii_address, others))
+
+
 def _shown(recipients: Iterable[ShownAddress]) -> str:
     """Addresses that the request wants to see in a header, each on a line."""
     return ",\r\n ".join([mailbox(one.name, ascii_address(one.address)) for one in recipients])
@@ -148,9 +151,7 @@ def _angled(url: str) -> str:
     return f"<{url}>"
 
 
-@lru_cache(maxsize=256)
-def _from(shown: NamedAddress) -> str:
-    return mailbox(shown.name, shown.address)
+_from = lru_cache(maxsize=256)(mailbox)
 
 
 @lru_cache(maxsize=256)

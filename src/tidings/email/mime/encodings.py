@@ -33,11 +33,11 @@ def encode_text(kind: TextKind, text: str) -> tuple[str, Lines]:
         text = text.replace("\r\n", "\n").replace("\r", "\n")
     if not text.endswith("\n"):
         text += "\n"
-    if text.isascii():
-        unchanged = [_UNCHANGED[lines] for lines in _WHOLE_LINES.findall(text)]
+    if text.isascii() and text.find("\n") <= LINE_BYTES:  # HTML is often one line, too long to be cached
+        unchanged = list(map(_UNCHANGED.__getitem__, _WHOLE_LINES.findall(text)))
         if _all_survive(unchanged):
             return "7bit", unchanged
-    quoted = [_QUOTED[piece] for piece in _PIECES[kind].findall(text)]
+    quoted = list(map(_QUOTED.__getitem__, _PIECES[kind].findall(text)))
     size = sum(map(len, quoted))
     if size > len(text) * _BASE64_GROWTH:  # otherwise, base64 cannot be shorter
         packed = in_base64(text.replace("\n", "\r\n").encode())
@@ -58,7 +58,8 @@ def _all_survive(pieces: list[bytes | None]) -> TypeGuard[Lines]:
 
 def _unchanged(lines: str) -> bytes | None:
     """Lines in ASCII; None if transport could damage them, or if they could contain a boundary."""
-    if max(map(len, lines.split("\n"))) > LINE_BYTES or "=_" in lines or "\0" in lines or "From " in lines:
+    is_long = len(lines) > LINE_BYTES and max(map(len, lines.split("\n"))) > LINE_BYTES
+    if is_long or "=_" in lines or "\0" in lines or "From " in lines:
         return None
     return lines.encode().replace(b"\n", b"\r\n")
 

@@ -2,22 +2,24 @@
 
 import re
 from collections.abc import Sequence
-from typing import NamedTuple
+from functools import cache
 from uuid import UUID
+
+from msgspec import Struct
 
 from tidings.email.composed_email import AttachedFile, ComposedEmail
 from tidings.email.mime.encodings import LINE_BYTES, Lines, TextKind, encode_text, in_base64
 from tidings.email.mime.fields import parameter
 from tidings.kit.mail.headers import check_content_id, check_content_type
 
-Headers = list[tuple[str, str]]
+Headers = Sequence[tuple[str, str]]
 
 _NOT_SEVEN_BIT = re.compile(
     rb"[\0\x80-\xff]|\r(?!\n)|(?<!\r)\n|^[^\r\n]{%d}" % (LINE_BYTES + 1), re.MULTILINE
 )
 
 
-class Entity(NamedTuple):
+class Entity(Struct, frozen=True):
     """A part with its own headers."""
 
     headers: Headers
@@ -32,32 +34,37 @@ def content_entity(notification_id: UUID, letter: ComposedEmail) -> Entity:
     # No encoding of a text below can contain `=_`, so a text never contains a boundary.
     boundary = f"=_{notification_id.hex}"
     html = letter.email.html
-    shown = [file for file in letter.files if file.content_id and html is not None]
-    attached = [file for file in letter.files if not file.content_id or html is None]
+    shown: list[Entity] = []
+    attached: list[Entity] = []
+    for file in letter.files:
+        if file.content_id and html is not None:
+            shown.append(_file_entity(file, "inline", boundary))
+        else:
+            attached.append(_file_entity(file, "attachment", boundary))
     body = None if html is None else _text_entity("html", html)
     if body is not None and shown:
-        images = [_file_entity(file, "inline", boundary) for file in shown]
-        body = _multipart('related; type="text/html"', f"{boundary}r", [body, *images])
+        body = _multipart('related; type="text/html"', f"{boundary}r", [body, *shown])
     text = letter.email.text
     if text is not None or body is None:
         plain = _text_entity("plain", text or "")
         body = plain if body is None else _multipart("alternative", f"{boundary}a", [plain, body])
-    if not attached:
-        return body
-    return _multipart(
-        "mixed", f"{boundary}m", [body, *[_file_entity(file, "attachment", boundary) for file in attached]]
-    )
+    return _multipart("mixed", f"{boundary}m", [body, *attached]) if attached else body
 
 
 def head_of(headers: Headers) -> str:
     """The lines of the headers, and the empty line after them."""
-    return "".join([f"{name}: {value}\r\n" for name, value in headers]) + "\r\n"
+    return "\r\n".join(map(": ".join, headers)) + "\r\n\r\n"
 
 
 def _text_entity(kind: TextKind, text: str) -> Entity:
     encoding, body = encode_text(kind, text)
+    return Entity(_text_headers(kind, encoding), body)
+
+
+@cache
+def _text_headers(kind: TextKind, encoding: str) -> Headers:
     content_type = f'text/{kind}; charset="{"us-ascii" if encoding == "7bit" else "utf-8"}"'
-    return Entity([("Content-Type", content_type), ("Content-Transfer-Encoding", encoding)], body)
+    return ("Content-Type", content_type), ("Content-Transfer-Encoding", encoding)
 
 
 def _file_entity(file: AttachedFile, disposition: str, boundary: str) -> Entity:

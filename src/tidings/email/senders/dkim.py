@@ -106,7 +106,7 @@ def _relaxed_headers(headers: Sequence[tuple[str, str]]) -> bytes:
 
 def _relaxed_body(pieces: Sequence[bytes]) -> bytes:
     """RFC 6376, section 3.4.4: white space shortened, none at the end of lines, no empty lines at the end."""
-    body = b"".join([_RELAXED[lines] for lines in pieces]).rstrip(b"\r\n")
+    body = b"".join(map(_RELAXED.__getitem__, pieces)).rstrip(b"\r\n")
     return body + b"\r\n" if body else b""
 
 
