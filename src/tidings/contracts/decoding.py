@@ -8,7 +8,7 @@ from collections.abc import Mapping
 from enum import EnumType, StrEnum
 from functools import cache
 from types import ModuleType
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, TypeVar
 
 import msgspec
 from msgspec import inspect
@@ -30,9 +30,10 @@ _STAND_INS: Final[Mapping[EnumType, object]] = {
 def decode(body: bytes, kind: type[T], codec: ModuleType = msgspec.json) -> T:
     """Decode JSON, or the format of another `codec`. Raises `msgspec.DecodeError` if it does not fit."""
     try:
-        return cast("T", codec.decode(body, type=kind))
+        decoded: T = codec.decode(body, type=kind)
     except msgspec.ValidationError as error:
         return _convert_known(codec.decode(body), kind, error)
+    return decoded
 
 
 def convert(value: object, kind: type[T]) -> T:

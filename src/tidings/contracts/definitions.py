@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import cached_property
 
 from tidings.contracts.codes import Reason
 
@@ -43,7 +44,7 @@ class AddressKind:
         return address.lower() if self.ignores_case else address
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True)
 class ChannelDefinition:
     """Everything about a channel that code outside its service needs, apart from the types of its content."""
 
@@ -68,7 +69,7 @@ class ChannelDefinition:
         """The name of several notifications."""
         return f"{self.notification}s"
 
-    @property
+    @cached_property
     def single_kind(self) -> AddressKind | None:
         """The kind of address, if a user has at most one."""
         return self.address if self.address and self.address.is_single else None

@@ -51,10 +51,10 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     @property
     def begins_at(self) -> datetime:
         """The time from which delivery is measured. It is the same on every attempt."""
-        return max(self.accepted_at, self.due_at or self.accepted_at)
+        return max(self.accepted_at, self.due_at) if self.due_at else self.accepted_at
 
 
-class Decision(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
+class Decision(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True, gc=False):
     """One decision of a worker about a notification. Decisions are listed in order."""
 
     step: str

@@ -2,10 +2,9 @@
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import Annotated, Final
 
-from msgspec import Meta
+from msgspec import Meta, Struct
 
 from tidings.contracts.base import Incoming, Outgoing, Slug
 from tidings.contracts.email import Address
@@ -105,8 +104,7 @@ class SendingDomains(Outgoing, frozen=True, kw_only=True):
     domains: list[str]
 
 
-@dataclass(frozen=True, slots=True)
-class SenderChoice:
+class SenderChoice(Struct, frozen=True):
     """The sender of one email. `refusal` says why the API key cannot use it; None if it can."""
 
     id: str
@@ -121,7 +119,7 @@ def choose_sender(
     `key_senders` are the only senders that the API key can use; an empty list means all. Whether the sender
     exists is not checked here.
     """
-    chosen = requested or category_sender or next(iter(key_senders), DEFAULT_SENDER)
+    chosen = requested or category_sender or (key_senders[0] if key_senders else DEFAULT_SENDER)
     if not key_senders or chosen in key_senders:
         return SenderChoice(chosen)
     usable = ", ".join(key_senders)

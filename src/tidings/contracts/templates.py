@@ -108,9 +108,15 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
 
     @cached_property
-    def may_link_to_preferences(self) -> bool:
-        """Whether any content or partial names the variable `preferences_url`."""
-        return b"preferences_url" in json.encode((self.forms, self.partials))
+    def locales(self) -> dict[Channel, tuple[str, ...]]:
+        """The locales in which each channel has content."""
+        return {one: tuple(tag for tag, local in self.forms.items() if local.on(one)) for one in Channel}
+
+    @cached_property
+    def named_links(self) -> frozenset[str]:
+        """Which of the variables `unsubscribe_url` and `preferences_url` any content or partial names."""
+        sources = json.encode((self.forms, self.partials))
+        return frozenset(name for name in ("unsubscribe_url", "preferences_url") if name.encode() in sources)
 
 
 class TemplateSource(Outgoing, frozen=True, kw_only=True):

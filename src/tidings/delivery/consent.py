@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority, Reason, Step, Verdict
 from tidings.contracts.email import EmailParts
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import Decision, DeliveryMessage
 from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import (
@@ -27,14 +27,19 @@ LONGEST = timedelta(days=8)
 
 _DAY = timedelta(days=1)
 _WEEKDAYS = tuple(Weekday)
+_NO_OPTIONS = EmailParts()
 
 DEFAULT_ZONE = ZoneInfo("UTC")
 REQUIRED = "the category is required"
+_SKIPPED_IF_REQUIRED = [
+    Decision(step, Verdict.SKIPPED, REQUIRED)
+    for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS)
+]
 
 
 def sender_of(message: DeliveryMessage, category: Category | None) -> SenderChoice:
     """The sender of a message of this category on any channel, and whether its key can use it."""
-    options = message.email or EmailParts()
+    options = message.email or _NO_OPTIONS
     return choose_sender(options.sender, category.sender if category else None, options.key_senders)
 
 
@@ -56,8 +61,7 @@ def refusal(
     if listed := _suppression(contact, category, channel, trace):
         return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {listed}")
     if category.required:
-        for step in (Step.CHANNEL_PREFERENCE, Step.CATEGORY_PREFERENCE, Step.QUIET_HOURS):
-            trace.note(step, Verdict.SKIPPED, REQUIRED)
+        trace.decisions += _SKIPPED_IF_REQUIRED
         return None
     sender = sender_of(message, category).id
     if not contact.preferences.allow(sender, channel):

@@ -44,6 +44,6 @@ def stopped_after(sent: Mapping[str, Sent], why: Outcome) -> Attempt:
 def _unsent(outcomes: Mapping[str, Outcome]) -> Iterator[tuple[str, str, str]]:
     """The deferred copies without an outcome: the key of their message, their own key, and the provider."""
     for key, outcome in outcomes.items():
-        if isinstance(outcome, Sent):
+        if isinstance(outcome, Sent) and outcome.taken.deferred:
             taken = outcome.taken
             yield from ((key, copy, taken.provider) for copy in taken.deferred if copy not in outcomes)

@@ -80,8 +80,7 @@ class Held:
     after: float
 
 
-@dataclass(frozen=True, slots=True)
-class Sent:
+class Sent(msgspec.Struct, frozen=True):
     """A provider has accepted the message."""
 
     taken: ProviderAccepted
@@ -146,8 +145,9 @@ Outcome = Sent | Retry | Failed | Suppressed | Expired | Cancelled | Ambiguous
 
 def is_unsent(outcome: Outcome) -> bool:
     """Whether the message has certainly not been sent in this attempt."""
-    maybe_sent = getattr(outcome, "reason", None) is Reason.OUTCOME_UNKNOWN
-    return not isinstance(outcome, Sent | Ambiguous) and not maybe_sent
+    if isinstance(outcome, (Sent, Ambiguous)):
+        return False
+    return getattr(outcome, "reason", None) is not Reason.OUTCOME_UNKNOWN
 
 
 class Attempt(msgspec.Struct, frozen=True):

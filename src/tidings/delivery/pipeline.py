@@ -2,8 +2,9 @@
 
 import asyncio
 from collections.abc import Awaitable, Mapping
-from dataclasses import replace
 from typing import Generic
+
+from msgspec.structs import replace
 
 from tidings.client.http import RemoteUnavailable
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict
@@ -98,8 +99,7 @@ class Pipeline(Generic[Content, Target]):
             await self._quotes.remember(message)
             outcomes = await self._send_all(prepared, trace, history, attempt=attempt, first=first)
             await self._channel.taken(prepared.outbound_messages, outcomes)
-            made = self._result(prepared, outcomes)
-            counted = next(iter(prepared.outbound_messages.values())).contact
+            made, counted = self._result(prepared, outcomes), prepared.contact
             is_counted_in_vain = all(map(is_unsent, outcomes.values()))
         else:
             # A worker may have died after it had counted the message.
@@ -139,7 +139,10 @@ class Pipeline(Generic[Content, Target]):
         attempt: int,
         first: bool,
     ) -> dict[str, Outcome]:
-        def send(key: str, outbound: OutboundMessage[Content, Target], trace: Trace) -> Awaitable[Outcome]:
+        # The annotations are quoted, because they would be evaluated for each message.
+        def send(
+            key: str, outbound: "OutboundMessage[Content, Target]", trace: Trace
+        ) -> "Awaitable[Outcome]":
             known = history.get(key)
             before = known if isinstance(known, UnconfirmedSend) else None
             claim = SendClaim(
@@ -155,7 +158,7 @@ class Pipeline(Generic[Content, Target]):
                 outbound, claim, trace, before.provider if before and not before.in_batch else None
             )
 
-        sent, left = _sent_in(history), prepared.outbound_messages
+        sent, left = _sent_in(history) if history else {}, prepared.outbound_messages
         if sent:
             left = {key: one for key, one in left.items() if key not in sent} | copies_to_send(left, sent)
         if len(left) == 1:  # as for emails: this needs no further task

@@ -30,6 +30,7 @@ JITTER_SECONDS = 60.0
 """The longest random delay after a requested wait: eight quiet hours must not become nine and a half."""
 QUEUE_SECONDS = 3600.0
 """The time allowed for a message that is due to get through its queue."""
+_ACKNOWLEDGE = Acknowledge()
 _random = random.SystemRandom()
 
 
@@ -73,9 +74,10 @@ class _Conclusion:
 
     def of(self, attempt: Attempt) -> tuple[list[StatusEvent], Settlement]:
         own, settlement = self._settle(attempt.outcome)
-        if attempt.targets and self._reported_before(attempt.outcome):
-            return list(self._of_targets(attempt, settlement)), settlement
-        return [own, *self._of_targets(attempt, settlement)], settlement
+        if not attempt.targets:
+            return [own], settlement
+        others = list(self._of_targets(attempt, settlement))
+        return others if self._reported_before(attempt.outcome) else [own, *others], settlement
 
     def _settle(self, outcome: Outcome) -> tuple[StatusEvent, Settlement]:
         match outcome:
@@ -85,7 +87,7 @@ class _Conclusion:
                 failed = self._event(Status.FAILED, reason=reason, detail=detail, provider=provider)
                 return failed, Reject(reason, detail[:DETAIL_CHARS])
             case Suppressed() | Expired() | Cancelled():
-                return self._left_unsent(outcome), Acknowledge()
+                return self._left_unsent(outcome), _ACKNOWLEDGE
             case Ambiguous():
                 return self._try_again(again(outcome))
             case Retry():
@@ -104,11 +106,11 @@ class _Conclusion:
     def _rest_of(self, sent: Sent) -> Settlement:
         """The settlement for other devices and copies. A sent notification never becomes a dead letter."""
         if sent.again is None or self._exhausted(sent.again):
-            return Acknowledge()
+            return _ACKNOWLEDGE
         delay = self._delay(sent.again)
         # Once the ledger has forgotten the send, another attempt would repeat it.
         age = (now() - sent.taken.at).total_seconds() + delay.seconds
-        return delay if age < KEPT_SECONDS - QUEUE_SECONDS else Acknowledge()
+        return delay if age < KEPT_SECONDS - QUEUE_SECONDS else _ACKNOWLEDGE
 
     def _try_again(self, retry: Retry) -> tuple[StatusEvent, Settlement]:
         if self._exhausted(retry):
@@ -151,13 +153,19 @@ class _Conclusion:
             seconds = min(seconds, left)
         return Delay(seconds, counted=retry.counted, redelivered=unreported)
 
-    def _sent(self, sent: Sent, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
+    def _sent(self, sent: Sent, target: str | None = None) -> StatusEvent:
         taken = sent.taken
-        fields = {"provider": taken.provider, "provider_ref": taken.provider_ref, "detail": taken.detail}
-        # A copy of this message may have been sent at another attempt. With the same attempt, the timeline
-        # contains the send only once.
-        attempt = taken.attempt or self._attempt
-        return self._event(Status.SENT, at=taken.at, attempt=attempt, **fields, **known)
+        return self._event(
+            Status.SENT,
+            at=taken.at,
+            # A copy of this message may have been sent at another attempt. With the same attempt, the
+            # timeline contains the send only once.
+            attempt=taken.attempt or self._attempt,
+            detail=taken.detail,
+            provider=taken.provider,
+            provider_ref=taken.provider_ref,
+            target=target,
+        )
 
     def _waiting(self, retry: Retry, delay: Delay, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
         at = now()
@@ -178,13 +186,23 @@ class _Conclusion:
             status, reason=Reason.ATTEMPTS_EXHAUSTED, detail=detail, provider=retry.provider, **known
         )
 
-    def _event(self, status: Status, **known: Any) -> StatusEvent:  # noqa: ANN401 - StatusEvent checks them
-        detail = known.pop("detail", None)
+    def _event(
+        self,
+        status: Status,
+        *,
+        at: datetime | None = None,
+        attempt: int | None = None,
+        detail: str | None = None,
+        **known: Any,  # noqa: ANN401 - StatusEvent checks them
+    ) -> StatusEvent:
         return StatusEvent(
             notification_id=self._message.notification_id,
             status=status,
             detail=detail[:DETAIL_CHARS] if detail else detail,
-            **{"at": now(), "attempt": self._attempt, "queued_at": self._queued_at, **known},
+            at=at or now(),
+            attempt=self._attempt if attempt is None else attempt,
+            queued_at=self._queued_at,
+            **known,
         )
 
 

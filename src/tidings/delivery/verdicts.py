@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import replace
 
+from msgspec import structs
+
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
 from tidings.delivery.claims import unknown_outcome
 from tidings.delivery.outcome import (
@@ -74,7 +76,7 @@ def combine(outcomes: Sequence[Outcome]) -> Outcome:
         if isinstance(one, Retry | Ambiguous)
     ]
     if isinstance(best, Sent):
-        return replace(best, again=_longest(waits)) if waits else best
+        return structs.replace(best, again=_longest(waits)) if waits else best
     # The other devices would also find that it is cancelled.
     return _longest(waits) if waits and not isinstance(best, Cancelled) else best
 

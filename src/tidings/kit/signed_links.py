@@ -34,7 +34,7 @@ def sign(secret: str, purpose: str, claims: Mapping[str, str]) -> str:
 
 def sign_bytes(secret: str, purpose: str, content: bytes) -> str:
     """Like `sign`, for content in any format."""
-    return _text(_signature(secret, purpose, content) + content)
+    return as_text(_signature(secret, purpose, content) + content)
 
 
 def read(secrets: Sequence[str], purpose: str, token: str) -> dict[str, str]:
@@ -51,7 +51,7 @@ def read_bytes(secrets: Sequence[str], purpose: str, token: str) -> tuple[bytes,
     signature, content = parts_of(token)
     signed = [one for one in secrets if hmac.compare_digest(signature, _signature(one, purpose, content))]
     # Decoding ignores foreign characters and spare bits, but only the exact token is valid.
-    if not signed or _text(signature + content) != token:
+    if not signed or as_text(signature + content) != token:
         raise InvalidLink(f"The token was changed, or not signed here for the purpose {purpose!r}")
     return content, signed[0]
 
@@ -88,7 +88,8 @@ def _with_key_stream(secret: str, nonce: bytes, value: bytes) -> bytes:
     return (int.from_bytes(value) ^ int.from_bytes(stream)).to_bytes(len(value))
 
 
-def _text(raw: bytes) -> str:
+def as_text(raw: bytes) -> str:
+    """Bytes in base64url, without padding."""
     return urlsafe_b64encode(raw).rstrip(b"=").decode("ascii")
 
 

@@ -17,6 +17,7 @@ import structlog
 from structlog.contextvars import bind_contextvars, clear_contextvars, get_contextvars
 from structlog.typing import EventDict, Processor, ProcessorReturnValue, WrappedLogger
 
+from tidings.kit.ids import now
 from tidings.kit.output import steady_output
 from tidings.kit.waiting import SAY_EVERY
 
@@ -35,6 +36,7 @@ _LOCAL = r"[^\s<>()\[\]\\,;:@\"'=]"  # the local part may be in any script (RFC 
 _WORD = re.compile(rf"({_LOCAL}){_LOCAL}*+(?:@([\w.-]+))?")
 _PHONE = re.compile(r"(\+|%2B)([1-9][0-9])[0-9]{4,11}([0-9]{2})(?![0-9])", re.IGNORECASE)
 """A phone number as it is stored (E.164), also in a URL."""
+_encode = msgspec.json.Encoder(enc_hook=str).encode
 
 
 def configure_logging(service: str, level: str = "info", layout: Literal["json", "console"] = "json") -> None:
@@ -48,10 +50,9 @@ def configure_logging(service: str, level: str = "info", layout: Literal["json",
     shared: list[Processor] = [
         structlog.contextvars.merge_contextvars,
         structlog.stdlib.add_log_level,
-        structlog.processors.TimeStamper(fmt="iso", utc=True),
         structlog.processors.format_exc_info,
-        _add_service(service),
         _mask_addresses,
+        _add_time_and_service(service),
     ]
     renderer = _never_raising(_renderer(layout, colors=output.isatty()))
     structlog.configure(
@@ -97,7 +98,7 @@ class _RepeatFilter:
 
 def _renderer(layout: Literal["json", "console"], *, colors: bool) -> Processor:
     if layout == "json":
-        return structlog.processors.JSONRenderer(serializer=_dumps)
+        return _as_json
     # A richer traceback would show the values of variables.
     return structlog.dev.ConsoleRenderer(colors=colors, exception_formatter=structlog.dev.plain_traceback)
 
@@ -164,7 +165,7 @@ def _random_hex(size: int) -> str:
 
     The system's own source would need a system call for each.
     """
-    return f"{getrandbits(8 * size):0{2 * size}x}"
+    return getrandbits(8 * size).to_bytes(size).hex()
 
 
 def mask_address(text: str) -> str:
@@ -176,8 +177,9 @@ def _masked(word: re.Match[str]) -> str:
     return f"{word[1]}…@{word[2]}" if word[2] else word[0]
 
 
-def _add_service(service: str) -> structlog.typing.Processor:
+def _add_time_and_service(service: str) -> structlog.typing.Processor:
     def add(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
+        event["timestamp"] = msgspec.to_builtins(now())
         event["service"] = service_at_work.get() or service
         return event
 
@@ -191,5 +193,5 @@ def _mask_addresses(_logger: WrappedLogger, _method: str, event: EventDict) -> E
     return event
 
 
-def _dumps(event: EventDict, **_options: object) -> str:
-    return msgspec.json.encode(event, enc_hook=str).decode()
+def _as_json(_logger: WrappedLogger, _method: str, event: EventDict) -> str:
+    return _encode(event).decode()

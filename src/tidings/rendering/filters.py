@@ -60,14 +60,18 @@ class LocalFilters:
 
     def __init__(self, *, lenient: bool = False) -> None:
         self._lenient = lenient
-        self._locale = babel_locale("en")
+        self._tag = "en"
 
     def use(self, locale: str) -> None:
         """Set the locale (BCP 47) for the following values.
 
         For an unknown one, use its parent, otherwise English.
         """
-        self._locale = babel_locale(locale)
+        self._tag = locale
+
+    @property
+    def _locale(self) -> Locale:
+        return babel_locale(self._tag)
 
     def by_name(self) -> dict[str, Callable[..., str]]:
         """The filters by name, in the engine's format."""

@@ -33,7 +33,7 @@ def pick_locale(
     If a locale is missing, `nearest_locale` looks for a similar one before the next locale is tried. None if
     even the default has no content.
     """
-    available = tuple(locale for locale, local in template.forms.items() if local.on(channel))
+    available = template.locales[channel]
     for tag in (*wanted, template.default_locale):
         found = nearest_locale(tag, available) if tag else None
         if found is not None:

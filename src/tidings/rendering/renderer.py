@@ -6,6 +6,8 @@ from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any, TypeVar, cast
 
+import msgspec
+
 from tidings.contracts.base import RenderedMessage, UnfitText
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form
@@ -87,14 +89,15 @@ class Renderer:
         # For these names, the engine would find a method if the variable is missing. With null, it is
         # missing.
         views = views_of(variables)
-        variables = {**dict.fromkeys(form.like_methods), **without_readings(variables)}
+        own = {**dict.fromkeys(form.like_methods), **without_readings(variables)}
         if form.asks_for_members:
-            variables, views = with_members(variables), with_members(views)
+            own, views = with_members(own), with_members(views)
         provided = {**_NOT_PROVIDED, **extra}
-        own = {name: value for name, value in variables.items() if name not in provided}
+        for name in provided:
+            own.pop(name, None)
         filling = _Filling(
             self._engine,
-            {**variables, **views, **provided},
+            {**own, **views, **provided},
             format_locale(form.locale, locales),
             Nulls(own) if views else nulls_in(own),  # views have nulls for cells that mean nothing
             has_views=bool(views),
@@ -183,8 +186,7 @@ class _Form:
         return Fault(path=path_to(self.locale, self.channel, field_name), message=message)
 
 
-@dataclass(frozen=True, slots=True)
-class _Filling:
+class _Filling(msgspec.Struct, frozen=True):
     """The values for the fields of one message."""
 
     engine: Engine

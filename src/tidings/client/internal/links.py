@@ -1,7 +1,7 @@
 """Signed links for recipients, who need no login: their content, and their paths at the gateway."""
 
 import re
-from base64 import urlsafe_b64decode, urlsafe_b64encode
+from base64 import urlsafe_b64decode
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -14,7 +14,17 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.sms import PHONE_NUMBER
 from tidings.kit.ids import now
-from tidings.kit.signed_links import InvalidLink, parts_of, read, read_bytes, seal, sign, sign_bytes, unseal
+from tidings.kit.signed_links import (
+    InvalidLink,
+    as_text,
+    parts_of,
+    read,
+    read_bytes,
+    seal,
+    sign,
+    sign_bytes,
+    unseal,
+)
 
 UNSUBSCRIBE = "unsubscribe"
 PREFERENCES = "preferences"
@@ -22,6 +32,7 @@ ENGAGEMENT = "engagement"
 
 TEST_USER = UUID(int=0)
 """The user in links that API keys can read, in test notifications and shown content. They open no one."""
+_TEST_USER_BYTES = TEST_USER.bytes
 
 ENGAGEMENT_LIFETIME = timedelta(days=30)
 """A push service keeps a message for at most 28 days. Later clicks are of no interest."""
@@ -44,8 +55,7 @@ class LinkOfTest(InvalidLink):
     """A token from a test notification, or from a copy of a message that is not the recipient's."""
 
 
-@dataclass(frozen=True, slots=True)
-class RecipientLink:
+class RecipientLink(msgspec.Struct, frozen=True):
     """The user of a link, and the category to unsubscribe from. Without a category, it is the whole channel.
 
     `sender` is the id of the sender of the message, and `address` is the email address or phone number that
@@ -127,7 +137,7 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
         raise LinkOfTest("The token is from a copy of a message")
     encoded, secret = read_bytes(secrets, purpose, _unescaped(token))
     content = _decoded(encoded)
-    if content.user == TEST_USER.bytes:
+    if content.user == _TEST_USER_BYTES:
         raise LinkOfTest("The token is from a test notification, or from a copy of a message")
     address = None
     if content.sealed_address:
@@ -138,6 +148,8 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
 
 def with_inert_links(shown: Shown) -> Shown:
     """A copy of a text or a structure for anyone but its recipient, in which the links open no user."""
+    if isinstance(shown, str) and not _IN_TEXT.search(shown):
+        return shown
     encoded = msgspec.json.encode(shown).decode()
     inert = _IN_TEXT.sub(_blanked, encoded)
     return shown if inert == encoded else msgspec.json.decode(inert, type=type(shown))
@@ -172,34 +184,35 @@ def read_engagement(secrets: Sequence[str], token: str) -> EngagementLink:
 
 
 def _path(secret: str, purpose: str, link: RecipientLink) -> str:
-    sealed = _sealed(secret, link, link.address) if link.address else None
+    user, is_by_phone = link.user_id.bytes, _is_by_phone(link.channel)
+    sealed = _sealed(secret, user, link.address, is_by_phone=is_by_phone) if link.address else None
     if link.channel is Channel.EMAIL:
         claims = {
-            _USER: _short(link.user_id),
+            _USER: as_text(user),
             _CATEGORY: link.category,
             _SENDER: link.sender,
-            _ADDRESS: None if sealed is None else urlsafe_b64encode(sealed).rstrip(b"=").decode("ascii"),
+            _ADDRESS: None if sealed is None else as_text(sealed),
         }
         token = sign(secret, purpose, {name: value for name, value in claims.items() if value is not None})
     else:
-        content = _Content(link.user_id.bytes, link.channel, link.category, sealed, link.sender)
+        content = _Content(user, link.channel, link.category, sealed, link.sender)
         token = sign_bytes(secret, purpose, msgspec.msgpack.encode(content))
     # Some networks change underscores in text messages.
-    return f"/{purpose}/{token.replace('_', '%5F') if _is_by_phone(link.channel) else token}"
+    return f"/{purpose}/{token.replace('_', '%5F') if is_by_phone else token}"
 
 
 def _unescaped(token: str) -> str:
     return re.sub("%5[Ff]", "_", token)
 
 
-def _sealed(secret: str, link: RecipientLink, address: str) -> bytes:
-    if _is_by_phone(link.channel):
+def _sealed(secret: str, user: bytes, address: str, *, is_by_phone: bool) -> bytes:
+    if is_by_phone:
         number = int(re.sub("[^0-9]", "", address) or 0)
         plain = number.to_bytes((number.bit_length() + 7) // 8)
     else:
         plain = address.encode()
     # An inert link is as long as the real one, and says nothing else about the address.
-    return seal(secret, link.user_id.bytes, bytes(len(plain)) if link.user_id == TEST_USER else plain)
+    return seal(secret, user, bytes(len(plain)) if user == _TEST_USER_BYTES else plain)
 
 
 def _is_by_phone(channel: Channel) -> bool:
@@ -227,7 +240,7 @@ def _blanked(found: re.Match[str]) -> str:
 
 
 def _short(identifier: UUID) -> str:
-    return urlsafe_b64encode(identifier.bytes).rstrip(b"=").decode("ascii")
+    return as_text(identifier.bytes)
 
 
 def _long(text: str) -> UUID:

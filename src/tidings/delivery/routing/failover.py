@@ -1,12 +1,12 @@
 """Tries the providers for one message, in the order of its lane, and skips those that are unavailable."""
 
 import random
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from functools import cache
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, lru_cache
 from time import monotonic
 from typing import Any, Generic, TypeGuard
 
+import msgspec
 from prometheus_client import Counter, Histogram
 
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
@@ -37,6 +37,7 @@ PATIENCE_SECONDS = 2.0
 """How long a message waits for a place in a budget if there is another provider."""
 SILENT_HOLD = 5.0
 """How long a message waits in the broker if its provider does not respond."""
+KEPT_SENDER_ROUTES = 1_000
 TRIED_FIRST = "it would be tried first"
 NO_WAY = "it does not reach this address or device"
 SILENT = "it is not responding, and cannot get more messages until it does"
@@ -67,15 +68,14 @@ class Stopped(Exception):
         self.outcome = outcome
 
 
-@dataclass(slots=True)
-class _Routed(Generic[Content, Target]):
+class _Routed(msgspec.Struct, Generic[Content, Target]):
     """A message that looks for a provider. `refusals` are the responses of those that were tried."""
 
     outbound: OutboundMessage[Content, Target]
     claim: SendClaim | None
     trace: Trace
     when_ambiguous: WhenAmbiguous
-    refusals: list[Refused] = field(default_factory=list)
+    refusals: list[Refused] = []
 
     def shown(self, answer: Answer) -> Answer:
         """The answer for the ledger and the timeline."""
@@ -98,6 +98,8 @@ class FailoverRouter(Generic[Content, Target]):
         self._channel = channel
         self._file = file
         self._routes = routes
+        self._for_sender: Callable[[Route[Content, Target], str], Route[Content, Target]]
+        self._for_sender = lru_cache(KEPT_SENDER_ROUTES)(SenderRoute)
         self._shares = {lane: shares(routes.by_name, most) for lane, most in places.items()}
 
     async def send(
@@ -123,7 +125,8 @@ class FailoverRouter(Generic[Content, Target]):
         """
         routed = _Routed(outbound, claim, trace, when_ambiguous)
         if self._is_sandboxed(outbound):
-            sandboxed = await self._dispatch(self._send_to(self._channel.sandbox, routed, None), trace)
+            send = self._send_to(self._channel.sandbox, routed, None)
+            sandboxed = _answer_to(send, await self._dispatcher.ask(send), trace)
             assert sandboxed is not None  # noqa: S101 - only a send with a permit can lose it
             trace.note(Step.PROVIDER, Verdict.TRIED, short_result(sandboxed))
             return sandboxed
@@ -258,7 +261,7 @@ class FailoverRouter(Generic[Content, Target]):
         with span("ask provider", SpanKind.CLIENT, {"tidings.provider": name}) as asked:
             send = self._send_to(route.provider, routed, permit)
             send.in_batch, send.budget = in_batch, route.budget
-            answer = await self._dispatch(send, routed.trace)
+            answer = _answer_to(send, await self._dispatcher.ask(send), routed.trace)
             if isinstance(answer, Refused):
                 asked.fail(answer.owner)
         if _counts(answer):
@@ -284,15 +287,6 @@ class FailoverRouter(Generic[Content, Target]):
             shown=routed.shown,
             result=result,
         )
-
-    async def _dispatch(self, send: OpenSend, trace: Trace) -> Answer | None:
-        """Send the message with others. There is no answer if the provider is paused before its turn."""
-        result = await self._dispatcher.ask(send)
-        if send.is_claimed:
-            trace.note(Step.CLAIM, Verdict.PASSED, send.provider.name)
-        if isinstance(result, (ProviderAccepted, Refused)) or result is None:
-            return result
-        raise Stopped(result)
 
     def _order(
         self,
@@ -322,7 +316,16 @@ class FailoverRouter(Generic[Content, Target]):
             return NOT_FOR_SENDER
         if not route.provider.takes(outbound.target) or outbound.only_provider not in {None, name}:
             return NO_WAY
-        return route if sender is None else SenderRoute(route, sender.address)
+        return route if sender is None else self._for_sender(route, sender.address)
+
+
+def _answer_to(send: OpenSend, result: Answer | Outcome | None, trace: Trace) -> Answer | None:
+    """The answer in the result of a send. There is none if the provider was paused before its turn."""
+    if send.is_claimed:
+        trace.note(Step.CLAIM, Verdict.PASSED, send.provider.name)
+    if isinstance(result, (ProviderAccepted, Refused)) or result is None:
+        return result
+    raise Stopped(result)
 
 
 def drawn(lane: Lane) -> list[str]:
@@ -337,8 +340,8 @@ def _lot(provider: tuple[str, float]) -> float:
 
 def _patience(order: Sequence[Route[Any, Any]], index: int) -> float:
     """How long to wait for a place in the budget of one route, given the routes after it."""
-    others = any(other.places() for other in order[index + 1 :])
-    return PATIENCE_SECONDS if others else LONGEST_PATIENCE
+    others = order[index + 1 :]
+    return PATIENCE_SECONDS if others and any(other.places() for other in others) else LONGEST_PATIENCE
 
 
 def _nobody_reaches(outbound: OutboundMessage[Any, Any]) -> Refused:
