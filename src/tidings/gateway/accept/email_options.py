@@ -3,7 +3,6 @@
 import mimetypes
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from dataclasses import dataclass
 from typing import Final
 
 import msgspec
@@ -57,8 +56,7 @@ _TYPES = _types()
 Check = tuple[str, Callable[[str], object], str]
 
 
-@dataclass(frozen=True, slots=True)
-class Enclosed:
+class Enclosed(msgspec.Struct, frozen=True):
     """The additions to one email: `parts` in the broker's message, and the files that these refer to."""
 
     parts: EmailParts | None = None

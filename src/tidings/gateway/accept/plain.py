@@ -22,7 +22,7 @@ from tidings.kit.auth import Authenticator, Principal
 from tidings.kit.errors import ProblemError
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
-from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, falling_back
+from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back
 from tidings.kit.telemetry import continue_logging
 
 MOST_BYTES: Final = 64 * 1024
@@ -58,12 +58,14 @@ class PlainAccepts:
 
         async def respond(submission: Submission, outcome: Outcome) -> None:
             request, usage = arrived[submission], submission.usage
-            with falling_back([request]):
+            try:
                 if isinstance(outcome, Exception):
                     await usage.settle()
                     request.respond(_refusal(request, outcome, usage))
                 else:
                     request.respond(_response(outcome, usage))
+            except Exception as error:  # noqa: BLE001 - the other requests still get their responses
+                fall_back([request], error)
 
         await self._acceptance.accept_promptly(list(arrived), respond)
 

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Sequence
-from dataclasses import dataclass
+from operator import attrgetter
 from typing import Any
 
 import msgspec
@@ -27,11 +27,12 @@ UNCHECKED = Counter(
     "Requests accepted without counting, because Redis did not respond in time",
 )
 
+_limit_of = attrgetter("limit")
+
 log = structlog.get_logger(__name__)
 
 
-@dataclass(frozen=True, slots=True)
-class Charge:
+class Charge(msgspec.Struct, frozen=True):
     """An amount to count against a limit, under `key`. 0 only reads the counter; a negative one is a refund.
 
     Charges made together are only counted if all limits permit them. A charge marked as `alone` is counted
@@ -44,8 +45,7 @@ class Charge:
     alone: bool = False
 
 
-@dataclass(frozen=True, slots=True)
-class Standing:
+class Standing(msgspec.Struct, frozen=True):
     """The remainder of a limit. It grows after `seconds`; after a rejection, enough for that charge."""
 
     limit: Limit
@@ -53,8 +53,7 @@ class Standing:
     seconds: int
 
 
-@dataclass(frozen=True, slots=True)
-class LimitVerdict:
+class LimitVerdict(msgspec.Struct, frozen=True):
     """The state of each limit after a charge, in the same order; `refused` is the limit that was exceeded."""
 
     standings: tuple[Standing, ...]
@@ -102,10 +101,10 @@ class Counters:
             UNCHECKED.inc(len(batch))
             return [None] * len(batch)
         keys: dict[str, int] = {}
-        asked = [[_wire(charge, keys) for charge in charges] for charges in batch]
+        asked = [_wire(charges, keys) for charges in batch]
         try:
             reply = await self._within_patience(
-                self._script(keys=list(keys), args=[msgspec.json.encode(asked)])
+                self._script(keys=[PREFIX + key for key in keys], args=[msgspec.json.encode(asked)])
             )
         except (RedisError, OSError, TimeoutError) as error:
             self._breaker.failed()
@@ -143,19 +142,24 @@ def _forget(task: asyncio.Task[bytes]) -> None:
         task.exception()
 
 
-def _wire(charge: Charge, keys: dict[str, int]) -> list[int]:
-    limit = charge.limit
-    # The window's length is part of the counter's name, so a changed setting starts a new count.
-    index = keys.setdefault(f"{PREFIX}{limit.name}:{limit.window}:{charge.key}", len(keys) + 1)
-    return [index, charge.amount, limit.quota, limit.window * 1_000, int(limit.rolling), int(charge.alone)]
+def _wire(charges: Sequence[Charge], keys: dict[str, int]) -> list[tuple[int, ...]]:
+    """The charges as the script reads them. `keys` collects their counters, each with its number."""
+    return [
+        (
+            keys.setdefault(one.limit.counter + one.key, len(keys) + 1),
+            one.amount,
+            one.limit.quota,
+            one.limit.window * 1_000,
+            one.limit.rolling,
+            one.alone,
+        )
+        for one in charges
+    ]
 
 
 def _verdict(charges: Sequence[Charge], answer: list[int]) -> LimitVerdict:
-    refused, *numbers = answer
-    standings = tuple(
-        Standing(charge.limit, max(0, left), -(-milliseconds // 1_000))
-        for charge, left, milliseconds in zip(charges, numbers[::2], numbers[1::2], strict=True)
-    )
+    refused = answer[0]
+    standings = tuple(map(Standing, map(_limit_of, charges), answer[1::2], answer[2::2]))
     return LimitVerdict(standings, standings[refused - 1] if refused else None)
 
 
@@ -174,7 +178,7 @@ local function counter_of(charge)
   local counter = counters[index]
   if counter then return counter end
   counter = {number = math.floor(now / window), count = 0, before = 0, window = window}
-  counter.rolling = charge[5] == 1
+  counter.rolling = charge[5]
   if held[index] then
     local number, count, before = string.match(held[index], '(%d+) (%d+) (%d+)')
     number = tonumber(number)
@@ -219,14 +223,14 @@ for number, charges in ipairs(requests) do
     if refused == 0 and amount > 0 and left_of(counter, charge[3]) < amount then
       refused, wait = index, wait_of(counter, charge[3], amount)
     end
-    if refused == 0 and charge[6] == 1 then add(counter, amount) end
+    if refused == 0 and charge[6] then add(counter, amount) end
   end
   local answer = {refused}
   for index, charge in ipairs(charges) do
     local counter = counter_of(charge)
-    if refused == 0 and charge[6] == 0 then add(counter, charge[2]) end
-    table.insert(answer, left_of(counter, charge[3]))
-    table.insert(answer, math.ceil(index == refused and wait or counter.window - counter.elapsed))
+    if refused == 0 and not charge[6] then add(counter, charge[2]) end
+    answer[2 * index] = math.max(0, left_of(counter, charge[3]))
+    answer[2 * index + 1] = math.ceil((index == refused and wait or counter.window - counter.elapsed) / 1000)
   end
   answers[number] = answer
 end

@@ -1,6 +1,7 @@
 """The limits that exist."""
 
 from dataclasses import dataclass
+from functools import cached_property
 from typing import Literal
 
 from tidings.contracts.limits import LimitName
@@ -9,7 +10,7 @@ from tidings.gateway.settings import GatewaySettings
 Basis = Literal["key", "recipient"]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class Limit:
     """At most `quota` in `window` seconds, for each API key or for each recipient of a key.
 
@@ -25,7 +26,12 @@ class Limit:
     per: Basis = "key"
     rolling: bool = True
 
-    @property
+    @cached_property
+    def counter(self) -> str:
+        """The start of its counters' names. It contains the window, so a changed one starts a new count."""
+        return f"{self.name}:{self.window}:"
+
+    @cached_property
     def policy(self) -> str:
         """The item in `RateLimit-Policy` (draft-ietf-httpapi-ratelimit-headers-10)."""
         return f'"{self.name}";q={self.quota};w={self.window}'

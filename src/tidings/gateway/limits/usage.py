@@ -3,13 +3,15 @@
 from asyncio import Future
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
+import msgspec
+from msgspec.structs import replace
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Channel
 from tidings.gateway.limits.counters import Charge, Counters, LimitVerdict, Standing
-from tidings.gateway.limits.rules import Limit, Policies
+from tidings.gateway.limits.rules import Policies
 from tidings.kit.auth import Principal
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.http.service import Check
@@ -121,20 +123,16 @@ class RateLimitUsage:
         return [Charge(limit, self.caller.owner, 1, alone=True) for limit in limits]
 
     def _for_notifications(self, user_id: str, channels: Sequence[Channel]) -> list[Charge]:
-        return [
-            Charge(limit, key, amount)
-            for limit in self.limits.policies.notification
-            for key, amount in self._keys(limit, user_id, channels)
-        ]
-
-    def _keys(self, limit: Limit, user_id: str, channels: Sequence[Channel]) -> list[tuple[str, int]]:
-        if limit.per == "key":
-            return [(self.caller.owner, len(channels))]
-        return [(f"{self.caller.owner}:{channel}:{user_id}", 1) for channel in channels]
+        owner, charges = self.caller.owner, []
+        for limit in self.limits.policies.notification:
+            if limit.per == "key":
+                charges.append(Charge(limit, owner, len(channels)))
+            else:
+                charges += [Charge(limit, f"{owner}:{channel}:{user_id}", 1) for channel in channels]
+        return charges
 
 
-@dataclass(frozen=True, slots=True)
-class RunningCount:
+class RunningCount(msgspec.Struct, frozen=True):
     """A request and its notifications that are being counted."""
 
     usage: RateLimitUsage
@@ -151,8 +149,7 @@ class RunningCount:
         return CountedNotifications(self.usage.limits.counters, self.notifications if verdict else [])
 
 
-@dataclass(frozen=True, slots=True)
-class CountedNotifications:
+class CountedNotifications(msgspec.Struct, frozen=True):
     """Notifications that were counted."""
 
     counters: Counters | None

@@ -1,5 +1,6 @@
 """Adds to every request: its ids, a line in the access log, and metrics."""
 
+from functools import cache
 from time import perf_counter
 
 import structlog
@@ -18,6 +19,7 @@ REQUEST_SECONDS = Histogram(
     ["method", "route", "status"],
     buckets=(0.001, 0.0025, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10),
 )
+_request_seconds = cache(REQUEST_SECONDS.labels)
 UNLOGGED_PATH = "unlogged_path"
 """An option of routes whose path contains a credential. It keeps the path out of the log."""
 CORRELATION_ID = b"x-correlation-id"
@@ -82,7 +84,7 @@ def _without_body(send: Send) -> Send:
 def note_request(scope: HTTPScope, method: str, status: int, seconds: float) -> None:
     """Log and measure a request after its response."""
     route = scope.get("path_template") or "unmatched"
-    REQUEST_SECONDS.labels(method, route, f"{status // 100}xx").observe(seconds)
+    _request_seconds(method, route, f"{status // 100}xx").observe(seconds)
     if not scope["path"].startswith(_QUIET):
         log.info(
             "request",

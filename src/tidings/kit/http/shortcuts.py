@@ -6,8 +6,8 @@ takes the body from the connection.
 """
 
 import asyncio
-from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from functools import partial
 from time import perf_counter
 from typing import Any, NamedTuple, Protocol, cast
@@ -108,15 +108,11 @@ class Shortcut(Protocol):
         """Respond to each request, or leave it to the application."""
 
 
-@contextmanager
-def falling_back(requests: Collection[PlainRequest]) -> Iterator[None]:
-    """If the block fails, the application responds to the requests that have no response yet."""
-    try:
-        yield
-    except Exception:
-        log.exception("shortcut_failed", requests=len(requests))
-        for one in requests:
-            one.leave_to_application()
+def fall_back(requests: Collection[PlainRequest], error: Exception) -> None:
+    """After a bug, let the application respond to the requests that have no response yet."""
+    log.error("shortcut_failed", requests=len(requests), exc_info=error)
+    for one in requests:
+        one.leave_to_application()
 
 
 class ShortcutBatcher:
@@ -141,8 +137,10 @@ class ShortcutBatcher:
                 task.add_done_callback(self._waiting.discard)
         for one in whole:
             one.begin()
-        with falling_back(whole):
+        try:
             await self._shortcut.respond(whole)
+        except Exception as error:  # noqa: BLE001 - each request gets a response
+            fall_back(whole, error)
         return [None] * len(requests)
 
     async def _wait_for_body(self, request: PlainRequest) -> None:
@@ -191,8 +189,8 @@ class ShortcutConnection(BoundedConnection):
             (CORRELATION_ID, correlation_id.encode()),
             *([] if cycle.keep_alive else [(b"connection", b"close")]),
         ]
-        lines = [b"%b: %b\r\n" % header for header in headers]
-        self.transport.write(b"".join([STATUS_LINE[response.status], *lines, b"\r\n", response.body]))
+        lines = b"\r\n".join(map(b": ".join, headers))
+        self.transport.write(b"".join([STATUS_LINE[response.status], lines, b"\r\n\r\n", response.body]))
         cycle.response_started = cycle.response_complete = True
         if not cycle.keep_alive:
             self.transport.close()
