@@ -129,7 +129,7 @@ class Database:
 
 def sparse(column: list[Any]) -> list[Any]:
     """An array for `unnest` beside others, which is empty if it has only nulls: `unnest` adds those."""
-    return column if any(value is not None for value in column) else []
+    return column if column != [None] * len(column) else []
 
 
 class _Cut:

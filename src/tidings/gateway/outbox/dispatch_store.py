@@ -1,11 +1,11 @@
 """SQL of the dispatcher: leases and marks notifications for the broker, and deletes expired keys."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import datetime, timedelta
 from uuid import UUID
 
 import asyncpg
+import msgspec
 
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.queues import work_queue
@@ -21,8 +21,7 @@ _WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
 """In these states a notification is a message on a queue."""
 
 
-@dataclass(frozen=True, slots=True)
-class Dispatch:
+class Dispatch(msgspec.Struct, frozen=True):
     """A committed notification that the broker does not have yet.
 
     At `due_at`, a sweeper publishes it, unless it was marked as queued before.

@@ -8,7 +8,7 @@ sweeper does that, and the delivery ledger prevents a second send.
 """
 
 from collections import OrderedDict
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import datetime, timedelta
 from time import monotonic
 from uuid import UUID
@@ -50,6 +50,11 @@ class QueuedMarks:
                 self._waiting[one.notification_id] = (at, float("-inf"))
                 self._waiting.move_to_end(one.notification_id, last=False)
         self.wakeup.wake_in(LOOK_SECONDS)
+
+    def drop(self, marked: Iterable[UUID]) -> None:
+        """Forget the marks of notifications that a report has marked."""
+        for notification_id in marked:
+            self._waiting.pop(notification_id, None)
 
     async def write_due(self) -> None:
         """Write the marks that have waited long enough."""

@@ -10,7 +10,7 @@ migrations/0044_short_rows.sql.
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
-from typing import Any, Final, NamedTuple
+from typing import Any, Final
 from uuid import UUID
 
 import msgspec
@@ -39,7 +39,7 @@ ROLLBACK_TIME: Final = timedelta(hours=24)
 """How long no short rows are written after an operator has prepared a rollback."""
 
 
-class StoredTrace(NamedTuple):
+class StoredTrace(msgspec.Struct, frozen=True):
     """The columns `trace` and `subject` of an event."""
 
     trace: str | None

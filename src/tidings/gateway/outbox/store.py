@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, replace
 from datetime import datetime, timedelta
 from operator import attrgetter
 from typing import Any
@@ -10,8 +9,9 @@ from uuid import UUID
 
 import asyncpg
 import msgspec
+from msgspec.structs import replace
 
-from tidings.contracts.codes import Channel, Status
+from tidings.contracts.codes import Channel
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
@@ -89,8 +89,7 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
         return ((email.notification_id, file) for email in emails for file in self.files)
 
 
-@dataclass(frozen=True, slots=True)
-class AcceptReceipt:
+class AcceptReceipt(msgspec.Struct, frozen=True):
     """The notification that an idempotency key belongs to: a new one, or that of an earlier request.
 
     `fresh`: no earlier request had the key. `deduplicated`: the notification belongs to another request,
@@ -175,8 +174,7 @@ class OutboxStore:
         for one in batch:
             first.setdefault((one.owner, one.key), one)
         ordered = list(first.values())
-        fresh = await self._take_at_once(ordered)
-        rest = [one for one in ordered if one.first.notification_id not in fresh]
+        rest = await self._take_at_once(ordered)
         earlier = await self._take_in_steps(rest) if rest else {}
         receipts = {key: earlier.get(key) or _fresh_receipt(one) for key, one in first.items()}
         return [
@@ -192,14 +190,17 @@ class OutboxStore:
         found = _by_key(rows)
         return [found.get(key) for key in keys]
 
-    async def _take_at_once(self, ordered: Sequence[ResolvedRequest]) -> set[UUID]:
-        """Commit all requests with a free key in one statement; none if some of them conflict."""
+    async def _take_at_once(self, ordered: Sequence[ResolvedRequest]) -> Sequence[ResolvedRequest]:
+        """Commit all requests with a free key in one statement, if none needs steps; returns the rest."""
         if any(one.files or one.dedupe for one in ordered):
-            return set()
-        rows = [row for one in ordered for row in one.rows]
-        keys = _key_columns(ordered, self.lifetime)
-        added = await self._database.fetch(_TAKE, *_notification_columns(rows), *keys)
-        return {row["id"] for row in added}
+            return ordered
+        requests = _by_turn(ordered)
+        # The first rows come first, so that each stands beside its key.
+        rows = [one.rows[0] for one in requests] + [row for one in requests for row in one.rows[1:]]
+        keys, fingerprints = [one.key for one in requests], [one.fingerprint for one in requests]
+        columns = _notification_columns(rows)
+        refused = set(await self._database.fetchval(_TAKE, *columns, keys, fingerprints, self.lifetime))
+        return [one for one in ordered if one.first.notification_id in refused] if refused else []
 
     async def _take_in_steps(
         self, ordered: Sequence[ResolvedRequest]
@@ -279,9 +280,13 @@ def _fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
     )
 
 
+def _by_turn(requests: Sequence[ResolvedRequest]) -> list[ResolvedRequest]:
+    """The order in which keys are claimed, so that two transactions with common keys cannot deadlock."""
+    return sorted(requests, key=attrgetter("owner", "key"))
+
+
 def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> list[Any]:
-    # The same order everywhere, so that two transactions with common keys cannot deadlock.
-    requests = sorted(requests, key=lambda one: (one.owner, one.key))
+    requests = _by_turn(requests)
     return [
         [one.owner for one in requests],
         [one.key for one in requests],
@@ -303,10 +308,9 @@ def _notification_columns(rows: Sequence[NewRow]) -> list[Any]:
         [message.user_id for message in messages],
         [message.template_id for message in messages],
         [one.body.decode() for one in rows],
-        [one.headers for one in rows],
+        [msgspec.json.encode(one.headers).decode() for one in rows],
         [message.accepted_at for message in messages],
-        [Status.SCHEDULED if one.send_at else Status.ACCEPTED for one in rows],
-        [one.send_at or one.message.accepted_at + DISPATCH_GRACE for one in rows],
+        DISPATCH_GRACE,
         *(sparse(list(map(attrgetter(name), rows))) for name in _LINKS),
     ]
 
@@ -330,6 +334,7 @@ insert into idempotency_keys as held
 select owner, key, fingerprint, id, accepted_at, request_id, accepted_at + {6}::interval
 from unnest({0}::text[], {1}::text[], {2}::bytea[], {3}::uuid[], {4}::timestamptz[], {5}::text[])
     as incoming (owner, key, fingerprint, id, accepted_at, request_id)
+where key is not null
 on conflict (owner, key) do update
     set fingerprint = excluded.fingerprint, notification_id = excluded.notification_id,
         accepted_at = excluded.accepted_at, request_id = excluded.request_id,
@@ -352,23 +357,28 @@ insert into notifications
      accepted_at, updated_at, status, dispatch_at,
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
      broadcast_id, shared_part)
-select id, owner, request_id, channel, user_id, template_id, message::jsonb, headers,
-     accepted_at, accepted_at, status, dispatch_at,
+select id, owner, request_id, channel, user_id, template_id, message::jsonb, headers::jsonb,
+     accepted_at, accepted_at, case when send_at is null then 'accepted' else 'scheduled' end,
+     coalesce(send_at, accepted_at + $10::interval),
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
      broadcast_id, shared_part
 from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[],
-            $8::jsonb[], $9::timestamptz[], $10::text[], $11::timestamptz[],
-            $12::uuid[], $13::timestamptz[], $14::uuid[], $15::uuid[], $16::text[], $17::uuid[], $18::uuid[],
-            $19::uuid[], $20::bigint[])
-    as incoming (id, owner, request_id, channel, user_id, template_id, message, headers, accepted_at, status,
-                 dispatch_at, replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id,
+            $8::text[], $9::timestamptz[],
+            $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[], $16::uuid[], $17::uuid[],
+            $18::uuid[], $19::bigint[])
+    as incoming (id, owner, request_id, channel, user_id, template_id, message, headers, accepted_at,
+                 replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id,
                  schedule_id, broadcast_id, shared_part)
 """
 # Both in one statement, which spares the accept path three round trips. Of a request for several channels,
-# the rows share the claim of the first.
+# the rows share the claim of the first. The result lists the first rows whose keys were taken.
 _TAKE = f"""
-with claimed as ({_CLAIM.format(*(f"${number}" for number in range(21, 28)))})
-{_INSERT_NOTIFICATIONS}
-where coalesce(group_id, id) in (select notification_id from claimed)
-returning id
+with claimed as ({_CLAIM.format("$2", "$20", "$21", "$1", "$9", "$3", "$22")}), added as (
+    {_INSERT_NOTIFICATIONS}
+    where coalesce(group_id, id) in (select notification_id from claimed)
+)
+select array(
+    select id from unnest(($1::uuid[])[:cardinality($20::text[])]) as id
+    where id not in (select notification_id from claimed)
+)
 """  # noqa: S608 - both parts are texts of ours

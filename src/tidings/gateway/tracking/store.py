@@ -1,9 +1,9 @@
 """Stores the reports of workers and providers in timelines, and updates states."""
 
 from collections import Counter
-from collections.abc import Container, Iterable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Container, Iterable, Sequence
 from datetime import datetime
+from functools import cache
 from operator import attrgetter
 from typing import Any
 from uuid import UUID
@@ -32,8 +32,7 @@ _UNMARKED = [Status.ACCEPTED, Status.SCHEDULED, Status.CANCELLED]
 _FROM_PROVIDERS = frozenset({Status.SENT, Status.DELIVERED, Status.BOUNCED})
 
 
-@dataclass(frozen=True, slots=True)
-class TimedSend:
+class TimedSend(msgspec.Struct, frozen=True):
     """A notification that a provider accepted, with the seconds since it was due."""
 
     channel: str
@@ -42,9 +41,18 @@ class TimedSend:
 
 
 class TrackingStore:
-    """Events of notifications, and the states that follow from them."""
+    """Events of notifications, and the states that follow from them.
 
-    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+    `on_marked` gets the notifications that a commit has marked as queued, so that they need no other mark.
+    """
+
+    def __init__(
+        self,
+        database: Database,
+        outbox: CallbackOutbox,
+        on_marked: Callable[[Iterable[UUID]], None] = lambda _: None,
+    ) -> None:
+        self._on_marked = on_marked
         self._database = database
         self._outbox = outbox
 
@@ -58,9 +66,10 @@ class TrackingStore:
             rows = await connection.fetch(_LOCK_STATES, *await with_fallbacks(connection, span.ids))
             states = {row["id"]: _state(row["status"], row["reason"]) for row in rows}
             redacted = {row["id"] for row in rows if row["redacted_at"]}
-            known = [
-                _without_redacted(event, redacted) for event in events if event.notification_id in states
-            ]
+            known = [event for event in events if event.notification_id in states]
+            if redacted:
+                known = [_without_redacted(event, redacted) for event in known]
+            unmarked = {own_id for own_id, (status, _) in states.items() if status in _UNMARKED}
             fallbacks = {row["id"]: row["fallback_id"] for row in rows if row["fallback_id"]}
             parts = {row["id"]: row["shared_part"] for row in rows if row["shared_part"]}
             traces = await stored_traces(connection, known, parts)
@@ -71,6 +80,7 @@ class TrackingStore:
                 await connection.execute(_REMARK_REPEATS, *_repeat_parameters(repeats, span.first, span.last))
             moves = _moves(states, known)
             sent = _sendings(rows, moves)
+            marked = [event.notification_id for event in moves if event.notification_id in unmarked]
             if moves:
                 columns = _move_columns(moves, known)
                 await connection.execute(_MOVE_STATES, *columns, now(), span.first, span.last, _UNMARKED)
@@ -79,6 +89,7 @@ class TrackingStore:
             remarks = [event for event in known if event.reason in REMARKS]
             await self._outbox.record(connection, moves=moves, remarks=remarks)
         self._outbox.announce()
+        self._on_marked(marked)
         return sent
 
 
@@ -88,9 +99,9 @@ State = tuple[Status, Reason | None]
 def _sendings(rows: Sequence[asyncpg.Record], moves: Sequence[StatusEvent]) -> list[TimedSend]:
     sent = {event.notification_id: event.at for event in moves if event.status is Status.SENT}
     return [
-        TimedSend(row["channel"], row["priority"], (sent[row["id"]] - row["due_at"]).total_seconds())
+        TimedSend(row["channel"], row["priority"], (at - row["due_at"]).total_seconds())
         for row in rows
-        if row["id"] in sent and row["reason"] != Reason.QUIET_HOURS
+        if (at := sent.get(row["id"])) and row["reason"] != Reason.QUIET_HOURS
     ]
 
 
@@ -101,6 +112,7 @@ def _without_redacted(event: StatusEvent, redacted: Container[UUID]) -> StatusEv
     return msgspec.structs.replace(event, detail=None, provider_ref=None, trace=[], recipient=None)
 
 
+@cache
 def _state(status: str, reason: str | None) -> State:
     return Status(status), known(reason, Reason)
 
@@ -157,7 +169,7 @@ def _move_columns(moves: Sequence[StatusEvent], events: Sequence[StatusEvent]) -
     return [
         list(last),
         [event.status for event in last.values()],
-        [_reason(event) for event in last.values()],
+        sparse([_reason(event) for event in last.values()]),
         [providers.get(own_id) for own_id in last],
         [queued[own_id] for own_id in last],
     ]
@@ -166,7 +178,7 @@ def _move_columns(moves: Sequence[StatusEvent], events: Sequence[StatusEvent]) -
 def _event_columns(events: Sequence[StatusEvent], traces: Sequence[StoredTrace]) -> list[list[Any]]:
     return [
         *(sparse(list(map(attrgetter(name), events))) for name in _PLAIN_FIELDS),
-        *(sparse(_storable(map(attrgetter(name), events))) for name in _TEXT_FIELDS),
+        *(_storable(sparse(list(map(attrgetter(name), events)))) for name in _TEXT_FIELDS),
         [event.recipient and msgspec.json.encode(event.recipient).decode() for event in events],
         [one.trace for one in traces],
         sparse([one.subject for one in traces]),
