@@ -6,7 +6,6 @@ from time import monotonic
 
 import aiohttp
 import pytest
-from structlog.contextvars import bound_contextvars
 
 from client.remote import Remote, Reply, problem
 from support.polling import eventually
@@ -16,6 +15,7 @@ from tidings.contracts.batches import NewBatch
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import UserPatch
+from tidings.kit.telemetry import continue_logging
 
 TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736"
 DOWN = problem(503, "database_unavailable")
@@ -24,8 +24,9 @@ DOWN = problem(503, "database_unavailable")
 async def test_headers_of_a_call(http: ServiceHttp, remote: Remote) -> None:
     """The bearer token, the correlation id and the trace are passed on; the span id is new."""
     traceparent = f"00-{TRACE_ID}-00f067aa0ba902b7-01"
-    with bound_contextvars(correlation_id="order-17", traceparent=traceparent):
-        await http.call("POST", "/things", body={"name": "a"}, params={"q": "a&b"}, headers={"X-More": "1"})
+    continue_logging({"correlation_id": "order-17", "traceparent": traceparent})
+    await http.call("POST", "/things", body={"name": "a"}, params={"q": "a&b"}, headers={"X-More": "1"})
+    continue_logging({})
     (asked,) = remote.asked
     assert (asked.method, asked.path, asked.query, asked.body) == (
         "POST",

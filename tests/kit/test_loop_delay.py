@@ -3,11 +3,11 @@
 import time
 
 from prometheus_client import REGISTRY
-from structlog.contextvars import bound_contextvars
 from structlog.testing import capture_logs
 
 from support.polling import eventually
 from tidings.kit.loop_delay import watching_loop
+from tidings.kit.telemetry import continue_logging
 
 SECONDS = 0.6
 
@@ -24,8 +24,9 @@ async def test_log_names_function_that_blocks_the_loop() -> None:
     """The delay is measured, and the log names the slow function and its request."""
     before = seconds_late()
     with capture_logs() as logs, watching_loop():
-        with bound_contextvars(correlation_id="order-17"):
-            hold_up()
+        continue_logging({"correlation_id": "order-17"})
+        hold_up()
+        continue_logging({})
         await eventually(lambda: any("hold_up" in str(line.get("during")) for line in logs))
     held_up = next(line for line in logs if "hold_up" in str(line.get("during")))
     assert (held_up["event"], held_up["correlation_id"]) == ("event_loop_held_up", "order-17")

@@ -11,9 +11,8 @@ import httpx
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from structlog.contextvars import bound_contextvars, clear_contextvars
 
-from tidings.kit.telemetry import continue_trace, mask_address, next_span, trace_headers
+from tidings.kit.telemetry import continue_logging, continue_trace, mask_address, next_span, trace_headers
 
 TRACE_ID = "4bf92f3577b34da6a3ce929d0e0e4736"
 TRACEPARENT = f"00-{TRACE_ID}-00f067aa0ba902b7-01"
@@ -21,11 +20,10 @@ WELL_FORMED = re.compile(r"00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}")
 
 LOGGING_PROCESS = """
 import logging, structlog, sys
-from structlog.contextvars import bind_contextvars
-from tidings.kit.telemetry import configure_logging
+from tidings.kit.telemetry import add_log_ids, configure_logging
 
 configure_logging("example", *sys.argv[1:])
-bind_contextvars(correlation_id="order-17")
+add_log_ids(correlation_id="order-17")
 log = structlog.get_logger("example")
 log.debug("unseen")
 log.info("sent", to="ada.lovelace@example.com", phone="+447900900123", count=3, kinds={"a"})
@@ -208,25 +206,24 @@ def test_malformed_trace_is_replaced(malformed: str) -> None:
 @given(correlation_id=st.text(), traceparent=st.text())
 def test_only_valid_ids_are_used(correlation_id: str, traceparent: str) -> None:
     """Logged and forwarded ids are valid, even if the headers of a message contain other values."""
-    with bound_contextvars():
-        bound = continue_trace({"x-correlation-id": correlation_id, "traceparent": traceparent})
-        onward = trace_headers()
+    bound = continue_trace({"x-correlation-id": correlation_id, "traceparent": traceparent})
+    onward = trace_headers()
     assert re.fullmatch(r"[A-Za-z0-9._:@/+=-]{1,128}", bound[0])
     assert WELL_FORMED.fullmatch(bound[1])
     assert onward["x-correlation-id"] == bound[0]
     assert onward["traceparent"][:36] == bound[1][:36]
-    clear_contextvars()
+    continue_logging({})
 
 
 def test_line_break_after_id_is_invalid() -> None:
     """A message header may contain a line break, which would forge a log line or a header."""
     assert continue_trace({"x-correlation-id": "order-17\n"})[0] != "order-17\n"
-    clear_contextvars()
+    continue_logging({})
 
 
 def test_work_without_request_sends_no_ids() -> None:
     """Outside of a request, there are no ids to send."""
-    clear_contextvars()
+    continue_logging({})
     assert trace_headers() == {}
 
 

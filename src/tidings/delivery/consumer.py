@@ -22,7 +22,6 @@ from itertools import chain
 from typing import Any, Final
 
 import structlog
-from structlog.contextvars import bind_contextvars
 
 from tidings.contracts.codes import Priority, Reason, Step, Verdict
 from tidings.contracts.messages import DeliveryMessage
@@ -42,7 +41,7 @@ from tidings.delivery.settlement import RetrySchedule
 from tidings.delivery.verdicts import parked
 from tidings.kit.broker.port import BrokerUnavailable, Delay, Delivery, Reject, Requeue, Settle
 from tidings.kit.ids import now
-from tidings.kit.telemetry import span_under_way
+from tidings.kit.telemetry import add_log_ids, span_under_way
 
 BROKER_DOWN_SECONDS = 1.0
 UNREPORTED = Delay(BROKER_DOWN_SECONDS, counted=False, redelivered=True)
@@ -209,7 +208,7 @@ def _read(delivery: Delivery) -> Job | Reject:
     message = read_message(delivery, DeliveryMessage)
     if isinstance(message, Reject):
         return message
-    bind_contextvars(notification_id=str(message.notification_id), attempt=delivery.attempt)
+    add_log_ids(notification_id=str(message.notification_id), attempt=delivery.attempt)
     return Job(delivery, message)
 
 

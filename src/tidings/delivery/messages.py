@@ -4,7 +4,6 @@ from typing import TypeVar
 
 import msgspec
 import structlog
-from structlog.contextvars import clear_contextvars
 
 from tidings.contracts.codes import Reason
 from tidings.contracts.decoding import decode
@@ -18,7 +17,6 @@ log = structlog.get_logger(__name__)
 
 def read_message(delivery: Delivery, kind: type[T]) -> T | Reject:
     """The decoded body, or a dead letter if it cannot be read. Starts the message's log context and trace."""
-    clear_contextvars()
     continue_trace(delivery.message.headers)
     try:
         return decode(delivery.message.body, kind)

@@ -8,7 +8,6 @@ import aiohttp
 import structlog
 from cachetools import TTLCache
 from prometheus_client import Counter
-from structlog.contextvars import bound_contextvars, clear_contextvars
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
@@ -18,7 +17,7 @@ from tidings.intake.mime.parts import UnreadableEmail
 from tidings.intake.replies import Rejected, later, rejection, reply, unreadable
 from tidings.intake.requests import ReadEmail, read_email
 from tidings.intake.upgrades import REUSED, send_in_either_form
-from tidings.kit.telemetry import continue_trace
+from tidings.kit.telemetry import add_log_ids, continue_trace
 from tidings.kit.tracing.spans import SpanKind, remote_span
 
 CALL_SECONDS = 20.0
@@ -55,20 +54,17 @@ class Sending:
         Raises:
             Rejected: nothing was accepted, or it is not known.
         """
-        clear_contextvars()
         with remote_span("receive email", SpanKind.SERVER, {"tidings.recipients": len(recipients)}, {}):
             correlation_id, _ = continue_trace({})
-            with bound_contextvars(recipients=len(recipients), size=len(raw)):
-                try:
-                    items = await self._send(key, recipients, raw)
-                except Rejected as rejected:
-                    EMAILS.labels("rejected" if rejected.code >= 500 else "later").inc()  # noqa: PLR2004 - SMTP's classes
-                    log.info(
-                        "email_not_accepted", code=rejected.code, reason=str(rejected.__cause__ or rejected)
-                    )
-                    raise
-                EMAILS.labels("accepted").inc()
-                log.info("email_accepted", notifications=[str(item.id) for item in items])
+            add_log_ids(recipients=len(recipients), size=len(raw))
+            try:
+                items = await self._send(key, recipients, raw)
+            except Rejected as rejected:
+                EMAILS.labels("rejected" if rejected.code >= 500 else "later").inc()  # noqa: PLR2004 - SMTP's classes
+                log.info("email_not_accepted", code=rejected.code, reason=str(rejected.__cause__ or rejected))
+                raise
+            EMAILS.labels("accepted").inc()
+            log.info("email_accepted", notifications=[str(item.id) for item in items])
         accepted = f"as {items[0].id}" if items else "before"
         warnings = dict.fromkeys(
             f". Warning: {one.message} ({one.code})" for item in items for one in item.warnings

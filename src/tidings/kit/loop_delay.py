@@ -9,7 +9,8 @@ from types import FrameType
 
 import structlog
 from prometheus_client import Histogram
-from structlog.contextvars import get_contextvars
+
+from tidings.kit.telemetry import log_ids
 
 INTERVAL = 0.1
 HELD_UP_SECONDS = 0.25
@@ -67,7 +68,7 @@ class _LoopWatch:
             self._next.cancel()
 
     def look(self, _signal: int, frame: FrameType | None) -> None:
-        self._seen = {**get_contextvars(), "during": _stack(frame)}
+        self._seen = {**log_ids(), "during": _stack(frame)}
 
     def _measure(self) -> None:
         late = max(0.0, monotonic() - self._due)

@@ -6,16 +6,16 @@ stays the same, and every hop gets a new span id.
 
 import logging
 import re
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextvars import ContextVar
 from random import getrandbits
 from time import monotonic
-from typing import Literal
+from types import MappingProxyType
+from typing import Any, Literal
 
 import msgspec
 import structlog
-from structlog.contextvars import bind_contextvars, clear_contextvars, get_contextvars
-from structlog.typing import EventDict, Processor, ProcessorReturnValue, WrappedLogger
+from structlog.typing import EventDict, Processor, WrappedLogger
 
 from tidings.kit.ids import now
 from tidings.kit.output import steady_output
@@ -28,6 +28,8 @@ span_under_way: ContextVar[str | None] = ContextVar("span_under_way", default=No
 
 If the work belongs to several spans, this contains all of them, separated by commas.
 """
+_log_ids: ContextVar[Mapping[str, Any]] = ContextVar("log_ids", default=MappingProxyType({}))
+"""One variable for all ids, because structlog's own functions search the whole context at each call."""
 TRACEPARENT = re.compile(r"00-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})")
 """Its groups are the trace id, the span id and the flags."""
 _CORRELATION_ID = re.compile(r"[A-Za-z0-9._:@/+=-]{1,128}")
@@ -38,6 +40,8 @@ _PHONE = re.compile(r"(\+|%2B)([1-9][0-9])[0-9]{4,11}([0-9]{2})(?![0-9])", re.IG
 """A phone number as it is stored (E.164), also in a URL."""
 _encode = msgspec.json.Encoder(enc_hook=str).encode
 
+_Renderer = Callable[[WrappedLogger, str, EventDict], str]
+
 
 def configure_logging(service: str, level: str = "info", layout: Literal["json", "console"] = "json") -> None:
     """Send the logs of structlog and the standard library to stdout as lines of `service`: JSON, or text.
@@ -47,14 +51,8 @@ def configure_logging(service: str, level: str = "info", layout: Literal["json",
     lines that cannot be written are lost.
     """
     output = steady_output()
-    shared: list[Processor] = [
-        structlog.contextvars.merge_contextvars,
-        structlog.stdlib.add_log_level,
-        structlog.processors.format_exc_info,
-        _mask_addresses,
-        _add_time_and_service(service),
-    ]
-    renderer = _never_raising(_renderer(layout, colors=output.isatty()))
+    shared: list[Processor] = [structlog.stdlib.add_log_level, _add_context(service)]
+    renderer = _safe(_renderer(layout, colors=output.isatty()))
     structlog.configure(
         processors=[*shared, _RepeatFilter(), renderer],
         wrapper_class=structlog.make_filtering_bound_logger(level),
@@ -96,19 +94,25 @@ class _RepeatFilter:
         return event
 
 
-def _renderer(layout: Literal["json", "console"], *, colors: bool) -> Processor:
+def _renderer(layout: Literal["json", "console"], *, colors: bool) -> _Renderer:
     if layout == "json":
         return _as_json
     # A richer traceback would show the values of variables.
     return structlog.dev.ConsoleRenderer(colors=colors, exception_formatter=structlog.dev.plain_traceback)
 
 
-def _never_raising(renderer: Processor) -> Processor:
-    def render(logger: WrappedLogger, method: str, event: EventDict) -> ProcessorReturnValue:
+def _safe(renderer: _Renderer) -> _Renderer:
+    """A renderer that masks addresses, and never raises."""
+
+    def render(logger: WrappedLogger, method: str, event: EventDict) -> str:
         try:
-            return renderer(logger, method, {**event})
+            line = renderer(logger, method, {**event})
+            if _may_have_address(line):
+                line = renderer(logger, method, _with_masked_addresses(event))
         except Exception:  # noqa: BLE001 - half a character, or a value whose own `str` raises
-            return renderer(logger, method, {str(key): _as_text(value) for key, value in event.items()})
+            masked = _with_masked_addresses(event)
+            return renderer(logger, method, {str(key): _as_text(value) for key, value in masked.items()})
+        return line
 
     return render
 
@@ -125,7 +129,7 @@ def trace_headers() -> dict[str, str]:
 
     The span id is that of the current span, so that later work is recorded below it. Without one, it is new.
     """
-    context = get_contextvars()
+    context = _log_ids.get()
     correlation_id, traceparent = context.get("correlation_id"), context.get("traceparent")
     headers = {}
     if correlation_id:
@@ -138,19 +142,28 @@ def trace_headers() -> dict[str, str]:
 
 
 def continue_trace(headers: Mapping[str, str]) -> tuple[str, str]:
-    """Bind the ids in `headers`, or new ones, to the log context. Returns both."""
+    """Add the ids in `headers`, or new ones, and no others, to the log lines that follow. Returns both."""
     correlation_id = headers.get("x-correlation-id", "")
     if not _CORRELATION_ID.fullmatch(correlation_id):
         correlation_id = _random_hex(16)
     traceparent = span_under_way.get() or next_span(headers.get("traceparent", ""))
-    bind_contextvars(correlation_id=correlation_id, traceparent=traceparent)
+    continue_logging({"correlation_id": correlation_id, "traceparent": traceparent})
     return correlation_id, traceparent
 
 
 def continue_logging(ids: Mapping[str, object]) -> None:
     """Add these ids, and no others, to the log lines that follow."""
-    clear_contextvars()
-    bind_contextvars(**ids)
+    _log_ids.set(ids)
+
+
+def add_log_ids(**ids: object) -> None:
+    """Add further ids to the log lines that follow."""
+    _log_ids.set({**_log_ids.get(), **ids})
+
+
+def log_ids() -> dict[str, Any]:
+    """A copy of the ids that are added to log lines now."""
+    return {**_log_ids.get()}
 
 
 def next_span(traceparent: str) -> str:
@@ -177,20 +190,25 @@ def _masked(word: re.Match[str]) -> str:
     return f"{word[1]}…@{word[2]}" if word[2] else word[0]
 
 
-def _add_time_and_service(service: str) -> structlog.typing.Processor:
-    def add(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
-        event["timestamp"] = msgspec.to_builtins(now())
-        event["service"] = service_at_work.get() or service
-        return event
+def _add_context(service: str) -> Processor:
+    def add(logger: WrappedLogger, method: str, event: EventDict) -> EventDict:
+        if "exc_info" in event:
+            event = structlog.processors.format_exc_info(logger, method, event)
+        at = msgspec.to_builtins(now())
+        return {**_log_ids.get(), **event, "timestamp": at, "service": service_at_work.get() or service}
 
     return add
 
 
-def _mask_addresses(_logger: WrappedLogger, _method: str, event: EventDict) -> EventDict:
-    for key, value in event.items():
-        if isinstance(value, str) and ("@" in value or "+" in value or "%2" in value):
-            event[key] = mask_address(value)
-    return event
+def _may_have_address(text: str) -> bool:
+    return "@" in text or "+" in text or "%2" in text
+
+
+def _with_masked_addresses(event: EventDict) -> EventDict:
+    return {
+        key: mask_address(value) if isinstance(value, str) and _may_have_address(value) else value
+        for key, value in event.items()
+    }
 
 
 def _as_json(_logger: WrappedLogger, _method: str, event: EventDict) -> str:

@@ -80,11 +80,7 @@ class Nulls:
     def __init__(self, variables: Mapping[str, Any]) -> None:
         self._found = [Empty("a variable and its default have no value")]
         self._variables = variables
-        self._marked = {
-            name: marked
-            for name, value in variables.items()
-            if (marked := self._mark(value, name, 0)) is not value
-        }
+        self._marked = self._marked_fields(variables, "", 0)
 
     def __bool__(self) -> bool:
         return bool(self._marked)
@@ -102,17 +98,24 @@ class Nulls:
         found = (_BEGIN in text or _BEGIN_IN_URL in text) and _MARK.search(text)  # the pattern is slow
         return self._found[int(found[1])] if found else None
 
+    def _marked_fields(self, fields: Mapping[str, Any], prefix: str, depth: int) -> dict[str, Any]:
+        """The fields that contain nulls, with marks instead."""
+        return {
+            name: marked
+            for name, value in fields.items()
+            if type(value) is not str and (marked := self._mark(value, f"{prefix}{name}", depth)) is not value
+        }
+
     def _mark(self, value: Any, path: str, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
         if value is None:
             message = f"`{path}` is null. Give it a value, or a `default` in the template"
             self._found.append(Empty(message, path))
             return Null(len(self._found) - 1)
-        if depth == MAX_DEPTH or not isinstance(value, dict | list):
+        if depth == MAX_DEPTH or not isinstance(value, (dict, list)):
             return value
         if isinstance(value, dict):
-            marks = {key: self._mark(item, f"{path}.{key}", depth + 1) for key, item in value.items()}
-            inner = type(value)(marks)
-            return inner if any(inner[key] is not value[key] for key in value) else value
+            marks = self._marked_fields(value, f"{path}.", depth + 1)
+            return type(value)({**value, **marks}) if marks else value
         items = [self._mark(item, f"{path}[{number}]", depth + 1) for number, item in enumerate(value)]
         return items if any(new is not old for new, old in zip(items, value, strict=True)) else value
 

@@ -7,14 +7,12 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import Any
 
-from structlog.contextvars import clear_contextvars
-
 from tidings.contracts.codes import Priority
 from tidings.delivery.channel import Provider
 from tidings.delivery.ledger import Ledger
 from tidings.delivery.outcome import Answer, Outcome
 from tidings.delivery.routing.turns import OpenSend, Turns, shared_bug, spans_of
-from tidings.kit.telemetry import span_under_way
+from tidings.kit.telemetry import continue_logging, span_under_way
 
 
 @dataclass(slots=True, eq=False)
@@ -77,7 +75,7 @@ class Dispatcher:
 
     async def _send_all(self, provider: Provider[Any, Any], sends: Sequence[OpenSend]) -> None:
         if len(sends) > 1:
-            clear_contextvars()
+            continue_logging({})
             span_under_way.set(spans_of(sends))
         bug: Exception = RuntimeError(f"The provider {provider.name} left a send without an answer")
         try:

@@ -6,8 +6,6 @@ from dataclasses import dataclass, field
 from time import monotonic
 from typing import Any, Final, cast
 
-from structlog.contextvars import clear_contextvars
-
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Provider, Send
 from tidings.delivery.claims import SendClaim
@@ -15,7 +13,7 @@ from tidings.delivery.ledger import Change, Ledger, WantedClaim
 from tidings.delivery.outcome import Answer, Expired, Outcome, ProviderAccepted, Refused
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
-from tidings.kit.telemetry import span_under_way
+from tidings.kit.telemetry import continue_logging, span_under_way
 from tidings.kit.tracing.spans import tracing
 
 QUICK_SECONDS: Final = 0.005
@@ -147,7 +145,7 @@ class Turns:
         await own.is_due
         self._round = None
         if len(own.callers) > 1:
-            clear_contextvars()
+            continue_logging({})
         if tracing.begin is not None:
             span_under_way.set(spans_of([*own.accepted, *own.following]))
         try:

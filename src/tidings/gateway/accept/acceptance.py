@@ -8,7 +8,6 @@ from typing import Any
 
 import msgspec
 from prometheus_client import Counter
-from structlog.contextvars import bind_contextvars, get_contextvars
 
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
@@ -25,6 +24,7 @@ from tidings.gateway.outbox.store import AcceptReceipt, KeyTaken, NewRow, Outbox
 from tidings.kit.auth import Principal
 from tidings.kit.errors import TooManyRequests, Unprocessable, invalid_field
 from tidings.kit.ids import in_one_form
+from tidings.kit.telemetry import add_log_ids, log_ids
 from tidings.kit.tracing.spans import span
 
 ACCEPTED = Counter("tidings_accepted_total", "Notifications committed", ["channel"])
@@ -51,7 +51,7 @@ class Submission:
     idempotency_key: str | None
     caller: Principal
     usage: RateLimitUsage
-    log_ids: dict[str, Any] = field(default_factory=get_contextvars)
+    log_ids: dict[str, Any] = field(default_factory=log_ids)
     batch_keys: frozenset[str] = frozenset()
     shared: Enclosed | None = None
     body: bytes | None = None
@@ -115,7 +115,7 @@ class Acceptance:
                 is not responding. Nothing was accepted.
         """
         (outcome,) = await self.accept_each([submission])
-        bind_contextvars(**submission.log_ids)
+        add_log_ids(**submission.log_ids)
         if isinstance(outcome, Exception):
             raise outcome
         return outcome
@@ -186,7 +186,7 @@ class Acceptance:
         """Resolve a request, unless it has its receipt or an error already."""
         if not one.is_open:
             return
-        bind_contextvars(**one.log_ids)
+        add_log_ids(**one.log_ids)
         try:
             one.resolved = await self._resolver.resolve(
                 one.request,

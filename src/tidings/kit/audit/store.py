@@ -8,11 +8,10 @@ from datetime import datetime
 from typing import Final
 from uuid import UUID
 
-from structlog.contextvars import get_contextvars
-
 from tidings.kit.audit.entries import AuditedAction, AuditEntries, AuditEntry, AuditFilter
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import new_id, now
+from tidings.kit.telemetry import log_ids
 
 ACTOR: Final = "tidings"
 """The actor of changes that Tidings makes automatically."""
@@ -44,7 +43,7 @@ async def record_all(connection: Connection, actor: str, deeds: Sequence[Audited
         _INSERT,
         now(),
         actor,
-        get_contextvars().get("correlation_id"),
+        log_ids().get("correlation_id"),
         [new_id() for _ in deeds],
         [deed.action for deed in deeds],
         [deed.subject for deed in deeds],

@@ -13,11 +13,11 @@ from litestar.exceptions import HTTPException, ValidationException
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
 from msgspec import structs
-from structlog.contextvars import get_contextvars
 
 from tidings.kit.errors import FieldFault, Malformed, Problem, ProblemError, Unprocessable
 from tidings.kit.http.choices import MOMENT, with_choices
 from tidings.kit.http.patterns import in_words
+from tidings.kit.telemetry import log_ids
 
 PROBLEM_JSON = "application/problem+json"
 
@@ -54,7 +54,7 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
         code=known.code,
         detail=known.detail,
         instance=request.url.path,
-        correlation_id=get_contextvars().get("correlation_id"),
+        correlation_id=log_ids().get("correlation_id"),
         errors=known.errors,
         limit=known.limit,
     )

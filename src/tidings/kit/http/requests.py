@@ -7,7 +7,6 @@ import structlog
 from litestar.enums import ScopeType
 from litestar.types import ASGIApp, HTTPScope, Message, Receive, Scope, Send
 from prometheus_client import Histogram
-from structlog.contextvars import clear_contextvars
 
 from tidings.kit.telemetry import continue_trace
 
@@ -61,7 +60,6 @@ def follow_requests(app: ASGIApp) -> ASGIApp:
 
 def begin_request(scope: HTTPScope) -> str:
     """Bind the ids of a request, or new ones, to its log lines. Returns the correlation id."""
-    clear_contextvars()
     correlation_id, _ = continue_trace(_trace_of(scope))
     return correlation_id
 

@@ -15,13 +15,12 @@ from typing import Any, NamedTuple, Protocol, cast
 import structlog
 from litestar import Litestar
 from litestar.types import HTTPScope
-from structlog.contextvars import get_contextvars
 from uvicorn.protocols.http.httptools_impl import STATUS_LINE, RequestResponseCycle
 
 from tidings.kit.batching import Batcher
 from tidings.kit.http.connection import BoundedConnection
 from tidings.kit.http.requests import CORRELATION_ID, begin_request, note_request
-from tidings.kit.telemetry import continue_logging
+from tidings.kit.telemetry import continue_logging, log_ids
 from tidings.kit.tracing.spans import tracing
 
 BODY_SECONDS = 0.2
@@ -70,7 +69,7 @@ class PlainRequest:
     def begin(self) -> None:
         """Give the request its ids."""
         begin_request(self.scope)
-        self.log_ids = get_contextvars()
+        self.log_ids = log_ids()
 
     def respond(self, response: ShortResponse) -> None:
         """Send a response, log it and measure it."""
