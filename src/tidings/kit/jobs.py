@@ -243,4 +243,6 @@ class Jobs:
         clocks = (now(), theirs)
         due = [job for job, at in zip(self._timed, times, strict=True) if at <= max(clocks)]
         ahead = [(at - clock).total_seconds() for at in times for clock in clocks if at > clock]
-        return due, min([look.seconds / 2 if due else look.seconds, *ahead])
+        # A job with a pause may be due all the time, and could not run sooner.
+        is_busy = any(not job.pause for job in due)
+        return due, min([look.seconds / 2 if is_busy else look.seconds, *ahead])

@@ -3,6 +3,7 @@
 import pytest
 
 from tidings.gateway.broadcasts.rules import room_for
+from tidings.gateway.broadcasts.speed import WorkerSpeed
 
 ASLEEP, DOWN = ("parked", "quiet_hours"), ("retrying", "provider_unavailable")
 
@@ -28,11 +29,30 @@ ASLEEP, DOWN = ("parked", "quiet_hours"), ("retrying", "provider_unavailable")
 )
 def test_room(counts: dict[tuple[str, str], int], asleep: int, room: int):
     """A broadcast waits for its workers, for providers that are down, and for full waiting queues."""
-    assert room_for(counts, asleep=asleep, lately_sent=9_000) == room
+    assert room_for(counts, asleep=asleep, per_second=9_000) == room
 
 
-@pytest.mark.parametrize(("lately_sent", "room"), [(0, 1_500), (1_000, 2_500), (4_000, 4_500)])
-def test_room_follows_the_speed_of_workers(lately_sent: int, room: int):
+@pytest.mark.parametrize(("per_second", "room"), [(0, 1_000), (1_000, 2_000), (4_000, 4_500)])
+def test_room_follows_the_speed_of_workers(per_second: int, room: int):
     """The more notifications the workers have just sent, the more may wait for them."""
     counts = {("created", ""): 9_000, ("sent", ""): 8_500}
-    assert room_for(counts, asleep=0, lately_sent=lately_sent) == room
+    assert room_for(counts, asleep=0, per_second=per_second) == room
+
+
+@pytest.mark.parametrize(
+    ("seen", "per_second", "wait"),
+    [
+        pytest.param({0: 0}, 0, 0.2, id="first step"),
+        pytest.param({0: 0, 0.5: 50}, 100, 0.2, id="first report"),
+        pytest.param({0: 0, 4: 4_000}, 1_000, 0.5, id="steady"),
+        pytest.param({0: 0, 4: 40_000}, 10_000, 0.2, id="fast"),
+        pytest.param({0: 0, 10: 9_000, 15: 9_000}, 0, 1, id="workers have stopped"),
+        pytest.param({0: 0, 60: 0, 65: 5_000}, 1_000, 0.5, id="workers are back"),
+    ],
+)
+def test_wait_for_room_follows_the_speed_of_workers(seen: dict[float, int], per_second: int, wait: float):
+    """A broadcast without room looks again when the workers should have made room, within a second."""
+    speed = WorkerSpeed()
+    for at, tried in seen.items():
+        speed.note(tried, at=at)
+    assert (speed.per_second, speed.wait_for(500)) == (per_second, wait)

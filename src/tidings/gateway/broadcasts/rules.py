@@ -32,12 +32,14 @@ CREATED: Final = "created"
 """All notifications, in any state."""
 SKIPPED: Final = "skipped"
 """Recipients who get no notification."""
-FEW_UNTRIED: Final = 2_000
+MOST_AT_ONCE: Final = 1_000
+"""The number of notifications that one step creates."""
+FEW_UNTRIED: Final = 1_500
 """The number of notifications that can wait for a worker at the start, and if the workers are slow."""
 MOST_UNTRIED: Final = 5_000
 """The number of notifications that can wait for fast workers. That is more than two seconds of work."""
-LATELY: Final = timedelta(seconds=4)
-"""Most notifications should be sent within this time. They then need no mark (outbox/marks.py)."""
+RESERVE_SECONDS: Final = 1.5
+"""The work that is left when a step adds more. Notifications that wait long need a mark (outbox/marks.py)."""
 MOST_HELD: Final = 10_000
 """If more notifications than this are retried, and more than 5 % of all, a provider is probably down."""
 MOST_ASLEEP: Final = 100_000
@@ -139,11 +141,11 @@ def unfinished(counts: Counts) -> int:
     return counts.get((PENDING, ""), 0) + untried(counts) + held(counts)
 
 
-def room_for(counts: Counts, *, asleep: int, lately_sent: int) -> int:
+def room_for(counts: Counts, *, asleep: int, per_second: float) -> int:
     """The number of notifications of a broadcast that can be created now.
 
     `asleep` is the number of those that wait for quiet hours to end, in all broadcasts on the channel.
-    `lately_sent` is the number of those that were created and sent within `LATELY`.
+    `per_second` is the recent speed of the workers.
     """
     its_asleep = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)
     troubled = held(counts) - its_asleep
@@ -151,7 +153,8 @@ def room_for(counts: Counts, *, asleep: int, lately_sent: int) -> int:
         return 0
     if asleep > MOST_ASLEEP and its_asleep > MOST_UNTRIED:
         return 0
-    return min(MOST_UNTRIED, FEW_UNTRIED + lately_sent) - untried(counts)
+    wanted = MOST_AT_ONCE + round(per_second * RESERVE_SECONDS)
+    return min(MOST_UNTRIED, max(FEW_UNTRIED, wanted)) - untried(counts)
 
 
 def progress_of(

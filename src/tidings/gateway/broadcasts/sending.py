@@ -5,12 +5,14 @@ This way, a pause, a stop and opt-outs take effect within seconds, and tables an
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from time import monotonic
 from typing import Any, Final
 from uuid import UUID
 
 import asyncpg
 import msgspec
 import structlog
+from cachetools import LRUCache
 
 from tidings.contracts.broadcasts import PERSON, OncePer
 from tidings.contracts.messages import DeliveryMessage
@@ -22,7 +24,7 @@ from tidings.gateway.broadcasts.ending import UNCHECKED_SECONDS, BroadcastEnding
 from tidings.gateway.broadcasts.recipients import next_due, take_due
 from tidings.gateway.broadcasts.rules import (
     CREATED,
-    LATELY,
+    MOST_AT_ONCE,
     PENDING,
     Counts,
     held,
@@ -30,23 +32,23 @@ from tidings.gateway.broadcasts.rules import (
     unfinished,
     untried,
 )
+from tidings.gateway.broadcasts.speed import WorkerSpeed
 from tidings.gateway.broadcasts.watching import WATCHED, pause_automatically
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.outbox.short_rows import short_rows
 from tidings.gateway.outbox.store import NewRow, add_notifications
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
-from tidings.kit.ids import first_id_at, new_id, now
+from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
 
 BATCH_TIMEOUT: Final = 20.0
 """The time for a step, including its requests to other services."""
-MOST_AT_ONCE: Final = 1_000
 PAGES: Final = 29
-"""About how many pages of PostgreSQL that many short rows fill."""
+"""About how many pages of PostgreSQL the short rows of a full step fill."""
 SLICE_SECONDS: Final = 0.25
-FULL_SECONDS: Final = 0.2
 IDLE_SECONDS: Final = 0.5
+MOST_MEASURED: Final = 1_000
 
 log = structlog.get_logger(__name__)
 
@@ -71,6 +73,7 @@ class BroadcastSender:
         self._checks = checks
         self._ending = ending
         self._acceptance = acceptance
+        self._speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = LRUCache(MOST_MEASURED)
 
     async def work(self) -> bool:
         """Create the next notifications of a running broadcast, or finish it; False if none is due."""
@@ -87,10 +90,14 @@ class BroadcastSender:
         broadcast_id, common = broadcast["id"], msgspec.convert(broadcast["message"], DeliveryMessage)
         counts, size = await _counts(connection, broadcast_id), _size(broadcast)
         asleep = await connection.fetchval(_ASLEEP, common.channel)
-        lately_sent = await connection.fetchval(_SENT_SINCE, broadcast_id, first_id_at(now() - LATELY))
-        # Wait until there is room for all of them. Many small steps would cost several times as much.
-        is_full = size > room_for(counts, asleep=asleep, lately_sent=lately_sent)
-        user_ids = [] if is_full else await next_due(connection, broadcast_id, limit=size)
+        speed = self._speeds.setdefault(run := (broadcast_id, broadcast["round"]), WorkerSpeed())
+        speed.note(counts.get((CREATED, ""), 0) - untried(counts), at=monotonic())
+        room = room_for(counts, asleep=asleep, per_second=speed.per_second)
+        # Wait for room for a whole step, or for the rest. Many small steps would cost several times as much.
+        lacking = max(0, min(size, counts.get((PENDING, ""), size)) - room)
+        user_ids = [] if lacking else await next_due(connection, broadcast_id, limit=min(size, room))
+        if not user_ids and not untried(counts):
+            del self._speeds[run]  # workers without work are not slow
         try:
             is_sending = user_ids or untried(counts) + held(counts)
             present = await self._checks.addresses(common, user_ids) if is_sending else None
@@ -109,7 +116,9 @@ class BroadcastSender:
         elif locked["complete"] and not unfinished(counts := await _counts(connection, broadcast_id)):
             await self._ending.step(connection, broadcast_id, counts)
         else:
-            await connection.execute(_POSTPONE, broadcast_id, FULL_SECONDS if is_full else IDLE_SECONDS)
+            await connection.execute(
+                _POSTPONE, broadcast_id, speed.wait_for(lacking) if lacking else IDLE_SECONDS
+            )
         return []
 
 
@@ -202,13 +211,6 @@ where id = $1 and status = 'running' and round = $2 and due_at <= clock_timestam
 _ASLEEP = """
 select coalesce(sum(count), 0)::bigint from broadcast_counts c join broadcasts b on b.id = c.broadcast_id
 where c.status = 'parked' and c.reason = 'quiet_hours' and b.request #>> '{notification,channel}' = $1
-"""
-_SENT_SINCE = """
-select count(*) from (
-    select from notifications where broadcast_id = $1 and (status, id) > ('sent', $2) and status <= 'sent'
-        and id > $2
-    order by status, id limit 5000
-) as lately
 """
 _POSTPONE = """
 update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2)
