@@ -1,7 +1,6 @@
 """The common part of providers at AWS: each request is signed with the current key."""
 
 import asyncio
-from dataclasses import replace
 from functools import partial
 
 import aiohttp
@@ -54,4 +53,5 @@ class AwsProvider(HttpProvider[Content, Target]):
             at=now(),
         )
         large = len(request.body) >= _THREAD_FROM_BYTES
-        return replace(request, headers=await asyncio.to_thread(signing) if large else signing())
+        headers = await asyncio.to_thread(signing) if large else signing()
+        return ApiRequest(request.url, headers, request.body, request.method)

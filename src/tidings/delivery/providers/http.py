@@ -36,6 +36,8 @@ few failed logins, and APIs limit requests."""
 
 T = TypeVar("T")
 _UNPRINTABLE = re.compile(r"[\x00-\x1f\x7f-\x9f\ud800-\udfff]+")
+_STREAM_OVER_BYTES = 1024 * 1024
+"""aiohttp warns about larger bytes objects. A stream costs more."""
 _NO_ANSWER = (aiohttp.ClientError, TimeoutError, OSError)
 
 
@@ -200,7 +202,7 @@ class HttpProvider(Provider[Content, Target]):
         async with self._session.request(
             request.method,
             request.url,
-            data=BytesIO(request.body) if request.body else None,  # aiohttp warns about large bytes objects
+            data=BytesIO(request.body) if len(request.body) > _STREAM_OVER_BYTES else request.body or None,
             headers=headers,
             timeout=self._timeout,
             allow_redirects=False,  # a redirect would send the key to another host
@@ -277,10 +279,8 @@ def text_of(members: Mapping[str, Any], name: str) -> str:
 async def _start_of_body(response: aiohttp.ClientResponse, most: int) -> bytes:
     body = bytearray()
     try:
-        async for chunk in response.content.iter_any():
-            body += chunk
-            if len(body) >= most:
-                break
+        while len(body) < most and not response.content.at_eof():
+            body += await response.content.readany()
     except _NO_ANSWER:
         pass  # The status is enough, even if the rest of the body is missing.
     return bytes(body[:most])

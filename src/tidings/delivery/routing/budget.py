@@ -171,6 +171,8 @@ class Budget:
         share a request, and so a place of the second. They continue together, and each counts for the day,
         unless it `is_counted` already.
         """
+        if batch_size == 1 and not self.is_limited:
+            return True
         share = 0 if is_counted else self.shares.get(priority, 0)
         wanted = _Wanted(_LANES[priority], patience, share, counts=not is_counted, paced=batch_size == 1)
         place = await self._reserve(wanted, priority)
@@ -221,8 +223,7 @@ class Budget:
     async def _wait_for(self, place: _Place, priority: Priority) -> None:
         """Sleep until the place is due, and then for the places that higher priorities took meanwhile."""
         wait, ahead = place.seconds, place.taken
-        if self.is_limited:
-            WAITED.labels(*self._labels).observe(wait)
+        WAITED.labels(*self._labels).observe(wait)
         while wait > 0:
             await asyncio.sleep(wait)
             if priority is Priority.CRITICAL:

@@ -72,9 +72,8 @@ def further_headers(outbound: OutboundEmail) -> dict[str, str]:
     return {**asked, **automatic}
 
 
-def reference_of(outbound: OutboundEmail, paths: ReturnPath) -> str:
+def reference_of(outbound: OutboundEmail, whom: Recipients, paths: ReturnPath) -> str:
     """The reference that webhooks return, for the custom data of every provider."""
-    whom = recipients(outbound)
     to = None if whom.only_one else whom.to.address
     return write_reference(outbound.message.notification_id, to, paths)
 

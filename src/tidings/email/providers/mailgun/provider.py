@@ -62,11 +62,11 @@ class MailgunProvider(HttpEmailProvider):
 
     def _request(self, outbound: OutboundEmail) -> ApiRequest:
         boundary = f"=_form_{outbound.message.notification_id.hex}"
-        to = ", ".join(recipients(outbound).addresses)
+        whom = recipients(outbound)
         body = b"".join(
             (
-                _field(boundary, "to", to),
-                _field(boundary, "v:notification_id", reference_of(outbound, self._paths)),
+                _field(boundary, "to", ", ".join(whom.addresses)),
+                _field(boundary, "v:notification_id", reference_of(outbound, whom, self._paths)),
                 f"--{boundary}\r\n"
                 'Content-Disposition: form-data; name="message"; filename="message.mime"\r\n'
                 "Content-Type: message/rfc822\r\n\r\n".encode(),

@@ -142,7 +142,7 @@ class PostmarkProvider(BatchEmailProvider):
             "To": str(whom.to),
             "Subject": subject_of(outbound),
             "MessageStream": self._stream,
-            "Metadata": {"notification_id": reference_of(outbound, self._paths)},
+            "Metadata": {"notification_id": reference_of(outbound, whom, self._paths)},
             "Headers": [{"Name": name, "Value": value} for name, value in headers.items()],
             **{name: value for name, value in optional.items() if value},
         }

@@ -155,7 +155,7 @@ class ResendProvider(BatchEmailProvider):
             "from": str(from_of(outbound)),
             "to": [str(whom.to)],
             "subject": subject_of(outbound),
-            "tags": [{"name": "notification_id", "value": reference_of(outbound, self._paths)}],
+            "tags": [{"name": "notification_id", "value": reference_of(outbound, whom, self._paths)}],
             **{name: value for name, value in optional.items() if value},
         }
 

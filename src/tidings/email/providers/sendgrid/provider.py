@@ -105,7 +105,7 @@ class SendGridProvider(HttpEmailProvider):
             "subject": subject_of(outbound),
             "content": [{"type": kind, "value": value} for kind, value in contents if value],
             "headers": {**further_headers(outbound), **own_message_id(outbound)},
-            "custom_args": {"notification_id": reference_of(outbound, self._paths)},
+            "custom_args": {"notification_id": reference_of(outbound, whom, self._paths)},
         }
         if parts.replies:
             body["reply_to_list"] = [{"email": ascii_address(address)} for address in parts.replies]

@@ -88,6 +88,7 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
         url = config.url or f"https://email.{config.region}.amazonaws.com"
         super().__init__(name, resources.session, config, service="ses", url=url)
         self._paths = resources.return_path
+        self._send_url = self._url / "v2/email/outbound-emails"
         self._configuration_set = config.configuration_set
 
     def _request(self, outbound: OutboundEmail) -> ApiRequest:
@@ -99,11 +100,11 @@ class SesProvider(AwsProvider[ComposedEmail, str], HttpEmailProvider):
                 "BccAddresses": whom.bcc,
             },
             "Content": {"Raw": {"Data": write_email(outbound, signed=False)}},
-            "EmailTags": [{"Name": "notification_id", "Value": reference_of(outbound, self._paths)}],
+            "EmailTags": [{"Name": "notification_id", "Value": reference_of(outbound, whom, self._paths)}],
         }
         if self._configuration_set is not None:
             body["ConfigurationSetName"] = self._configuration_set
-        return ApiRequest(self._url / "v2/email/outbound-emails", JSON, msgspec.json.encode(body))
+        return ApiRequest(self._send_url, JSON, msgspec.json.encode(body))
 
     def _judge(self, reply: ApiReply, outbound: OutboundEmail) -> AcceptedMessage | RejectedMessage | None:
         members = in_json(reply.body)
