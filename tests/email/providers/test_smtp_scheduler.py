@@ -16,7 +16,7 @@ def most_at_once(scheduler: SmtpScheduler, seconds: float) -> int:
     """Send a hundred emails that the server accepts after some time. Returns how many it had at most."""
     most = 0
     for request in add(scheduler, 100):
-        assert request.taken.is_set()
+        assert request.is_taken
         most = max(most, scheduler.taken)
         scheduler.took(CRITICAL, seconds)
         scheduler.leave(CRITICAL)
@@ -69,7 +69,7 @@ def test_critical_email_does_not_wait_for_others() -> None:
         if size == 1:
             assert scheduler.successor(Priority.BULK) is None
             scheduler.leave(Priority.BULK)
-        assert code.taken.is_set()
+        assert code.is_taken
 
 
 def test_limit_grows_again() -> None:

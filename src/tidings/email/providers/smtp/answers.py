@@ -29,14 +29,15 @@ def accepted(
     provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply]
 ) -> ProviderAccepted:
     """The answer for an accepted body. `replies` are those to RCPT; the detail names rejected copies."""
-    detail, recipients = str(reply), envelope.recipients
-    rejected = [(address, one) for address, one in zip(recipients, replies, strict=True) if not one.positive]
-    if rejected:
+    detail, recipients, deferred = str(reply), envelope.recipients, []
+    # Without copies, the only recipient was accepted.
+    copies = zip(recipients[1:], replies[1:], strict=True) if len(recipients) > 1 else None
+    if copies and (rejected := [(address, one) for address, one in copies if not one.positive]):
         left_out = ", ".join(f"{address} ({one})" for address, one in rejected)
         detail = mask_address(
             f"{detail}; {len(rejected)} of {len(recipients)} recipients left out: {left_out}"
         )
-    deferred = [envelope.copies[address] for address, one in rejected if defers_recipient(one.code, one.text)]
+        deferred = [envelope.copies[to] for to, one in rejected if defers_recipient(one.code, one.text)]
     return ProviderAccepted(provider=provider, detail=words(detail), at=now(), deferred=tuple(deferred))
 
 
@@ -83,4 +84,5 @@ def of_copy(refused: Refused) -> Refused:
 
 def words(result: object) -> str:
     """A reply or an error as text that can be stored and reported."""
-    return _CONTROLS.sub(" ", str(result))[:MAX_WORDS]
+    text = str(result)
+    return (text if text.isprintable() else _CONTROLS.sub(" ", text))[:MAX_WORDS]

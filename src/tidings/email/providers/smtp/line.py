@@ -22,6 +22,7 @@ from tidings.email.providers.smtp.pool import SmtpPool
 from tidings.email.providers.smtp.replies import CLOSING, Stage
 from tidings.email.providers.smtp.scheduler import Request
 from tidings.email.providers.smtp.session import SmtpSession
+from tidings.kit.alarm import Alarm
 
 CAREFUL_SECONDS: Final = 10.0
 """If an announced body was not sent, for example because the email was cancelled, no body is announced early
@@ -49,12 +50,20 @@ class QueuedEmail(Request):
         self._start = start
         self.line: Line | None = None
         """The line that is sending it."""
-        self.ended = asyncio.Event()
+        self.has_ended = False
         self.is_answered = False
 
     def begin(self) -> None:
         """Start a line with this email."""
         self._start(self)
+
+    def end(self) -> None:
+        self.has_ended = True
+        self.wake()
+
+    async def until_ended(self) -> None:
+        while not self.has_ended:
+            await self._change()
 
 
 class Line:
@@ -74,8 +83,8 @@ class Line:
         """The email that was announced together with the current body."""
         self._answered: tuple[QueuedEmail, Answer] | None = None
         """The answer that the next turn records."""
-        self._timer: asyncio.TimerHandle | None = None
-        self._is_late = False
+        self._alarm = Alarm(self._ring)
+        self._is_timed = self._is_doubted = self._is_late = False
         # The context of the first email's caller would put its ids into the log lines of all others.
         self.task = asyncio.create_task(self._run(), context=Context())
 
@@ -96,8 +105,9 @@ class Line:
         finally:
             for email in (self._current, self._answered[0] if self._answered else None):
                 if email is not None:
-                    email.ended.set()
+                    email.end()
             self._stop_timer()
+            self._alarm.close()
             self._give_back()
             self._put_back_following()
             self._scheduler.leave(self._lane)
@@ -148,13 +158,13 @@ class Line:
         """The conversation for one email. None if the email must not be sent."""
         mail, session, since = email.mail, self._session, None
         if is_announced and session is not None and session.is_announced:
-            if not await session.responds_within(MOMENT_SECONDS):
+            if session.is_waiting and not await session.responds_within(MOMENT_SECONDS):
                 await self._turn()
                 self._start_timer()
         else:
             self._give_back()
             await self._turn()  # connecting may take long
-            if email.ended.is_set() or (email.send.is_stopped and not await self._turn(email)):
+            if email.has_ended or (email.send.is_stopped and not await self._turn(email)):
                 return None
             self._start_timer()
             session = self._session = await self._pool.take(fresh=fresh)
@@ -175,18 +185,18 @@ class Line:
         """Record the last answer, if there is one, and claim `email`. Returns whether it may be sent."""
         answered = self._answered
         answers = [(answered[0].send, answered[1])] if answered else []
-        following = [email.send] if email and not email.ended.is_set() else []
+        following = [email.send] if email and not email.has_ended else []
         is_allowed = False
         if email is not None:
             self._stop_timer()  # more connections do not help if the ledger is slow
             if answers or following:
-                is_allowed = any(await email.turn(answers, following)) and not email.ended.is_set()
+                is_allowed = any(await email.turn(answers, following)) and not email.has_ended
             if not is_allowed:
-                email.ended.set()
+                email.end()
         elif answered:
             await answered[0].turn(answers, following)
         if answered:
-            answered[0].ended.set()
+            answered[0].end()
             self._answered = None
         return is_allowed
 
@@ -203,12 +213,16 @@ class Line:
         return email
 
     def _start_timer(self) -> None:
-        if self._timer is None:
-            self._timer = self.task.get_loop().call_later(self._scheduler.patience(self._lane), self._doubt)
+        if not self._is_timed:
+            self._is_timed, self._is_doubted = True, False
+            self._alarm.set(self._scheduler.patience(self._lane))
 
-    def _doubt(self) -> None:
-        # If this process was paused, the reply has arrived, but is not read yet.
-        self._timer = self.task.get_loop().call_later(MOMENT_SECONDS, self._be_late)
+    def _ring(self) -> None:
+        if self._is_doubted:
+            self._be_late()
+        else:  # if this process was paused, the reply has arrived, but is not read yet
+            self._is_doubted = True
+            self._alarm.set(MOMENT_SECONDS)
 
     def _be_late(self) -> None:
         """Let other emails use another connection, also the announced one, whose body is never sent here."""
@@ -219,9 +233,9 @@ class Line:
         self._scheduler.count_late(self._lane, 1)
 
     def _stop_timer(self) -> None:
-        if self._timer is not None:
-            self._timer.cancel()
-            self._timer = None
+        if self._is_timed:
+            self._is_timed = False
+            self._alarm.clear()
         if self._is_late:
             self._is_late = False
             self._scheduler.count_late(self._lane, -1)
@@ -232,7 +246,7 @@ class Line:
             self._put_back(following)
 
     def _put_back(self, email: QueuedEmail) -> None:
-        if not email.ended.is_set():
+        if not email.has_ended:
             self._scheduler.put_back(email)
 
     def _give_back(self) -> None:

@@ -111,7 +111,7 @@ class SmtpPool:
         request, reductions = Request(Priority.NORMAL), self.scheduler.reductions
         self.scheduler.add(request)
         try:
-            await request.taken.wait()
+            await request.until_taken()
             session = await self.take(fresh=fresh)
             try:
                 await session.reset()

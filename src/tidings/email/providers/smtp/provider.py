@@ -61,7 +61,7 @@ class SmtpProvider(Provider[ComposedEmail, str]):
                 queued += emails
                 self._pool.scheduler.add(*emails)
                 if emails and start + step < len(sends):
-                    await emails[0].taken.wait()
+                    await emails[0].until_taken()
             await _ends(queued)
         finally:
             for email in queued:
@@ -130,8 +130,8 @@ class SmtpProvider(Provider[ComposedEmail, str]):
 
     def _withdraw(self, email: QueuedEmail) -> None:
         """End an email without an answer, unless it has one."""
-        if not (email.is_answered or email.ended.is_set()):
-            email.ended.set()
+        if not (email.is_answered or email.has_ended):
+            email.end()
             self._pool.scheduler.withdraw(email)
             if email.line is not None:
                 email.line.break_off()
@@ -139,5 +139,5 @@ class SmtpProvider(Provider[ComposedEmail, str]):
 
 async def _ends(emails: Sequence[QueuedEmail]) -> None:
     for email in reversed(emails):  # in this order, the task wakes up about once
-        if not email.ended.is_set():
-            await email.ended.wait()
+        if not email.has_ended:
+            await email.until_ended()

@@ -4,7 +4,7 @@ import asyncio
 from collections import deque
 from collections.abc import Callable
 from itertools import count
-from math import ceil
+from math import ceil, inf
 from time import monotonic
 from typing import Final
 
@@ -21,15 +21,29 @@ LATE_FACTOR: Final = 4
 
 
 class Request:
-    """An email, or a check of the login, that asks for a place. `taken` is set when it leaves the queue."""
+    """An email, or a check of the login, that asks for a place. It `is_taken` when it leaves the queue."""
 
     def __init__(self, lane: Priority) -> None:
         self.lane = lane
-        self.taken = asyncio.Event()
+        self.is_taken = False
         self.number = 0
+        self._changed: asyncio.Future[None] | None = None
+
+    async def until_taken(self) -> None:
+        while not self.is_taken:
+            await self._change()
+
+    def wake(self) -> None:
+        """Tell the caller about a change. Few requests have one that waits, so they have no `Event`."""
+        if self._changed is not None and not self._changed.done():
+            self._changed.set_result(None)
+
+    def _change(self) -> asyncio.Future[None]:
+        self._changed = asyncio.get_running_loop().create_future()
+        return self._changed
 
     def begin(self) -> None:
-        """Start to use a free place, until `SmtpScheduler.leave`. By default, the caller awaits `taken`."""
+        """Start to use a free place, until `SmtpScheduler.leave`. By default, the caller does that."""
 
 
 class _Lane:
@@ -44,6 +58,7 @@ class _Lane:
         self.late = 0
         self.needed = FEWEST
         self.patience = LATE_SECONDS
+        self.fastest = inf
         self.waiting: deque[Request] = deque()
         self.times: deque[float] = deque(maxlen=REMEMBERED)
 
@@ -106,6 +121,8 @@ class SmtpScheduler:
         `take` lets it have the place without a release.
         """
         own = self._lanes[lane]
+        if not own.waiting:
+            return None
         self._count(own, -1)
         is_next = self._next() is own
         self._count(own, 1)
@@ -114,7 +131,8 @@ class SmtpScheduler:
     def take(self, lane: Priority) -> Request:
         """Remove the first request from its queue."""
         request = self._lanes[lane].waiting.popleft()
-        request.taken.set()
+        request.is_taken = True
+        request.wake()
         return request
 
     def leave(self, lane: Priority) -> None:
@@ -125,11 +143,14 @@ class SmtpScheduler:
     def took(self, lane: Priority, seconds: float) -> None:
         """Take note of how long an accepted email had its connection."""
         own = self._lanes[lane]
+        forgotten = own.times[0] if len(own.times) == REMEMBERED else inf
         own.times.append(seconds)
+        if own.fastest < seconds and own.fastest < forgotten:
+            return
         # The fastest recent reply shows the server's own time. The others also waited for this process.
-        servers_time = min(own.times)
-        own.patience = max(LATE_SECONDS, LATE_FACTOR * servers_time)
-        before, own.needed = own.needed, FEWEST + ceil(servers_time * PER_SECOND)
+        own.fastest = min(own.times)
+        own.patience = max(LATE_SECONDS, LATE_FACTOR * own.fastest)
+        before, own.needed = own.needed, FEWEST + ceil(own.fastest * PER_SECOND)
         if own.needed > before:
             self._let_in()
 
@@ -167,10 +188,14 @@ class SmtpScheduler:
         if self.limit < self._most and self._clock() >= self._raise_at:
             self.limit += 1
             self._raise_at = self._clock() + RAISED_AFTER_SECONDS
-        ready = [own for own in self._lanes.values() if own.waiting and self._is_free(own)]
-        if len(ready) > 1:
-            ready.sort(key=lambda own: (own is not self._critical, own.waiting[0].number))
-        return ready[0] if ready else None
+        first = None
+        for own in self._lanes.values():
+            if own.waiting and self._is_free(own):
+                if own is self._critical:
+                    return own
+                if first is None or own.waiting[0].number < first.waiting[0].number:
+                    first = own
+        return first
 
     def _is_free(self, own: _Lane) -> bool:
         return (

@@ -31,6 +31,9 @@ class SmtpSession:
         self._seconds = seconds
         self._closing = False
         self._extensions: dict[str, str] = {}
+        self._most_bytes = 0
+        self._pipelines = False
+        """Whether the server accepts several commands in one write (RFC 2920)."""
         self._go_on: SmtpReply | None = None
         self._announced = 0
         """How many commands of the next email were sent with the last body."""
@@ -84,27 +87,22 @@ class SmtpSession:
         """
         return self._go_on is not None and self._go_on.code == _GO_ON
 
-    @property
-    def pipelines(self) -> bool:
-        """Whether the server accepts several commands in one write (RFC 2920)."""
-        return "pipelining" in self._extensions
-
     def can_follow(self, mail: Mail) -> bool:
         """Whether `mail` can be announced together with the body before it.
 
         Copies would need another round trip, and their replies are not safe to match if one is missing.
         """
         is_simple = len(mail.envelope.recipients) == 1 and self.obstacle(mail) is None
-        return is_simple and self.pipelines and self._emails < EMAILS_PER_CONNECTION
+        return is_simple and self._pipelines and self._emails < EMAILS_PER_CONNECTION
 
     def obstacle(self, mail: Mail) -> str | None:
         """The reason why this server cannot accept the email, if that is known before sending it."""
         if mail.utf8 and "smtputf8" not in self._extensions:
             return NO_SMTPUTF8
-        size = self._extensions.get("size", "")  # RFC 1870
-        limit = int(size) if size.isascii() and size.isdigit() else 0
-        if limit and len(mail.content) > limit:
-            return f"The email has {len(mail.content)} bytes, and the server accepts at most {limit}"
+        if 0 < self._most_bytes < len(mail.content):
+            return (
+                f"The email has {len(mail.content)} bytes, and the server accepts at most {self._most_bytes}"
+            )
         return None
 
     async def ready(self) -> bool:
@@ -119,6 +117,11 @@ class SmtpSession:
             except SmtpError:
                 return False
         return True
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a reply has not arrived yet."""
+        return self._wire.is_waiting
 
     async def responds_within(self, seconds: float) -> bool:
         """Whether all replies for the announced email, or the end of the connection, come in time."""
@@ -137,7 +140,7 @@ class SmtpSession:
         recipients, sent = mail.envelope.recipients, self._announced
         self._go_on, self._announced, self._is_clean = None, 0, False
         self._emails += 1
-        if not self.pipelines:
+        if not self._pipelines:
             mail_from, *rcpts = self._commands(mail, ahead=False)
             sender = await self._command(Stage.MAIL, mail_from)
             replies = [await self._ask(Stage.RECIPIENT, rcpt) for rcpt in rcpts]
@@ -147,14 +150,17 @@ class SmtpSession:
                 sent = len(commands)
                 self._write(Stage.MAIL, b"".join(commands), answers=sent)
             sender = await self._reply(Stage.MAIL)
-            replies = [await self._reply(Stage.RECIPIENT) for _ in recipients]
+            replies = []
+            for _ in recipients:
+                replies.append(await self._reply(Stage.RECIPIENT))
         if sent > 1 + len(recipients):
             self._go_on = await self._reply(Stage.DATA)
             if self._go_on.positive:  # it answers something else: the previous email got two replies
                 raise ConversationLost(Stage.MAIL, f"The server's replies are out of step: {self._go_on}")
-        for stage, reply in ((Stage.MAIL, sender), (Stage.RECIPIENT, replies[0])):
-            if not reply.positive:  # the later replies were read anyway, to keep the order
-                raise ReplyRefused(stage, reply)
+        if not sender.positive:  # the later replies were read anyway, to keep the order
+            raise ReplyRefused(Stage.MAIL, sender)
+        if not replies[0].positive:
+            raise ReplyRefused(Stage.RECIPIENT, replies[0])
         return replies
 
     async def body(self, mail: Mail, seconds: float, following: Mail | None) -> SmtpReply:
@@ -203,8 +209,11 @@ class SmtpSession:
         """MAIL, each RCPT, and with `ahead` also DATA."""
         size = f" SIZE={len(mail.content)}" if "size" in self._extensions else ""
         commands = [f"MAIL FROM:<{mail.envelope.sender}>{size}{' SMTPUTF8' * mail.utf8}\r\n".encode()]
-        commands += [f"RCPT TO:<{recipient}>\r\n".encode() for recipient in mail.envelope.recipients]
-        return [*commands, b"DATA\r\n"] if ahead else commands
+        for recipient in mail.envelope.recipients:
+            commands.append(f"RCPT TO:<{recipient}>\r\n".encode())  # noqa: PERF401 - mostly there is one
+        if ahead:
+            commands.append(b"DATA\r\n")
+        return commands
 
     async def _introduce(self, server: SmtpServer) -> None:
         # Our own IP address is a valid name that needs no DNS (RFC 5321, section 4.1.3).
@@ -215,6 +224,9 @@ class SmtpSession:
             reply = await self._command(Stage.CONNECT, f"HELO {name}\r\n".encode())
         lines = (line.lower().partition(" ") for line in reply.lines[1:])
         self._extensions = {keyword: parameters for keyword, _, parameters in lines}
+        self._pipelines = "pipelining" in self._extensions
+        size = self._extensions.get("size", "")  # RFC 1870
+        self._most_bytes = int(size) if size.isascii() and size.isdigit() else 0
 
     async def _start_tls(self, server: SmtpServer) -> None:
         if "starttls" not in self._extensions or server.context is None:
@@ -257,11 +269,12 @@ class SmtpSession:
             raise ConversationLost(stage, str(error)) from error
 
     async def _reply(self, stage: Stage, seconds: float | None = None) -> SmtpReply:
-        try:
-            reply = await self._wire.reply(self._seconds if seconds is None else seconds)
-        except (OSError, TimeoutError) as error:
-            raise ConversationLost(stage, str(error)) from error
-        self._used_at = monotonic()
+        while (reply := self._wire.next_reply()) is None:
+            try:
+                await self._wire.more(self._seconds if seconds is None else seconds)
+            except (OSError, TimeoutError) as error:
+                raise ConversationLost(stage, str(error)) from error
+            self._used_at = monotonic()
         if reply.code == CLOSING:
             self._closing = True
             raise ReplyRefused(stage, reply)

@@ -4,29 +4,26 @@ import asyncio
 import re
 import ssl
 from collections import deque
-from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
+
+from tidings.kit.alarm import Alarm
 
 _LINE = re.compile(rb"([2-5][0-9]{2})(?:([ -])(.*))?", re.DOTALL)
 _MAX_REPLY_BYTES: Final = 64 * 1024
 
 
-@dataclass(frozen=True, slots=True)
 class SmtpReply:
     """The server's reply to one command (RFC 5321, section 4.2)."""
 
-    code: int
-    lines: tuple[str, ...]
+    __slots__ = ("code", "lines", "positive", "text")
 
-    @property
-    def text(self) -> str:
-        return " ".join(self.lines)
-
-    @property
-    def positive(self) -> bool:
+    def __init__(self, code: int, lines: tuple[str, ...]) -> None:
+        self.code: Final = code
+        self.lines: Final = lines
+        self.text: Final = " ".join(lines)
+        self.positive: Final = code < 300  # noqa: PLR2004 - RFC 5321, section 4.2.1
         """Whether the command succeeded."""
-        return self.code < 300  # noqa: PLR2004 - RFC 5321, section 4.2.1
 
     def __str__(self) -> str:
         return f"{self.code} {self.text}"
@@ -43,6 +40,8 @@ class Wire(asyncio.Protocol):
         self._replies: deque[SmtpReply] = deque()
         self._expected = 1  # the greeting
         self._waiter: asyncio.Future[None] | None = None
+        self._alarm = Alarm(self._give_up)
+        self._seconds = 0.0
         self._end: str | None = None
 
     @property
@@ -58,6 +57,11 @@ class Wire(asyncio.Protocol):
     def pending(self) -> int:
         """How many replies are still to be read."""
         return self._expected + len(self._replies)
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether a reply has not arrived yet."""
+        return self._expected > 0
 
     @property
     def own_address(self) -> str:
@@ -76,24 +80,29 @@ class Wire(asyncio.Protocol):
         self._expected += answers
         self._transport.write(data)
 
-    async def reply(self, seconds: float) -> SmtpReply:
-        """The next reply.
+    def next_reply(self) -> SmtpReply | None:
+        """The next reply, if it has arrived."""
+        return self._replies.popleft() if self._replies else None
+
+    def more(self, seconds: float) -> asyncio.Future[None]:
+        """Wait for another reply, or the end of the connection.
 
         Raises:
             ConnectionError: the connection has ended, or the server did not send a valid reply.
             TimeoutError: no reply within `seconds`.
         """
-        while not self._replies:
-            if self._end is not None:
-                raise ConnectionError(self._end)
-            await self._more(seconds)
-        return self._replies.popleft()
+        if self._end is not None:
+            raise ConnectionError(self._end)
+        self._seconds = seconds
+        self._alarm.set(seconds)
+        self._waiter = waiter = self._loop.create_future()
+        return waiter
 
     async def responds_within(self, seconds: float) -> bool:
         """Whether all pending replies, or the end of the connection, come, each within `seconds`."""
         while self._expected and self._end is None:
             try:
-                await self._more(seconds)
+                await self.more(seconds)
             except TimeoutError:
                 return False
         return True
@@ -137,41 +146,32 @@ class Wire(asyncio.Protocol):
         """For asyncio: a part of a reply has arrived, or several replies."""
         *lines, self._buffer = (self._buffer + data).split(b"\n")
         for line in lines:
-            if self._end is None:
-                self._take(line.removesuffix(b"\r"))
+            if self._end is not None:
+                break
+            reply, is_last = _read(line)
+            if reply is None:
+                said = line.removesuffix(b"\r")[:100]
+                self._break(f"The server does not speak SMTP, it said {said!r}")
+                break
+            if self._lines or not is_last:
+                self._lines += reply.lines
+                if not is_last:
+                    continue
+                reply = SmtpReply(reply.code, tuple(self._lines))
+                self._lines.clear()
+            if self._expected:
+                self._expected -= 1
+                self._replies.append(reply)
+            else:  # without a command, a server only sends 421: it is closing (RFC 5321, section 3.8)
+                self._break(f"The server said {reply}")
         if self._replies:
             self._wake()
+        if self._buffer or self._lines:
+            self._limit_reply()
+
+    def _limit_reply(self) -> None:
         if len(self._buffer) + sum(map(len, self._lines)) > _MAX_REPLY_BYTES:
             self._break(f"The server's reply is longer than {_MAX_REPLY_BYTES} bytes")
-
-    async def _more(self, seconds: float) -> None:
-        # A plain timer costs much less than asyncio.timeout, and each email needs one.
-        self._waiter = waiter = self._loop.create_future()
-        timer = self._loop.call_later(seconds, _give_up, waiter, seconds)
-        try:
-            await waiter
-        finally:
-            timer.cancel()
-            self._waiter = None
-
-    def _take(self, line: bytes) -> None:
-        read = _read(line)
-        if read is None:
-            self._break(f"The server does not speak SMTP, it said {line[:100]!r}")
-            return
-        reply, is_last = read
-        if self._lines or not is_last:
-            self._lines += reply.lines
-            if not is_last:
-                return
-            reply = SmtpReply(reply.code, tuple(self._lines))
-            self._lines.clear()
-        if not self._expected:
-            # Without a command, a server only sends 421: it is closing (RFC 5321, section 3.8).
-            self._break(f"The server said {reply}")
-            return
-        self._expected -= 1
-        self._replies.append(reply)
 
     def _break(self, why: str) -> None:
         self._finish(why)
@@ -181,23 +181,23 @@ class Wire(asyncio.Protocol):
     def _finish(self, why: str) -> None:
         if self._end is None:
             self._end = why
+        self._alarm.close()
         self._wake()
 
     def _wake(self) -> None:
         if self._waiter is not None and not self._waiter.done():
             self._waiter.set_result(None)
 
+    def _give_up(self) -> None:
+        if self._waiter is not None and not self._waiter.done():
+            self._waiter.set_exception(TimeoutError(f"No answer within {self._seconds:g} s"))
+
 
 @lru_cache(maxsize=100)  # a server says the same few sentences about nearly every email
-def _read(line: bytes) -> tuple[SmtpReply, bool] | None:
+def _read(line: bytes) -> tuple[SmtpReply | None, bool]:
     """The reply in a line, and whether it ends there. None if this is not SMTP."""
-    found = _LINE.fullmatch(line)
+    found = _LINE.fullmatch(line.removesuffix(b"\r"))
     if found is None:
-        return None
+        return None, True
     text = (found[3] or b"").strip().decode(errors="replace")
     return SmtpReply(int(found[1]), (text,)), found[2] != b"-"
-
-
-def _give_up(waiter: asyncio.Future[None], seconds: float) -> None:
-    if not waiter.done():
-        waiter.set_exception(TimeoutError(f"No answer within {seconds:g} s"))

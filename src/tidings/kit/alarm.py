@@ -1,0 +1,45 @@
+"""A timer for deadlines that are moved all the time and are rarely reached."""
+
+import asyncio
+from collections.abc import Callable
+from contextvars import Context
+from math import inf
+from time import monotonic
+
+
+class Alarm:
+    """Calls `ring` when the time of the last `set` has passed, unless `clear` comes first.
+
+    A later deadline reuses the timer of the event loop, which costs much more than this class.
+    """
+
+    def __init__(self, ring: Callable[[], None]) -> None:
+        self._loop = asyncio.get_running_loop()
+        self._ring = ring
+        self._timer: asyncio.TimerHandle | None = None
+        self._due = self._timer_due = inf
+
+    def set(self, seconds: float) -> None:
+        self._due = due = monotonic() + seconds
+        if due < self._timer_due:
+            if self._timer is not None:
+                self._timer.cancel()
+            self._timer_due = due
+            self._timer = self._loop.call_later(seconds, self._check, context=Context())
+
+    def clear(self) -> None:
+        self._due = inf
+
+    def close(self) -> None:
+        """Clear the alarm, and take its timer out of the event loop."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._timer, self._due, self._timer_due = None, inf, inf
+
+    def _check(self) -> None:
+        due, is_due = self._due, self._due <= self._timer_due
+        self.close()
+        if is_due:
+            self._ring()
+        elif due < inf:
+            self.set(max(0.0, due - monotonic()))
