@@ -17,8 +17,10 @@ from collections import OrderedDict
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager, suppress
 from functools import partial
+from itertools import chain, islice
+from math import inf
 from time import monotonic
-from typing import Final, Literal, TypeVar, cast
+from typing import Final, TypeVar, cast
 from uuid import UUID
 
 import msgspec
@@ -114,7 +116,7 @@ class Ledger:
         self._sending: set[Place] = set()
         self._own: OrderedDict[Place, Entry] = OrderedDict()
         self._calls = 0
-        self._changed_at = 0.0
+        self._changed_at = self._present_at = -inf
         self._is_behind = False
         self._is_silent = False
         self._away_since: float | None = None
@@ -142,7 +144,7 @@ class Ledger:
 
         While Redis is not responding, the changes are only remembered.
         """
-        steps = [self._changed(change) for change in changes]
+        steps = list(map(self._changed, changes))
         responses: list[ClaimResponse | LedgerUnavailable] = []
         asked: list[tuple[int, Step, UnconfirmedSend | None]] = []
         for one in wanted:
@@ -192,11 +194,15 @@ class Ledger:
 
     def _changed(self, change: Change) -> Step:
         place, entry = change.place, change.entry
+        self._remember(place, entry)
+        if isinstance(entry, ProviderAccepted):
+            # Unlike an entry that is written again, a new record is the latest.
+            step = Step("finish" if place in self._sending else "record", *place, text_of(entry, self._owner))
+        else:
+            step = self._step(place, entry)
         if not isinstance(entry, str):
             self._sending.discard(place)
-        self._remember(place, entry)
-        # Unlike an entry that is written again, a new record is the latest.
-        return self._step(place, entry, "record" if isinstance(entry, ProviderAccepted) else "write")
+        return step
 
     def _response(self, claim: Step, answer: bytes, doubt: UnconfirmedSend | None) -> ClaimResponse:
         place, response = (claim.key, claim.target), response_in(answer)
@@ -267,12 +273,12 @@ class Ledger:
         return answer
 
     async def _apply(self, changes: list[Sequence[Step]]) -> Sequence[Sequence[bytes]]:
-        answers = iter(await self._call([step for steps in changes for step in steps]))
+        answers = iter(await self._call(list(chain.from_iterable(changes))))
         self._changed_at = monotonic() if any(changes) else self._changed_at
         if self._is_behind:
             with suppress(*_UNREACHABLE):
                 await self._restore()
-        return [[next(answers) for _ in steps] for steps in changes]
+        return [list(islice(answers, len(steps))) for steps in changes]
 
     async def _call(self, steps: Sequence[Step]) -> list[bytes]:
         try:
@@ -291,7 +297,7 @@ class Ledger:
 
         This happens during a call, so no other step of this process can change an entry before it is written.
         """
-        self._is_behind = False
+        self._is_behind, self._present_at = False, -inf
         places = list(reversed(self._own))
         try:
             for start in range(0, len(places), MOST_STEPS):
@@ -306,10 +312,10 @@ class Ledger:
         """Whether the entry is known. While a claim waits for its response, only the one before it is."""
         return place in self._own and (place not in self._sending or isinstance(self._own[place], str))
 
-    def _step(self, place: Place, entry: Entry, verb: Literal["record", "write"] = "write") -> Step:
+    def _step(self, place: Place, entry: Entry) -> Step:
         if entry is None:
             return Step("forget", *place)
-        return Step(verb, *place, text_of(entry, self._owner))
+        return Step("write", *place, text_of(entry, self._owner))
 
     async def ping(self) -> None:
         """Raise unless Redis responds."""
@@ -323,13 +329,20 @@ class Ledger:
             # If Redis has lost all data, no notification can be cancelled before the entries are back.
             if not self._is_behind:
                 await self._redis.set(WORKERS_HERE, b"1")
+                self._present_at = monotonic()
 
     async def keep_lease(self) -> None:
         """Renew the lease until this is cancelled."""
         while True:
             looks_closely = self._is_behind or monotonic() - self._changed_at < AT_RISK_SECONDS
             await asyncio.sleep(LOOK_CLOSELY_SECONDS if looks_closely else RENEW_SECONDS)
+            # Each call renews the lease and compares the count, so a busy worker needs few further ones.
+            while not self._is_behind and (seconds := self._until_renewal()) > 0:  # noqa: ASYNC110 - no event
+                await asyncio.sleep(seconds)
             await self.renew_lease()
+
+    def _until_renewal(self) -> float:
+        return min(self._changed_at + LOOK_CLOSELY_SECONDS, self._present_at + RENEW_SECONDS) - monotonic()
 
     async def end_lease(self) -> None:
         """End the lease of this process, so that its claims are free immediately."""

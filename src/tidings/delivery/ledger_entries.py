@@ -60,13 +60,11 @@ def entry_name(provider: str, *, in_batch: bool) -> str:
 
 def text_of(entry: ProviderAccepted | UnconfirmedSend | str, owner: str) -> str:
     """The text of an entry that the worker `owner` writes."""
-    match entry:
-        case str(provider):
-            return f"sending {owner} {provider}"
-        case UnconfirmedSend(provider, attempt, in_batch):
-            return f"unsure {attempt} {entry_name(provider, in_batch=in_batch)}"
-        case ProviderAccepted():
-            return "sent " + msgspec.json.encode(entry).decode()
+    if isinstance(entry, ProviderAccepted):
+        return "sent " + msgspec.json.encode(entry).decode()
+    if isinstance(entry, str):
+        return f"sending {owner} {entry}"
+    return f"unsure {entry.attempt} {entry_name(entry.provider, in_batch=entry.in_batch)}"
 
 
 def send_in(text: bytes) -> ProviderAccepted | UnconfirmedSend:
@@ -81,7 +79,7 @@ def send_in(text: bytes) -> ProviderAccepted | UnconfirmedSend:
 
 def response_in(answer: bytes) -> ClaimResponse:
     """The response to a claim, as the script returns it."""
-    if answer == b"claimed":
+    if not answer:
         return Claim.GRANTED
     if answer.startswith((b"sent ", b"unsure ")):
         return send_in(answer)

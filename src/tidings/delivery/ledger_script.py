@@ -12,47 +12,53 @@ LEASE_SECONDS = 6
 KEPT_SECONDS = 24 * 3600
 
 # One call contains the steps of all current messages: a call for each would cost the worker more than 100 us.
+# Each command, table and function costs Redis time in each call, and so does a number that it must format.
 _APPLY = """
 local kept, leases, cancelled, lasts = @CONSTANTS@
-local owner, steps = ARGV[1], cjson.decode(ARGV[2])
+local call, sub, owner = redis.call, string.sub, ARGV[1]
 local mine = 'sending ' .. owner .. ' '
-local function is(state, start) return string.sub(state, 1, #start) == start end
-local function put(key, target, state)
-  redis.call('HSET', key, target, state)
-  redis.call('EXPIRE', key, kept)
+local answers = {0}
+for index = 1, #KEYS do
+  local key, verb, target, text = KEYS[index], ARGV[3 * index - 1], ARGV[3 * index], ARGV[3 * index + 1]
+  local entry, answer
+  if verb == 'finish' then
+    if call('HSET', key, target, text) == 1 then call('EXPIRE', key, kept) end
+  elseif verb == 'record' then entry = text
+  elseif verb == 'claim' then
+    local found = call('HMGET', key, target, cancelled)
+    local state = found[1]
+    local before, doubted
+    if state then before, doubted = string.match(state, '^sending (%S+) (%S+)$') end
+    if state and sub(state, 1, 5) == 'sent ' then answer = state
+    elseif found[2] then answer = 'cancelled'
+    elseif before and before ~= owner and call('EXISTS', leases .. before) == 1 then answer = 'busy'
+    else
+      entry = mine .. text
+      if before then answer = before == owner and 'kept' or 'abandoned ' .. doubted
+      elseif state and sub(state, 1, 7) == 'unsure ' then answer = state end
+    end
+  else
+    -- These may arrive late, after Redis was down. They must not replace newer entries.
+    local state = call('HGET', key, target) or ''
+    local is_mine = sub(state, 1, #mine) == mine
+    if verb == 'forget' then
+      if is_mine then call('HDEL', key, target) end
+    elseif sub(state, 1, 5) ~= 'sent ' then
+      local is_free = state == '' or is_mine or sub(state, 1, 7) == 'unsure ' and sub(text, 1, #mine) == mine
+      if is_free or sub(text, 1, 5) == 'sent ' then entry = text end
+    end
+  end
+  if entry then
+    call('HSET', key, target, entry)
+    call('EXPIRE', key, kept)
+  end
+  if answer then
+    answers[#answers + 1] = index - 1
+    answers[#answers + 1] = answer
+  end
 end
-local function claim(key, target, provider)
-  local found = redis.call('HMGET', key, target, cancelled)
-  local state = found[1] or ''
-  if is(state, 'sent ') then return state end
-  if found[2] then return 'cancelled' end
-  local before, doubted = string.match(state, '^sending (%S+) (%S+)$')
-  if before and before ~= owner and redis.call('EXISTS', leases .. before) == 1 then return 'busy' end
-  put(key, target, mine .. provider)
-  if before then return before == owner and 'kept' or 'abandoned ' .. doubted end
-  return is(state, 'unsure ') and state or 'claimed'
-end
--- Entries may arrive late, after Redis was down. They must not replace newer ones.
-local function write(key, target, text)
-  local state = redis.call('HGET', key, target) or ''
-  if is(state, 'sent ') then return end
-  local is_free = state == '' or is(state, mine) or is(state, 'unsure ') and is(text, mine)
-  if is_free or is(text, 'sent ') then put(key, target, text) end
-end
-local function forget(key, target)
-  if is(redis.call('HGET', key, target) or '', mine) then redis.call('HDEL', key, target) end
-end
-local answers = {}
-for index, key in ipairs(KEYS) do
-  local verb, target, text = unpack(steps[index])
-  if verb == 'claim' then answers[index] = claim(key, target, text)
-  elseif verb == 'record' then put(key, target, text)
-  elseif verb == 'write' then write(key, target, text)
-  elseif verb == 'forget' then forget(key, target) end
-  answers[index] = answers[index] or 'done'
-end
-answers[#KEYS + 1] = redis.call('INCR', leases .. owner)
-redis.call('EXPIRE', leases .. owner, lasts)
+answers[1] = call('INCR', leases .. owner)
+call('EXPIRE', leases .. owner, lasts)
 return answers
 """
 
@@ -60,11 +66,12 @@ return answers
 class Step(msgspec.Struct, frozen=True):
     """A change of one entry: the `target` in the hash `key`.
 
-    The `text` of a `claim` is the provider, and that of `record` and `write` the new entry. `forget` deletes
-    a claim of this worker. The last two do not replace entries that may be newer.
+    The `text` of a `claim` is the provider, and that of `record`, `finish` and `write` the new entry.
+    `finish` records the end of a claim, whose expiry stays. `forget` deletes a claim of this worker. `write`
+    and `forget` do not replace entries that may be newer.
     """
 
-    verb: Literal["claim", "record", "write", "forget"]
+    verb: Literal["claim", "record", "finish", "write", "forget"]
     key: str
     target: str
     text: str = ""
@@ -75,18 +82,24 @@ class LedgerScript:
 
     def __init__(self, redis: Redis, owner: str) -> None:
         self._owner: Final = owner
-        constants = f"{KEPT_SECONDS}, '{lease_key('')}', '{CANCELLED}', {LEASE_SECONDS}"
+        constants = f"'{KEPT_SECONDS}', '{lease_key('')}', '{CANCELLED}', '{LEASE_SECONDS}'"
         self._script = redis.register_script(_APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[Step]) -> tuple[list[bytes], int]:
         """Apply the steps in their order.
 
-        Returns the response to each step, and the number of calls that Redis remembers.
+        Returns the response to each step, and the number of calls that Redis remembers. The response is
+        empty, unless a claim has met an earlier entry or a cancel.
         """
-        keys = [step.key for step in steps]
-        # The client checks and measures each argument, which takes longer than the rest of the call.
-        encoded = msgspec.json.encode([(step.verb, step.target, step.text) for step in steps])
-        *answers, calls = await self._script(keys=keys, args=[self._owner, encoded])
+        keys, arguments = [], [self._owner]
+        for step in steps:
+            keys.append(step.key)
+            arguments += step.verb, step.target, step.text
+        calls, *found = await self._script(keys, arguments)
+        answers = [b""] * len(keys)
+        while found:
+            answer, index = found.pop(), found.pop()
+            answers[index] = answer
         return answers, calls
 
 

@@ -13,6 +13,7 @@ from tidings.delivery.ledger import Change, Ledger, WantedClaim
 from tidings.delivery.outcome import Answer, Expired, Outcome, ProviderAccepted, Refused
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
+from tidings.kit.alarm import Alarm
 from tidings.kit.telemetry import continue_logging, span_under_way
 from tidings.kit.tracing.spans import tracing
 
@@ -72,19 +73,17 @@ class OpenSend(Send[Any, Any]):
             self.result.set_result(result)
 
 
-@dataclass(slots=True, eq=False)
 class _Round:
-    """The turns that share one call to the ledger. It is made when `is_due` is set."""
+    """The turns that share one call to the ledger."""
 
-    is_due: asyncio.Future[None]
-    accepted: dict[OpenSend, ProviderAccepted] = field(default_factory=dict)
-    changes: list[Change] = field(default_factory=list)
-    following: list[OpenSend] = field(default_factory=list)
-    callers: list[asyncio.Future[Exception | None]] = field(default_factory=list)
+    __slots__ = ("accepted", "callers", "changes", "following", "is_due")
 
-    def start(self) -> None:
-        if not self.is_due.done():
-            self.is_due.set_result(None)
+    def __init__(self) -> None:
+        self.is_due = False
+        self.accepted: dict[OpenSend, ProviderAccepted] = {}
+        self.changes: list[Change] = []
+        self.following: list[OpenSend] = []
+        self.callers: list[asyncio.Future[Exception | None]] = []
 
 
 class Turns:
@@ -93,7 +92,8 @@ class Turns:
     def __init__(self, ledger: Ledger) -> None:
         self._ledger = ledger
         self._loop = asyncio.get_running_loop()
-        self._round: _Round | None = None
+        self._round = _Round()
+        self._alarm = Alarm(self._start_round)
         self._running: set[asyncio.Task[None]] = set()
         self._awaited: set[OpenSend] = set()
         """The sends of the last round that have no answer yet."""
@@ -106,7 +106,7 @@ class Turns:
     ) -> Sequence[bool]:
         """Record the answers, and claim the following sends. Returns which of these may be sent."""
         sends = cast("Sequence[OpenSend]", following)
-        own, at, is_quick = self._round or self._new_round(), monotonic(), False
+        own, at, is_quick = self._round, monotonic(), False
         for send, given in cast("Sequence[tuple[OpenSend, Answer]]", answers):
             self._awaited.discard(send)
             send.seconds, answer = at - send.since, send.shown(given)
@@ -119,9 +119,9 @@ class Turns:
                 self.resume()  # the breaker counts failures in a row
                 send.end(answer)
         if not (is_quick and sends and self._awaited):
-            own.start()
+            self._start_round()
         elif not own.callers:
-            self._loop.call_later(ROUND_SECONDS, own.start)
+            self._alarm.set(ROUND_SECONDS)
         own.following += sends
         own.callers.append(done := self._loop.create_future())
         if (bug := await done) is not None:
@@ -134,16 +134,16 @@ class Turns:
         for send, answer in recorded.items():
             send.end(answer)
 
-    def _new_round(self) -> _Round:
-        self._round = _Round(self._loop.create_future())
-        task = self._loop.create_task(self._run(self._round))
-        self._running.add(task)
-        task.add_done_callback(self._running.discard)
-        return self._round
+    def _start_round(self) -> None:
+        """Make the call in the next pass of the event loop. Turns can join it until then."""
+        if not self._round.is_due:
+            self._round.is_due = True
+            self._running.add(task := self._loop.create_task(self._run()))
+            task.add_done_callback(self._running.discard)
 
-    async def _run(self, own: _Round) -> None:
-        await own.is_due
-        self._round = None
+    async def _run(self) -> None:
+        own, self._round = self._round, _Round()
+        self._alarm.clear()
         if len(own.callers) > 1:
             continue_logging({})
         if tracing.begin is not None:
