@@ -26,6 +26,11 @@ class ConcurrencyLimit:
         self._timer: asyncio.TimerHandle | None = None
         self._due = 0.0
 
+    @property
+    def is_crowded(self) -> bool:
+        """Whether callers wait for at least half of the places."""
+        return 2 * sum(wanted for wanted, _ in self._waiting) >= self._most
+
     async def enter(self, wanted: int = 1, *, ahead: bool = False) -> int:
         """Take from one to `wanted` places, until `leave`. Returns how many. `ahead` skips other callers."""
         wanted = min(wanted, self._most)

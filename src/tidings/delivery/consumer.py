@@ -195,8 +195,10 @@ class DeliveryConsumer:
                 own, settlement = job.context.run(job.conclude, attempt, self._schedule)
                 events += own
                 settlements.append((job.delivery, settlement))
+        # While enough messages wait here, the broker does not have to send more yet.
+        can_wait = self._places[results[0][0].message.priority].is_crowded
         try:
-            await self._reporter.report(*events)
+            await self._reporter.report(*events, can_wait=can_wait)
         except BrokerUnavailable:
             settlements = [(delivery, UNREPORTED) for delivery, _ in settlements]
         for delivery, settlement in settlements:
