@@ -3,6 +3,8 @@
 import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator
+from contextlib import closing, suppress
+from dataclasses import dataclass, field
 
 import pytest
 
@@ -20,7 +22,7 @@ from support.smtp_provider import (
     misbehave,
     provider_of,
 )
-from support.turns import forbid, send_one
+from support.turns import WatchedSend, forbid, send_list, send_one
 from support.wire import Wire, wire_to
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven
@@ -116,13 +118,56 @@ async def test_rejected_last_connection_is_a_throttle(simulator: Simulator) -> N
     assert (refused.owner, refused.provider_wide) == (ErrorOwner.THROTTLE, True)
 
 
-async def test_connection_is_replaced_after_100_emails(wired: tuple[SmtpProvider, Wire]) -> None:
-    """After a hundred emails, the next one gets a new connection."""
-    provider, wire = wired
-    for _ in range(101):
-        assert isinstance(await send(provider), ProviderAccepted)
-    assert wire.opened == 2
-    await eventually(lambda: wire.open == 1)
+@dataclass
+class LimitedServer:
+    """After `most` emails on a connection, it replies to each `command` with the `refusal`."""
+
+    most: int
+    command: bytes = b"MAIL"
+    refusal: bytes = b"421 Enough"
+    counts: list[int] = field(default_factory=list)
+    """The accepted emails of each connection."""
+
+    async def talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        own, replies = len(self.counts), {b"EHLO": b"250-hi\r\n250 PIPELINING", b"DATA": b"354 Go"}
+        self.counts.append(0)
+
+        def reply_to(command: bytes) -> bytes:
+            is_refused = command == self.command and self.counts[own] == self.most
+            reply = self.refusal if is_refused else replies.get(command, b"250 Ok")
+            writer.write(reply + b"\r\n")
+            return reply
+
+        with closing(writer), suppress(ConnectionError, asyncio.IncompleteReadError):
+            writer.write(b"220 hi\r\n")
+            while line := await reader.readline():
+                if reply_to(line[:4]) == b"354 Go":
+                    await reader.readuntil(b"\r\n.\r\n")
+                    self.counts[own] += reply_to(b".") == b"250 Ok"
+
+    async def get(self, count: int) -> None:
+        """Send a list over one connection at a time. Each email must be accepted."""
+        async with (
+            await asyncio.start_server(self.talk, "127.0.0.1", 0) as server,
+            provider_of(config_at(server.sockets[0].getsockname()[1], connections=1)) as provider,
+        ):
+            answers = await send_list(provider, [WatchedSend(email()) for _ in range(count)])
+        assert all(isinstance(answer, ProviderAccepted) for answer in answers)
+
+
+async def test_connection_is_replaced_after_1000_emails() -> None:
+    """After a thousand emails, the next one gets a new connection."""
+    server = LimitedServer(most=2000)
+    await server.get(1001)
+    assert server.counts == [1000, 1]
+
+
+@pytest.mark.parametrize("command", [b"MAIL", b"RCPT", b"DATA", b"."])
+async def test_limit_of_emails_for_a_connection_fails_no_email(command: bytes) -> None:
+    """If a server accepts only a hundred emails on a connection, the others are sent once on a new one."""
+    server = LimitedServer(100, command, b"451 No more" if command == b"." else b"550 No more")
+    await server.get(103)
+    assert server.counts == [100, 3]
 
 
 async def test_idle_connection_closed_by_server_is_replaced(wired: tuple[SmtpProvider, Wire]) -> None:

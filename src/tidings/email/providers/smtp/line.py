@@ -19,7 +19,7 @@ from tidings.email.providers.smtp.answers import accepted, failed, of_copy
 from tidings.email.providers.smtp.errors import ConversationLost, ReplyRefused, SmtpError
 from tidings.email.providers.smtp.mail import Mail
 from tidings.email.providers.smtp.pool import SmtpPool
-from tidings.email.providers.smtp.replies import CLOSING, Stage
+from tidings.email.providers.smtp.replies import CLOSING, PERMANENT, Stage
 from tidings.email.providers.smtp.scheduler import Request
 from tidings.email.providers.smtp.session import SmtpSession
 from tidings.kit.alarm import Alarm
@@ -137,6 +137,12 @@ class Line:
                 answer = await self._send(email, is_announced=is_announced and not fresh, fresh=fresh)
             except SmtpError as error:
                 session = self._session
+                if session is not None and session.may_be_used_up and _can_be_repeated(error):
+                    self._session = None
+                    self._pool.drop(session)
+                    self._put_back_following()
+                    fresh = True
+                    continue
                 if self._pool.shrinks_for(error, reductions):
                     if session is not None:
                         session.abort()
@@ -255,6 +261,11 @@ class Line:
             if session.awaits_body:
                 self._pool.be_careful(CAREFUL_SECONDS)
             self._pool.give_back(session)
+
+
+def _can_be_repeated(error: SmtpError) -> bool:
+    """Whether the server has certainly not taken the email, and has not rejected its body permanently."""
+    return error.stage is not Stage.BODY or (isinstance(error, ReplyRefused) and error.reply.code < PERMANENT)
 
 
 def _was_closed_before(error: SmtpError) -> bool:

@@ -15,6 +15,8 @@ from tidings.email.refusals.reports import RemoteRefusal
 
 CLOSING: Final = 421
 """The server closes the connection, whatever the command was (RFC 5321, section 3.8)."""
+PERMANENT: Final = 500
+"""Lower codes of errors are temporary."""
 FULL_MAILBOX_SECONDS: Final = 3600.0
 """It takes more than minutes until a full mailbox has space again."""
 QUOTA_SECONDS: Final = 900.0
@@ -22,7 +24,7 @@ QUOTA_SECONDS: Final = 900.0
 
 # RFC 4954, section 6, and RFC 5248: login required, rejected, too weak, without encryption, or disabled.
 _CREDENTIAL_CODES = frozenset({523, 524, 525, 530, 534, 535, 538})
-_TEMPORARY, _PERMANENT = 400, 500
+_TEMPORARY = 400
 _TOO_FAST = frozenset({450, 452})
 _STORAGE_EXCEEDED = 552  # after RCPT, it means too many recipients (RFC 5321, section 4.5.3.1.10)
 _TOO_LARGE_FOR_MAILBOX = "5.2.3"
@@ -53,19 +55,19 @@ def blame_for(code: int, text: str, stage: Stage) -> Blame:
     if code in _CREDENTIAL_CODES:
         # Postal uses 530 for senders, too: https://github.com/postalserver/postal/issues/1346
         return (Cause.SENDER if cause is Cause.SENDER and stage is Stage.BODY else Cause.ACCOUNT).blame
-    return (_of_temporary if code < _PERMANENT else _of_permanent)(code, text, cause, stage)
+    return (_of_temporary if code < PERMANENT else _of_permanent)(code, text, cause, stage)
 
 
 def names_dead_mailbox(code: int, text: str, address: str | None = None) -> bool:
     """Whether the mailbox certainly does not exist: an enhanced code says so, and the text agrees."""
-    sure = code >= _PERMANENT and cause_of_code(code_in(text)) is Cause.GONE
+    sure = code >= PERMANENT and cause_of_code(code_in(text)) is Cause.GONE
     refusal = RemoteRefusal(f"{code} {text}", address=address)
     return sure and refusal.cause is Cause.GONE and not refusal.is_about_us
 
 
 def defers_recipient(code: int, text: str) -> bool:
     """Whether a reply to RCPT asks to try that recipient again (RFC 5321, sections 4.2.1 and 4.5.3.1.10)."""
-    if code < _PERMANENT:
+    if code < PERMANENT:
         return code >= _TEMPORARY
     return blame_for(code, text, Stage.RECIPIENT).owner is ErrorOwner.THROTTLE
 
@@ -77,7 +79,7 @@ def limits_connections(text: str) -> bool:
 
 def wait_asked_for(code: int, text: str) -> float | None:
     """Seconds to wait, at most a day; None if neither the server nor the cause asks for a delay."""
-    found = _WAIT.search(text) if code < _PERMANENT else None
+    found = _WAIT.search(text) if code < PERMANENT else None
     named = min(int(found[1]) * _UNIT_SECONDS[found[2][0].lower()], _LONGEST_WAIT_SECONDS) if found else None
     match cause_of(text):
         case Cause.FULL:

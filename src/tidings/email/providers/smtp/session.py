@@ -15,7 +15,9 @@ from tidings.email.providers.smtp.wire import SmtpReply, Wire
 
 IDLE_SECONDS: Final = 30.0
 UNPROBED_SECONDS: Final = 1.0
-EMAILS_PER_CONNECTION: Final = 100
+EMAILS_PER_CONNECTION: Final = 1000
+USUAL_EMAILS: Final = 100
+"""Some servers accept no more over one connection, and they say so in many different ways."""
 
 _GO_ON: Final = 354
 _QUESTION: Final = 334
@@ -86,6 +88,11 @@ class SmtpSession:
         still expects a body (RFC 2920, section 3.1).
         """
         return self._go_on is not None and self._go_on.code == _GO_ON
+
+    @property
+    def may_be_used_up(self) -> bool:
+        """Whether the server may reject the current email only because of the number before it."""
+        return self._emails > USUAL_EMAILS
 
     def can_follow(self, mail: Mail) -> bool:
         """Whether `mail` can be announced together with the body before it.
