@@ -3,6 +3,8 @@
 from typing import Final
 from uuid import UUID
 
+from tidings.kit.ids import id_text
+
 CANCELLED: Final = "cancelled"
 """The field that bars every send of a notification. All others are named for what is sent to."""
 CANCELLED_SECONDS: Final = 30 * 86_400
@@ -13,4 +15,4 @@ WORKERS_HERE: Final = "delivery-ledger"
 
 def ledger_key(notification_id: UUID) -> str:
     """The hash of one notification, with a field for each address or device."""
-    return f"delivery:{notification_id}"
+    return f"delivery:{id_text(notification_id)}"

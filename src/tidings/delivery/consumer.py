@@ -40,7 +40,7 @@ from tidings.delivery.routing.routes import Routes
 from tidings.delivery.settlement import RetrySchedule
 from tidings.delivery.verdicts import parked
 from tidings.kit.broker.port import BrokerUnavailable, Delay, Delivery, Reject, Requeue, Settle
-from tidings.kit.ids import now
+from tidings.kit.ids import id_text, now
 from tidings.kit.telemetry import add_log_ids, span_under_way
 
 BROKER_DOWN_SECONDS = 1.0
@@ -210,7 +210,7 @@ def _read(delivery: Delivery) -> Job | Reject:
     message = read_message(delivery, DeliveryMessage)
     if isinstance(message, Reject):
         return message
-    add_log_ids(notification_id=str(message.notification_id), attempt=delivery.attempt)
+    add_log_ids(notification_id=id_text(message.notification_id), attempt=delivery.attempt)
     return Job(delivery, message)
 
 
