@@ -34,3 +34,14 @@ async def test_unsubscribe_tag_is_filled_in_on_request(
     link = arrived["html"].split('"')[1]
     assert "/unsubscribe/" in link if asked else link == "{{ unsubscribe_url }}"
     assert arrived["text"].strip() == f"{{{{ name }}}} Stop ({link})"
+
+
+async def test_unsubscribe_tag_of_required_category_leads_to_preferences(
+    handler: EmailHandler, simulator: Simulator, new_message: NewMessage, address: str
+) -> None:
+    """If recipients cannot turn off the category, the tag becomes the link to their preferences."""
+    email = RenderedEmail(subject="Receipt", html='<a href="{{ unsubscribe_url }}">Stop</a>')
+    content = MessageContent(category="transactional", email=email, fill_unsubscribe_url=True)
+    await handler.deliver(new_message(content=content))
+    (arrived,) = await emails_to(simulator, address)
+    assert "/preferences/" in arrived["html"]
