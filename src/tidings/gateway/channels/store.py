@@ -32,8 +32,8 @@ async def follow(connection: Connection, firsts: Iterable[First]) -> list[Status
     Repeating it is harmless: fallbacks that the sweeper has taken, or that are finished, do not change.
 
     Args:
-        connection: inside the transaction that changed the first notifications and holds the locks of
-            `with_fallbacks`.
+        connection: inside the transaction that changed the first notifications and has locked them and their
+            fallbacks.
         firsts: the first notifications with their new states.
     """
     deciding = {first.fallback_id: first for first in firsts if first.decides}

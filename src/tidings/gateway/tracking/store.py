@@ -1,7 +1,8 @@
 """Stores the reports of workers and providers in timelines, and updates states."""
 
 from collections import Counter
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections.abc import AsyncIterator, Callable, Container, Iterable, Sequence
+from contextlib import asynccontextmanager
 from datetime import datetime
 from functools import cache
 from operator import attrgetter
@@ -16,10 +17,10 @@ from tidings.contracts.decoding import known
 from tidings.contracts.messages import SENT_AGAIN, StatusEvent
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.channels.fallbacks import First
-from tidings.gateway.channels.store import follow, with_fallbacks
-from tidings.gateway.outbox.id_spans import span_of
+from tidings.gateway.channels.store import follow
+from tidings.gateway.outbox.id_spans import Span, span_of
 from tidings.gateway.outbox.short_rows import StoredTrace, stored_traces
-from tidings.kit.database import Database, sparse
+from tidings.kit.database import Connection, Database, sparse
 from tidings.kit.ids import now
 
 BATCH_TIMEOUT = 10.0
@@ -61,9 +62,8 @@ class TrackingStore:
 
         Returns the notifications that were sent, except for those that had waited for quiet hours.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-            span = span_of(event.notification_id for event in events)
-            rows = await connection.fetch(_LOCK_STATES, *await with_fallbacks(connection, span.ids))
+        span = span_of(event.notification_id for event in events)
+        async with self._locked(span) as (connection, rows):
             states = {row["id"]: _state(row["status"], row["reason"]) for row in rows}
             redacted = {row["id"] for row in rows if row["redacted_at"]}
             known = [event for event in events if event.notification_id in states]
@@ -91,6 +91,21 @@ class TrackingStore:
         self._outbox.announce()
         self._on_marked(marked)
         return sent
+
+    @asynccontextmanager
+    async def _locked(self, span: Span) -> AsyncIterator[tuple[Connection, list[asyncpg.Record]]]:
+        """A transaction that has locked notifications and their fallbacks, with their rows.
+
+        Most have no fallback. Otherwise it starts again, because rows are locked in the order of ids.
+        """
+        while True:
+            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+                rows = await connection.fetch(_LOCK_STATES, *span)
+                fallbacks = {row["fallback_id"] for row in rows if row["fallback_id"]}
+                if not fallbacks or fallbacks.issubset(span.ids):
+                    yield connection, rows
+                    return
+            span = span_of([*span.ids, *fallbacks])
 
 
 State = tuple[Status, Reason | None]
