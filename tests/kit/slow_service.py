@@ -18,7 +18,7 @@ from litestar.types import HTTPScope
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import serve
 from tidings.kit.http.service import HttpApi, build_app
-from tidings.kit.http.shortcuts import PlainRequest, ShortResponse
+from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, respond_to
 from tidings.kit.settings import HttpSettings, load_settings
 
 
@@ -43,8 +43,8 @@ class SlowShortcut:
 
     async def respond(self, requests: Sequence[PlainRequest]) -> None:
         content = (await slow.fn(0.5)).encode()
-        for request in requests:
-            request.respond(ShortResponse(200, [(b"content-length", b"%d" % len(content))], content))
+        response = ShortResponse(200, [(b"content-length", b"%d" % len(content))], content)
+        respond_to(dict.fromkeys(requests, response))
 
 
 async def main() -> None:

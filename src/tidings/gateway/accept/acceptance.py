@@ -2,7 +2,7 @@
 
 import asyncio
 from collections import deque
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -85,7 +85,7 @@ class Submission:
         self.key = key
 
 
-Respond = Callable[[Submission, Outcome], Awaitable[None]]
+Respond = Callable[[Mapping[Submission, Outcome]], Awaitable[None]]
 
 
 class Acceptance:
@@ -167,8 +167,7 @@ class Acceptance:
             outcomes = await self._finish(submissions)
         except Exception as error:  # noqa: BLE001 - even after a bug, each request gets a response
             outcomes = [error] * len(submissions)
-        for one, outcome in zip(submissions, outcomes, strict=True):
-            await respond(one, outcome)
+        await respond(dict(zip(submissions, outcomes, strict=True)))
 
     async def _admit(self, submissions: Sequence[Submission]) -> None:
         """Identify requests, and count them against their callers' limits."""

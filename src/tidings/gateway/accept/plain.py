@@ -6,7 +6,7 @@ that are not plain, cannot be read or lack a valid credential go to the framewor
 
 import asyncio
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 import msgspec
@@ -22,7 +22,7 @@ from tidings.kit.auth import Authenticator, Principal
 from tidings.kit.errors import ProblemError
 from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
-from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back
+from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back, respond_to
 from tidings.kit.telemetry import continue_logging
 
 MOST_BYTES: Final = 64 * 1024
@@ -56,16 +56,19 @@ class PlainAccepts:
         """Accept the requests, and respond to each."""
         arrived = await self._read(requests)
 
-        async def respond(submission: Submission, outcome: Outcome) -> None:
-            request, usage = arrived[submission], submission.usage
-            try:
-                if isinstance(outcome, Exception):
-                    await usage.settle()
-                    request.respond(_refusal(request, outcome, usage))
-                else:
-                    request.respond(_response(outcome, usage))
-            except Exception as error:  # noqa: BLE001 - the other requests still get their responses
-                fall_back([request], error)
+        async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
+            responses = {}
+            for submission, outcome in outcomes.items():
+                request, usage = arrived[submission], submission.usage
+                try:
+                    if isinstance(outcome, Exception):
+                        await usage.settle()
+                        responses[request] = _refusal(request, outcome, usage)
+                    else:
+                        responses[request] = _response(outcome, usage)
+                except Exception as error:  # noqa: BLE001 - the other requests still get their responses
+                    fall_back([request], error)
+            respond_to(responses)
 
         await self._acceptance.accept_promptly(list(arrived), respond)
 

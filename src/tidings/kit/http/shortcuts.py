@@ -6,7 +6,7 @@ takes the body from the connection.
 """
 
 import asyncio
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from time import perf_counter
@@ -71,14 +71,13 @@ class PlainRequest:
         begin_request(self.scope)
         self.log_ids = log_ids()
 
-    def respond(self, response: ShortResponse) -> None:
-        """Send a response, log it and measure it."""
+    def send(self, response: ShortResponse) -> float | None:
+        """Send a response; returns the seconds since the request, or None if there was a response already."""
         if not self._is_open:
-            return
+            return None
         self._is_open = False
         self._connection.write_response(self._cycle, response, self.log_ids["correlation_id"])
-        continue_logging(self.log_ids)
-        note_request(self.scope, self.scope["method"], response.status, perf_counter() - self._started)
+        return perf_counter() - self._started
 
     def leave_to_application(self) -> None:
         """Let the application respond, unless there was a response."""
@@ -105,6 +104,15 @@ class Shortcut(Protocol):
 
     async def respond(self, requests: Sequence[PlainRequest]) -> None:
         """Respond to each request, or leave it to the application."""
+
+
+def respond_to(responses: Mapping[PlainRequest, ShortResponse]) -> None:
+    """Send responses, and then log and measure them, so that no caller waits for the log line of another."""
+    durations = [request.send(response) for request, response in responses.items()]
+    for (request, response), seconds in zip(responses.items(), durations, strict=True):
+        if seconds is not None:
+            continue_logging(request.log_ids)
+            note_request(request.scope, request.scope["method"], response.status, seconds)
 
 
 def fall_back(requests: Collection[PlainRequest], error: Exception) -> None:
