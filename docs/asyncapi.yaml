@@ -744,6 +744,10 @@ components:
           content: null
           secrets: []
           address: null
+          topic: null
+          actor_id: null
+          template_channels: []
+          is_digest: false
     StatusReport:
       name: StatusReport
       summary: 'Status events: steps for the timelines of notifications'
@@ -921,6 +925,24 @@ components:
           - type: string
           - type: 'null'
           default: null
+        topic:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
+        actor_id:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
+        template_channels:
+          type: array
+          items:
+            $ref: '#/components/schemas/Channel'
+          default: []
+        is_digest:
+          type: boolean
+          default: false
       required:
       - notification_id
       - request_id
@@ -1429,6 +1451,7 @@ components:
       - credential_refused
       - deferred
       - delivery_limit
+      - digested
       - displayed
       - expired
       - frequency_capped
@@ -1439,6 +1462,7 @@ components:
       - no_phone_number
       - no_push_provider
       - no_push_token
+      - no_recipients
       - not_needed
       - number_limit
       - outcome_unknown
@@ -1451,6 +1475,7 @@ components:
       - service_unavailable
       - soft_bounce
       - template_lacks_channel
+      - topic_muted
       - unknown_sender
       - unknown_template
       - unknown_user

@@ -118,7 +118,9 @@ class Step(StrEnum):
     REQUEST = "request"
     DEDUPE = "dedupe"
     ACCEPTED = "accepted"
+    RECIPIENTS = "recipients"
     SCHEDULE = "schedule"
+    DIGEST = "digest"
     DISPATCH = "dispatch"
     LEDGER = "ledger"
     EXPIRY = "expiry"
@@ -127,6 +129,7 @@ class Step(StrEnum):
     SUPPRESSION = "suppression"
     CHANNEL_PREFERENCE = "channel_preference"
     CATEGORY_PREFERENCE = "category_preference"
+    MUTING = "muting"
     QUIET_HOURS = "quiet_hours"
     RENDER = "render"
     SUBJECT = "subject"
@@ -198,6 +201,9 @@ class Reason(StrEnum):
     CLICKED = "clicked"
     NOT_NEEDED = "not_needed"
     USER_ERASED = "user_erased"
+    TOPIC_MUTED = "topic_muted"
+    NO_RECIPIENTS = "no_recipients"
+    DIGESTED = "digested"
 
 
 _UNSURE = {(Status.FAILED, Reason.OUTCOME_UNKNOWN), (Status.DEAD_LETTERED, Reason.ATTEMPTS_EXHAUSTED)}

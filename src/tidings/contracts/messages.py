@@ -47,6 +47,13 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """Paths of secret values in the message, such as `["variables", "code"]` (contracts/secrets.py)."""
     address: str | None = None
     """The email address or phone number that the request named, which replaces the user's own."""
+    topic: str | None = None
+    actor_id: str | None = None
+    """The user who caused it."""
+    template_channels: list[Channel] = []
+    """All channels of the request in order, if its template chose them. The user may lack their addresses."""
+    is_digest: bool = False
+    """Its `variables` are `DigestVariables`."""
 
     @property
     def begins_at(self) -> datetime:

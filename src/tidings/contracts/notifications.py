@@ -1,7 +1,7 @@
 """Requests and responses about notifications."""
 
 from datetime import datetime
-from typing import Annotated, Any, ClassVar, Final
+from typing import Annotated, Any, ClassVar, Final, Literal
 from uuid import UUID
 
 from msgspec import Meta
@@ -12,6 +12,7 @@ from tidings.contracts.contents import InlineContent
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.messages import RecordedRecipient
 from tidings.contracts.recipients import To
+from tidings.contracts.topics import Topic, TopicOrPrefix
 from tidings.contracts.warnings import RequestWarning
 
 SendAt = Annotated[
@@ -104,6 +105,15 @@ DedupeKey = Annotated[
         examples=["order-17-shipped"],
     ),
 ]
+Actor = Annotated[
+    str,
+    Meta(
+        min_length=1,
+        max_length=255,
+        description="User who caused it and gets nothing: your own id of the user, or the `id` from Tidings",
+        examples=["customer-9"],
+    ),
+]
 ToCurrentAddress = Annotated[
     bool,
     Meta(
@@ -155,6 +165,7 @@ class NotificationFields(Incoming, frozen=True, kw_only=True):
     email: EmailOnly | None = None
     content: Content = None
     category: ContentCategory | None = None
+    topic: Topic | None = None
 
 
 class AddressedFields(NotificationFields, frozen=True, kw_only=True):
@@ -165,6 +176,7 @@ class AddressedFields(NotificationFields, frozen=True, kw_only=True):
     also: Also | None = None
     fallback: Fallback | None = None
     confidential: Confidential | None = None
+    actor: Actor | None = None
 
 
 class TimedFields(AddressedFields, frozen=True, kw_only=True):
@@ -201,12 +213,23 @@ class AcceptedBeside(Outgoing, frozen=True, kw_only=True):
     status: Status
 
 
+class LeftOut(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
+    """A person who does not get the notification. `index` is their position in `to`."""
+
+    reason: Literal["actor", "muted", "repeated", "deduplicated", "unknown_user"]
+    user_id: str | None = None
+    index: int | None = None
+
+
 class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The response to an accepted request. The notification is committed and will not be lost.
 
     `others` lists the notifications on further channels; a fallback waits as `scheduled`. `deduplicated`: an
     earlier request had the same `dedupe_key`, and `id` is its notification. `warnings` names probable
     mistakes in the request.
+
+    A request with a list in `to`, a `topic` or an `actor` also gets the number of `recipients`, and the
+    `group_id` of their notifications. `left_out` lists up to 1,000 of the `left_out_count` other people.
     """
 
     id: UUID
@@ -216,6 +239,10 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     others: list[AcceptedBeside] = []
     deduplicated: bool = False
     warnings: list[RequestWarning] = []
+    group_id: UUID | None = None
+    recipients: int | None = None
+    left_out: list[LeftOut] = []
+    left_out_count: int = 0
 
 
 class TimelineEvent(Outgoing, frozen=True, kw_only=True):
@@ -277,6 +304,9 @@ class Notification(Outgoing, frozen=True, kw_only=True):
     group_id: UUID | None = None
     fallback_of: UUID | None = None
     fallback_id: UUID | None = None
+    topic: str | None = None
+    actor_id: str | None = None
+    digest_id: UUID | None = None
     redacted_at: datetime | None = None
     note: str | None = None
     subject: str | None = None
@@ -311,6 +341,8 @@ class NotificationFilter(Incoming, frozen=True, kw_only=True, omit_defaults=True
     schedule_id: UUID | None = None
     group_id: UUID | None = None
     broadcast_id: UUID | None = None
+    topic: TopicOrPrefix | None = None
+    digest_id: UUID | None = None
 
 
 class Notifications(Outgoing, frozen=True, kw_only=True):

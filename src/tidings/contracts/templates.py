@@ -9,6 +9,7 @@ from msgspec import Meta, json
 from tidings.contracts.base import Html, Incoming, Locale, Outgoing, Slug
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import LocalContent, LocalForms, RenderWarning, StoredContent
+from tidings.contracts.notifications import Fallback
 
 NEWEST_SECONDS = 1.0
 """How long a service may use the newest version that it read. A change is only confirmed after this time, so
@@ -106,6 +107,10 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     forms: dict[str, LocalForms]
     partials: dict[str, str] = {}
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
+    channels: list[Channel] = []
+    fallback: Fallback | None = None
+    provided: list[str] = []
+    """Those of `person`, `actor` and `sender` that it uses. Workers provide them unless a request does."""
 
     @cached_property
     def locales(self) -> dict[Channel, tuple[str, ...]]:

@@ -16,7 +16,7 @@ from tidings.cli.setup.templates import create_once
 from tidings.client.sdk import Tidings
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.templates import NewTemplate, TemplateContent
-from tidings.contracts.users import ChannelChoicePatch, NewUser, PreferencesPatch, User
+from tidings.contracts.users import CategoryChoicePatch, NewUser, PreferencesPatch, User
 
 PREFIX: Final = "tidings-demo-"
 """Prefix of the external ids of the story's users."""
@@ -38,7 +38,7 @@ class DemoPeople:
         mia = NewUser(name="Mia Berger", email=f"mia.berger@{DOMAIN}", time_zone="Europe/Berlin")
         person = await self._tidings.users.put(f"{PREFIX}mia", mia)
         if person.opt_outs:
-            yes = PreferencesPatch(email=True, categories={"marketing": ChannelChoicePatch(email=True)})
+            yes = PreferencesPatch(email=True, categories={"marketing": CategoryChoicePatch(email=True)})
             await self._tidings.users.change_preferences(person.id, yes, by_recipient=True)
         return person
 

@@ -35,6 +35,8 @@ from tidings.contracts.users.people import (
     UserSearch,
 )
 from tidings.contracts.users.preferences import (
+    CategoryChoice,
+    CategoryChoicePatch,
     FrequencyCap,
     NewPreferences,
     OptOut,
@@ -63,6 +65,8 @@ __all__ = [
     "AddressedContactQuery",
     "Categories",
     "Category",
+    "CategoryChoice",
+    "CategoryChoicePatch",
     "CategoryWords",
     "ChannelChoice",
     "ChannelChoicePatch",

@@ -7,6 +7,7 @@ from msgspec import Meta
 from tidings.contracts.base import Incoming, Locale, Outgoing, Slug
 from tidings.contracts.channels import ChannelSwitches
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Digest, StoredDigest
 from tidings.contracts.users.preferences import NewPreferences
 
 CategoryName = Annotated[str, Meta(min_length=1, max_length=200, examples=["News and offers"])]
@@ -32,6 +33,7 @@ class NewCategory(Incoming, ChannelSwitches, frozen=True, kw_only=True):
     required: bool = False
     translations: Annotated[dict[Locale, CategoryWords], Meta(max_length=100)] = {}
     sender: Slug | None = None
+    digest: Digest | None = None
 
 
 class StoredWords(CategoryWords, frozen=True, kw_only=True, forbid_unknown_fields=False):
@@ -47,6 +49,7 @@ class Category(Outgoing, ChannelSwitches, frozen=True, kw_only=True):
     required: bool = False
     translations: dict[str, StoredWords] = {}
     sender: str | None = None
+    digest: StoredDigest | None = None
 
     def wanted(self, preferences: NewPreferences, channel: Channel) -> bool:
         """Whether a user with these preferences gets this category on this channel.

@@ -11,6 +11,7 @@ from tidings.contracts.channels import CHANNELS, WithAddresses
 from tidings.contracts.codes import Channel
 from tidings.contracts.replies import Reply
 from tidings.contracts.senders import Sender
+from tidings.contracts.topics import StoredMute
 from tidings.contracts.users.categories import Category
 from tidings.contracts.users.devices import PushToken
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
@@ -92,6 +93,13 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     time_zone: str | None = None
     preferences: Preferences
     tokens: list[PushToken] = []
+    mutes: list[StoredMute] = []
+
+    def has_muted(self, topic: str | None, category: Category, channel: Channel) -> bool:
+        """Whether the user wants no such notification. Required categories cannot be muted."""
+        if topic is None or category.required:
+            return False
+        return any(mute.applies_to(topic, category.id, channel) for mute in self.mutes)
 
     def suppression_on(self, channel: Channel) -> SuppressionReason | None:
         """The reason why the single address for a channel is suppressed; None if it is not."""

@@ -10,6 +10,7 @@ from msgspec import UNSET, Meta, UnsetType
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.channels import CHANNELS, ChannelChoice, ChannelChoicePatch, ChannelSwitches
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
 
 DAY_MINUTES = 24 * 60
 
@@ -108,10 +109,22 @@ class FrequencyCap(Incoming, frozen=True, kw_only=True):
     channel: Channel | None = None
 
 
+class CategoryChoice(ChannelChoice, frozen=True, kw_only=True):
+    """A choice for each channel, and how often the category's digest comes. `null` selects the default."""
+
+    every: Frequency | None = None
+
+
+class CategoryChoicePatch(ChannelChoicePatch, frozen=True, kw_only=True):
+    """Changes to the choice about a category. Fields that you leave out do not change."""
+
+    every: Frequency | UnsetType | None = UNSET
+
+
 class NewPreferences(Incoming, ChannelSwitches, frozen=True, kw_only=True):
     """A user's preferences. Fields that you leave out have their defaults."""
 
-    categories: Annotated[dict[ChoiceKey, ChannelChoice], Meta(max_length=300)] = {}
+    categories: Annotated[dict[ChoiceKey, CategoryChoice], Meta(max_length=300)] = {}
     quiet_hours: Annotated[list[QuietHours], Meta(max_length=20)] = []
     frequency_caps: Annotated[list[FrequencyCap], Meta(max_length=10)] = []
 
@@ -128,7 +141,7 @@ class PreferencesPatch(ChannelChoicePatch, frozen=True, kw_only=True):
     """
 
     categories: (
-        Annotated[dict[ChoiceKey, ChannelChoicePatch | None], Meta(max_length=300)] | UnsetType | None
+        Annotated[dict[ChoiceKey, CategoryChoicePatch | None], Meta(max_length=300)] | UnsetType | None
     ) = UNSET
     quiet_hours: Annotated[list[QuietHours], Meta(max_length=20)] | UnsetType | None = UNSET
     frequency_caps: Annotated[list[FrequencyCap], Meta(max_length=10)] | UnsetType | None = UNSET
@@ -142,7 +155,7 @@ class StoredCap(FrequencyCap, frozen=True, kw_only=True, forbid_unknown_fields=F
     """A cap as readers take it."""
 
 
-class StoredChoice(ChannelChoice, frozen=True, kw_only=True, forbid_unknown_fields=False):
+class StoredChoice(CategoryChoice, frozen=True, kw_only=True, forbid_unknown_fields=False):
     """A choice as readers take it."""
 
 

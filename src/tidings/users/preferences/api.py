@@ -11,7 +11,7 @@ from msgspec import convert, to_builtins
 from tidings.contracts.codes import Channel
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import (
-    ChannelChoicePatch,
+    CategoryChoicePatch,
     NewPreferences,
     Preferences,
     PreferencesPatch,
@@ -35,7 +35,7 @@ EXAMPLE = Preferences(
     frequency_caps=[StoredCap(most=3, per="day", channel=Channel.EMAIL)],
 )
 
-PATCH = PreferencesPatch(categories={"marketing": ChannelChoicePatch(push=False)})
+PATCH = PreferencesPatch(categories={"marketing": CategoryChoicePatch(push=False)})
 CHANGE_REFUSED = {
     412: "`changed_meanwhile`: `If-Match` names an old version",
     422: "`invalid_request`: `errors` lists each invalid field, such as an unknown category "

@@ -1,0 +1,73 @@
+"""Digests: one notification for the events that a person got in a category."""
+
+from datetime import datetime, timedelta
+from enum import StrEnum
+from typing import Annotated, Any, Final
+from uuid import UUID
+
+import msgspec
+from msgspec import Meta
+
+from tidings.contracts.base import Incoming, Slug
+
+MOST_LISTED: Final = 100
+"""How many events a digest lists. Its `count` includes the others."""
+_UNITS: Final = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
+
+
+class Frequency(StrEnum):
+    """How often a person wants the digest of a category. `day` and `week` are at 08:00 on their clock."""
+
+    NOW = "now"
+    HOUR = "hour"
+    DAY = "day"
+    WEEK = "week"
+
+
+class Digest(Incoming, frozen=True, kw_only=True):
+    """Collects the notifications of a category, and sends them as one with the template `template_id`.
+
+    `every` applies to people who have not chosen. With `per_topic`, each topic has its own digest.
+    """
+
+    template_id: Slug
+    every: Annotated[
+        str,
+        Meta(
+            pattern=r"^([1-9][0-9]{0,5}[smhd]|now|hour|day|week)(?!\n)$",
+            description="Time from the first event to the digest, from `10s` to `7d`, such as `10m` or `2h`."
+            " Or one of the choices that people have: `now`, `hour`, `day`, `week`",
+            examples=["10m"],
+        ),
+    ]
+    per_topic: bool = False
+
+    @property
+    def period(self) -> timedelta | Frequency:
+        """The meaning of `every`."""
+        if self.every[0].isdigit():
+            return timedelta(**{_UNITS[self.every[-1]]: int(self.every[:-1])})
+        return Frequency(self.every)
+
+
+class StoredDigest(Digest, frozen=True, kw_only=True, forbid_unknown_fields=False):
+    """A category's digest as readers take it."""
+
+
+class DigestedEvent(msgspec.Struct, frozen=True, kw_only=True):
+    """An event in a digest. The worker adds `actor`, the person with the `actor_id`, for the template."""
+
+    id: UUID
+    template_id: str
+    variables: dict[str, Any]
+    topic: str | None
+    actor_id: str | None
+    at: datetime
+
+
+class DigestVariables(msgspec.Struct, frozen=True, kw_only=True):
+    """The variables of a digest. The counts are exact, and `events` are the newest, in the order of time."""
+
+    count: int
+    actor_count: int
+    events: list[DigestedEvent]

@@ -1,0 +1,62 @@
+"""Topics: free names of the things that notifications are about, which people follow and mute."""
+
+from typing import Annotated, Final
+
+from msgspec import Meta
+
+from tidings.contracts.base import Incoming, Slug
+from tidings.contracts.codes import Channel
+
+_NAME: Final = r"[^\x00-\x1f\x7f]"
+
+Topic = Annotated[
+    str,
+    Meta(
+        pattern=rf"^{_NAME}{{1,200}}(?<!/)(?!\n)$",
+        description="Your name for the thing that it is about. Up to 200 characters, without `/` at the end",
+        examples=["workspace:4/issue:17"],
+    ),
+]
+TopicOrPrefix = Annotated[
+    str,
+    Meta(
+        pattern=rf"^{_NAME}{{1,200}}(?!\n)$",
+        description="A topic. With `/` at the end, all topics that begin with it",
+        examples=["workspace:4/"],
+    ),
+]
+
+
+def is_prefix(name: str) -> bool:
+    """Whether a name stands for all topics that begin with it."""
+    return name.endswith("/")
+
+
+def covers(name: str, topic: str) -> bool:
+    """Whether a name is this topic, or a prefix of it."""
+    return topic.startswith(name) if is_prefix(name) else topic == name
+
+
+def prefixes_of(topic: str) -> list[str]:
+    """The prefixes that cover a topic, the shortest first."""
+    return [topic[: at + 1] for at, character in enumerate(topic) if character == "/"]
+
+
+class Mute(Incoming, frozen=True, kw_only=True, omit_defaults=True):
+    """A person's wish to get nothing about a topic. `category` and `channel` narrow it."""
+
+    topic: TopicOrPrefix
+    category: Slug | None = None
+    channel: Channel | None = None
+
+    def applies_to(self, topic: str, category: str, channel: Channel) -> bool:
+        """Whether it stops such a notification, unless the category is required."""
+        return (
+            covers(self.topic, topic)
+            and self.category in {None, category}
+            and self.channel in {None, channel}
+        )
+
+
+class StoredMute(Mute, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=False):
+    """A mute as readers take it."""
