@@ -68,16 +68,16 @@ class Peer:
             "PEER_SMTP_PORT": str(self._sink.port),
         }
         async with AsyncExitStack() as open_until_the_end:
-            processes = {
-                name: await open_until_the_end.enter_async_context(
+            processes = {}
+            for name, command in self._programs.items():
+                processes[name] = await open_until_the_end.enter_async_context(
                     _process(command.format(port=port), environment)
                 )
-                for name, command in self._programs.items()
-            }
+                # The first one creates the queue. RabbitMQ can fail if a worker consumes it at that moment.
+                await eventually(lambda: _answers(port))
             database = await open_until_the_end.enter_async_context(
                 asyncpg.create_pool(self._database, min_size=1, max_size=1)
             )
-            await eventually(lambda: _answers(port))
             yield System(
                 urls=[f"http://127.0.0.1:{port}"],
                 people=[str(_person(number)) for number in range(PEOPLE)],
