@@ -20,6 +20,7 @@ from tidings.client.api.schedules import SchedulesClient
 from tidings.client.api.senders import SendersClient
 from tidings.client.api.statistics import StatisticsClient
 from tidings.client.api.suppressions import SuppressionsClient
+from tidings.client.api.topics import TopicsClient
 from tidings.client.api.users import CategoriesClient, PeopleClient
 from tidings.client.http import ServiceHttp, open_session
 
@@ -48,6 +49,7 @@ class Tidings:
     categories: CategoriesClient
     senders: SendersClient
     audiences: AudiencesClient
+    topics: TopicsClient
     suppressions: SuppressionsClient
     replies: RepliesClient
     authoring: AuthoringClient
@@ -88,6 +90,7 @@ class Tidings:
         self.categories = CategoriesClient(http())
         self.senders = SendersClient(http())
         self.audiences = AudiencesClient(http())
+        self.topics = TopicsClient(http())
         self.suppressions = SuppressionsClient(http())
         self.replies = RepliesClient(http())
         self.authoring = AuthoringClient(http())

@@ -132,13 +132,15 @@ class NotificationsClient:
         replay_of: UUID | None = None,
         schedule_id: UUID | None = None,
         broadcast_id: UUID | None = None,
+        topic: str | None = None,
+        digest_id: UUID | None = None,
     ) -> Listing[Notification, Notifications]:
         """Notifications that match all given filters, newest first and without timelines.
 
         `status` is one state or several. `bounced` selects notifications whose recipient a provider rejected,
         immediately or later. `sandbox` selects notifications that were sent with test keys, or
         the others. `since` and `until` compare with `accepted_at` and need a UTC offset; `until` is
-        exclusive.
+        exclusive. A `topic` that ends with `/` is a prefix. `digest_id` selects the events of a digest.
         """
         return each(
             self._http,
@@ -159,6 +161,8 @@ class NotificationsClient:
             replay_of=replay_of,
             schedule_id=schedule_id,
             broadcast_id=broadcast_id,
+            topic=topic,
+            digest_id=digest_id,
         )
 
     async def content(self, notification_id: UUID) -> NotificationContent:

@@ -1,0 +1,73 @@
+"""Topics, their followers and users' mutes, through the public API."""
+
+from collections.abc import Collection
+from urllib.parse import quote
+from uuid import UUID
+
+from tidings.client.http import ServiceHttp
+from tidings.client.paging import Listing, each
+from tidings.contracts.audiences import MemberChanges
+from tidings.contracts.followers import (
+    ChangedFollowers,
+    FollowedTopic,
+    FollowedTopics,
+    Follower,
+    Followers,
+    MuteChanges,
+    Mutes,
+)
+from tidings.contracts.topics import Mute, StoredMute
+
+REPEATS = 3
+"""Attempts for calls that can safely be repeated."""
+
+
+class TopicsClient:
+    """Followers and mutes. Every method may raise `RemoteProblem` and `RemoteUnavailable`.
+
+    A name that ends with `/` is a prefix, which stands for all topics that begin with it.
+    """
+
+    def __init__(self, http: ServiceHttp) -> None:
+        self._http = http
+
+    def followers(self, topic: str) -> Listing[Follower, Followers]:
+        """The users who follow a topic."""
+        return each(self._http, Followers, _followers_path(topic), lambda page: page.followers)
+
+    async def change_followers(
+        self, topic: str, *, add: Collection[str | UUID] = (), remove: Collection[str | UUID] = ()
+    ) -> ChangedFollowers:
+        """Add followers and remove others, up to 1,000 together, by `id` or `external_id`.
+
+        Notifications about the topic that wait for a user in `remove` are cancelled. Mutes stay.
+        """
+        changes = MemberChanges(add=[str(one) for one in add], remove=[str(one) for one in remove])
+        answer = await self._http.call("POST", _followers_path(topic), body=changes, attempts=REPEATS)
+        return answer.read(ChangedFollowers)
+
+    def followed(self, user_id: UUID, *, topic: str | None = None) -> Listing[FollowedTopic, FollowedTopics]:
+        """The topics that a user follows, by name. `topic` selects one, or those with a prefix."""
+        path = f"/v1/users/{user_id}/topics"
+        return each(self._http, FollowedTopics, path, lambda page: page.topics, topic=topic)
+
+    async def unfollow(self, user_id: UUID, topic: str) -> ChangedFollowers:
+        """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
+        path = f"/v1/users/{user_id}/topics"
+        answer = await self._http.call("DELETE", path, params={"topic": topic}, attempts=REPEATS)
+        return answer.read(ChangedFollowers)
+
+    def mutes(self, user_id: UUID) -> Listing[StoredMute, Mutes]:
+        """The topics and prefixes that a user has muted, by name."""
+        return each(self._http, Mutes, f"/v1/users/{user_id}/mutes", lambda page: page.mutes)
+
+    async def change_mutes(
+        self, user_id: UUID, *, add: Collection[Mute] = (), remove: Collection[Mute] = ()
+    ) -> None:
+        """Add mutes for a user, and remove others."""
+        changes = MuteChanges(add=list(add), remove=list(remove))
+        await self._http.call("POST", f"/v1/users/{user_id}/mutes", body=changes, attempts=REPEATS)
+
+
+def _followers_path(topic: str) -> str:
+    return f"/v1/topics/{quote(topic, safe='')}/followers"
