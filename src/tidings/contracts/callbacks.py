@@ -260,7 +260,7 @@ class NotificationNews(Outgoing, frozen=True, kw_only=True):
 
     `sequence` grows with each event of a notification, so the highest is the newest. `attempt` is 0 for later
     reports from a provider. `target` is the device, copy or button, if there is one. `recipient` contains the
-    address that was used; it is null if none is recorded.
+    address that was used; it is null if none is recorded. `digest_id` is the digest that it went into.
     """
 
     id: UUID
@@ -272,6 +272,9 @@ class NotificationNews(Outgoing, frozen=True, kw_only=True):
     template_version: int | None = None
     metadata: dict[str, str]
     sandbox: bool
+    topic: str | None = None
+    actor_id: str | None = None
+    digest_id: UUID | None = None
     status: Status
     reason: Reason | None = None
     detail: str | None = None

@@ -9,7 +9,7 @@ from tidings.contracts.notifications import TimelineEvent
 class NotificationStep(TimelineEvent, frozen=True, kw_only=True):
     """One step of a notification, with the notification's details.
 
-    `sandbox`: it was sent with a test key.
+    `sandbox`: it was sent with a test key. `digest_id` is the digest that it went into.
     """
 
     notification_id: UUID
@@ -18,3 +18,6 @@ class NotificationStep(TimelineEvent, frozen=True, kw_only=True):
     user_id: str
     template_id: str
     sandbox: bool = False
+    topic: str | None = None
+    actor_id: str | None = None
+    digest_id: UUID | None = None

@@ -186,6 +186,9 @@ def _body(change: _Change, row: asyncpg.Record, number: int) -> bytes:
         template_version=row["template_version"],
         metadata=row["metadata"],
         sandbox=row["sandbox"],
+        topic=row["topic"],
+        actor_id=row["actor_id"],
+        digest_id=row["digest_id"],
         status=Status(row["status"]) if change.is_remark else event.status,
         reason=row["reason"] if change.is_remark else event.reason,
         detail=event.detail,
@@ -233,7 +236,7 @@ async def drop_older(connection: Connection, moment: datetime, *, limit: int) ->
 
 _NOTIFICATIONS = f"""
 select id, owner, request_id, channel, user_id, template_id, status, reason, accepted_at,
-    (whole->>'template_version')::int as template_version,
+    topic, actor_id, digest_id, (whole->>'template_version')::int as template_version,
     coalesce((message->>'sandbox')::boolean, false) as sandbox,
     coalesce(whole->'metadata', '{{}}') as metadata, {RECIPIENT.format(row="notifications")} as recipient
 from notifications, {WHOLE_MESSAGE.format(row="notifications")} as whole

@@ -12,6 +12,7 @@ from litestar.response import Stream
 
 from tidings.contracts.events import NotificationStep
 from tidings.contracts.scopes import Scope
+from tidings.contracts.topics import covers
 from tidings.gateway.events.feed import Feed, Permission, StreamSlot
 from tidings.gateway.events.store import EventStore
 from tidings.gateway.events.streams import (
@@ -22,7 +23,7 @@ from tidings.gateway.events.streams import (
     served,
 )
 from tidings.gateway.search import examples
-from tidings.gateway.search.filters import ChannelName, States, Template, User
+from tidings.gateway.search.filters import ChannelName, DigestId, States, Template, TopicName, User
 from tidings.gateway.search.store import NOTIFICATION
 from tidings.kit.auth import AuthenticatedRequest, Authenticator, requires
 from tidings.kit.errors import Unauthenticated
@@ -51,7 +52,8 @@ _STEP = (
     'event: step\ndata: {"status":"sent","at":"2026-01-31T12:00:00.240000Z","attempt":1,"reason":null,'
     '"detail":null,"provider":"smtp","provider_ref":null,"next_attempt_at":null,"target":null,'
     f'"notification_id":"{examples.ID}","request_id":"order-17","channel":"email",'
-    f'"user_id":"{examples.USER_ID}","template_id":"welcome","sandbox":false}}\n\n'
+    f'"user_id":"{examples.USER_ID}","template_id":"welcome","sandbox":false,"topic":null,'
+    '"actor_id":null,"digest_id":null}\n\n'
 )
 
 
@@ -110,6 +112,8 @@ async def follow_notifications(
     channel: ChannelName = None,
     user_id: User = None,
     template_id: Template = None,
+    topic: TopicName = None,
+    digest_id: DigestId = None,
 ) -> Stream:
     """Streams each new step of the notifications that match all filters, as server-sent events."""
     position = position_in_feed(last_event_id)
@@ -117,11 +121,14 @@ async def follow_notifications(
         "channel": channel,
         "user_id": user_id and in_one_form(user_id),
         "template_id": template_id,
+        "digest_id": digest_id,
     }
     given = {name: value for name, value in asked.items() if value is not None}
 
     def wants(step: NotificationStep) -> bool:
         if (status and step.status not in status) or (request.user.sandbox and not step.sandbox):
+            return False
+        if topic and not covers(topic, step.topic or ""):
             return False
         return all(getattr(step, name) == value for name, value in given.items())
 

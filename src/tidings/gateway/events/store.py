@@ -11,6 +11,7 @@ import asyncpg
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.decoding import convert
 from tidings.contracts.events import NotificationStep
+from tidings.contracts.notifications import TimelineEvent
 from tidings.kit.database import Database
 
 BATCH_TIMEOUT = 60.0
@@ -94,7 +95,7 @@ class EventStore:
         return TimelineSlice(Status(row["status"]), accepted, row["send_at"], row["queued_at"], steps)
 
 
-_NAMED = ("notification_id", "request_id", "channel", "user_id", "template_id", "sandbox")
+_NAMED = NotificationStep.__struct_fields__[len(TimelineEvent.__struct_fields__) :]
 _FIELDS = [name for name in NotificationStep.__struct_fields__ if name != "address"]
 
 
@@ -102,7 +103,10 @@ def _step(row: asyncpg.Record | dict[str, Any]) -> NotificationStep:
     return convert({name: row[name] for name in _FIELDS}, NotificationStep)
 
 
-_SANDBOX = "coalesce((n.message ->> 'sandbox')::boolean, false) as sandbox"
+_DETAILS = """
+n.id as notification_id, n.request_id, n.channel, n.user_id, n.template_id, n.topic, n.actor_id, n.digest_id,
+coalesce((n.message ->> 'sandbox')::boolean, false) as sandbox
+"""
 _PRESENT = "select pg_snapshot_xmin(pg_current_snapshot())::text::bigint"
 _EVENT = (
     "e.attempt, e.status, e.at, e.reason, e.detail, e.provider, e.provider_ref, e.next_attempt_at, e.target"
@@ -115,8 +119,7 @@ with clock as materialized (
         pg_snapshot_xmax(snapshot)::text::bigint as next
     from pg_current_snapshot() as snapshot
 )
-select e."transaction", e.number, e."transaction" < clock.oldest as settled, {_EVENT},
-    n.id as notification_id, n.request_id, n.channel, n.user_id, n.template_id, {_SANDBOX}
+select e."transaction", e.number, e."transaction" < clock.oldest as settled, {_EVENT}, {_DETAILS}
 from clock, events e join notifications n on n.id = e.notification_id
 where e."transaction" is not null and (e."transaction", e.number) > ($1::bigint, $2::bigint)
     and e."transaction" < clock.next
@@ -134,9 +137,7 @@ where "transaction" >= (select next from clock) and "transaction" <= (select max
 returning 1
 """
 _NOTIFICATION = f"""
-select id as notification_id, request_id, channel, user_id, template_id, status, accepted_at, send_at,
-    queued_at, {_SANDBOX}
-from notifications n where id = $1
+select {_DETAILS}, status, accepted_at, send_at, queued_at from notifications n where id = $1
 """  # noqa: S608 - our own column names
 _LIFE = f"""
 select e.number, {_EVENT} from events e

@@ -50,3 +50,8 @@ create index broadcast_recipients_cancelled on broadcast_recipients (cancelled_b
 create index broadcast_recipients_sharing on broadcast_recipients (broadcast_id, shared_address)
     where shared_address is not null;
 create index callback_deliveries_of_replies on callback_deliveries (event_id) where type = 'reply.received';
+
+-- Searches by topic and by digest, and the erasure of an actor. Other notifications have no entries here.
+create index notifications_by_topic on notifications (topic, id) where topic is not null;
+create index notifications_by_digest on notifications (digest_id, id) where digest_id is not null;
+create index notifications_by_actor on notifications (actor_id, id) where actor_id is not null;

@@ -71,11 +71,20 @@ Original = Annotated[UUID | None, QueryParameter(description="Only notifications
 Group = Annotated[
     UUID | None,
     QueryParameter(
-        description="Only notifications with this `group_id`: those of one request on several channels"
+        description="Only notifications with this `group_id`: those of one request, to all people on all "
+        "channels"
     ),
 ]
 BroadcastId = Annotated[UUID | None, QueryParameter(description="Only notifications of this broadcast")]
 Schedule = Annotated[UUID | None, QueryParameter(description="Only notifications of this schedule")]
+TopicName = Annotated[
+    str | None,
+    QueryParameter(
+        pattern=r"^[^\x00-\x1f\x7f]{1,200}(?!\n)$",
+        description="Only notifications with this topic. With `/` at the end, all topics that begin with it",
+    ),
+]
+DigestId = Annotated[UUID | None, QueryParameter(description="Only the events that went into this digest")]
 
 
 async def filter_in_query(
@@ -94,6 +103,8 @@ async def filter_in_query(
     schedule_id: Schedule = None,
     group_id: Group = None,
     broadcast_id: BroadcastId = None,
+    topic: TopicName = None,
+    digest_id: DigestId = None,
 ) -> NotificationFilter:
     """The filter in a query.
 
@@ -116,6 +127,8 @@ async def filter_in_query(
         schedule_id=schedule_id,
         group_id=group_id,
         broadcast_id=broadcast_id,
+        topic=topic,
+        digest_id=digest_id,
     )
 
 

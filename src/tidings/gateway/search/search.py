@@ -12,6 +12,7 @@ from uuid import UUID
 
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import NotificationFilter
+from tidings.contracts.topics import is_prefix
 from tidings.gateway.outbox.id_spans import ONLY_BY_INDEX, PLAN_ONCE
 from tidings.kit.ids import first_id_at, stored_forms
 
@@ -33,7 +34,11 @@ _CONDITIONS: Final = {
     "schedule_id": "schedule_id = {}",
     "group_id": "group_id = {}",
     "broadcast_id": "broadcast_id = {}",
+    "topic": "topic = {}",
+    "digest_id": "digest_id = {}",
 }
+# `0` is the character after `/`, and topics are sorted by their bytes.
+_BELOW: Final = "topic >= {0} and topic < left({0}, -1) || '0'"
 _TIMES: Final = {"since", "until"}
 _KINDS: Final = {"broadcast_id": "uuid"}
 """The types of columns that are not texts."""
@@ -113,7 +118,9 @@ class Search:
         given = {name for name in _CONDITIONS if getattr(self._wanted, name) is not None} - _TIMES
         is_open = self._index() is None and (self._tests or not given <= {"request_id"})
         planning = "set local plan_cache_mode = force_custom_plan" if is_open else PLAN_ONCE
-        return f"{planning}; {ONLY_BY_INDEX}"
+        # No index has the notifications of a prefix or a group in order, so those have to be sorted.
+        is_sorted = self._index() is None and (self._wanted.topic or self._wanted.group_id)
+        return planning if is_sorted else f"{planning}; {ONLY_BY_INDEX}"
 
     @property
     def _between(self) -> str:
@@ -126,9 +133,8 @@ class Search:
         several = len(forms) > 1
         if given.get("user_id"):
             given["user_id"] = None if several else forms[0]
-        texts = [
-            _CONDITIONS[name].format(self._put(value)) for name, value in given.items() if value is not None
-        ]
+        known = _CONDITIONS | ({"topic": _BELOW} if is_prefix(self._wanted.topic or "") else {})
+        texts = [known[name].format(self._put(value)) for name, value in given.items() if value is not None]
         texts += [f"user_id = any({self._put(forms)}::text[])"] if several else []
         if "channel" not in without and not self._wanted.channel:  # a newer release may have others
             texts.append(f"channel = any({self._put(list(Channel))}::text[])")
@@ -139,7 +145,8 @@ class Search:
     def _index(self) -> _Index | None:
         """The index that fits the filter; None to let PostgreSQL choose."""
         wanted = self._wanted
-        if any((wanted.request_id, wanted.replay_of, wanted.schedule_id, wanted.group_id)):
+        links = (wanted.replay_of, wanted.schedule_id, wanted.group_id, wanted.digest_id)
+        if wanted.request_id or wanted.topic or any(links):
             return None
         given = [wanted.user_id, wanted.template_id, wanted.channel, wanted.reason]
         several = len(given) - given.count(None) + self._tests > 1

@@ -105,6 +105,9 @@ def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_u
         group_id=row["group_id"],
         fallback_of=row["fallback_of"],
         fallback_id=row["fallback_id"],
+        topic=row["topic"],
+        actor_id=row["actor_id"],
+        digest_id=row["digest_id"],
         redacted_at=row["redacted_at"],
         note=message.note,
         subject=row["subject"],
@@ -148,7 +151,7 @@ def _place(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> tuple[Any, ..
 # Only the shown parts of a message, because its variables can have megabytes.
 _SHOWN = f"""
 id, request_id, status, reason, accepted_at, queued_at, updated_at, replay_of, send_at, schedule_id,
-broadcast_id, group_id, fallback_of, fallback_id, redacted_at,
+broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, redacted_at,
 {WHOLE_MESSAGE.format(row="page")} - '{{variables, email}}'::text[] as message,
 {RECIPIENT.format(row="page")} as recipient,
 (
