@@ -7,9 +7,9 @@ from uuid import UUID
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing
-from tidings.contracts.codes import Channel, Priority, Status
+from tidings.contracts.codes import Priority, Status
 from tidings.contracts.explaining import DryRun
-from tidings.contracts.notifications import AcceptedBeside, TimedFields
+from tidings.contracts.notifications import AcceptedBeside, LeftOut, TimedFields
 from tidings.contracts.warnings import RequestWarning
 
 MAX_ITEMS = 1_000
@@ -31,8 +31,7 @@ class BatchDefaults(TimedFields, frozen=True, kw_only=True, omit_defaults=True):
     be larger and contain attachments.
     """
 
-    channel: Channel | None = None  # type: ignore[assignment] # each notification may have its own
-    priority: Priority | None = None  # type: ignore[assignment] # the same
+    priority: Priority | None = None  # type: ignore[assignment] # each notification may have its own
 
 
 class NewBatch(Incoming, frozen=True, kw_only=True):
@@ -90,8 +89,8 @@ class BatchProblem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
 class BatchItem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """The result for the notification at `index`, counted from 0: an `id` or a `problem`.
 
-    `replayed`: an earlier request or item had the same key and was accepted. `others`, `deduplicated` and
-    `warnings` are as in the response to a single request.
+    `replayed`: an earlier request or item had the same key and was accepted. The fields from `others` to
+    `left_out_count` are as in the response to a single request.
     """
 
     index: int
@@ -103,6 +102,10 @@ class BatchItem(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     others: list[AcceptedBeside] = []
     deduplicated: bool = False
     warnings: list[RequestWarning] = []
+    group_id: UUID | None = None
+    recipients: int | None = None
+    left_out: list[LeftOut] = []
+    left_out_count: int = 0
     problem: BatchProblem | None = None
 
 

@@ -9,7 +9,7 @@ from uuid import UUID
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing, Slug
-from tidings.contracts.codes import Status
+from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import (
     Addressee,
     NotificationFields,
@@ -109,6 +109,7 @@ class BroadcastNotification(NotificationFields, frozen=True, kw_only=True):
     `locale` and `external_id`. In `content`, exactly `{{ unsubscribe_url }}` becomes the recipient's link.
     """
 
+    channel: Channel
     priority: Literal["bulk"] = "bulk"  # type: ignore[assignment] # a Literal cannot name a member of an enum
 
 

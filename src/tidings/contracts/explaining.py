@@ -10,6 +10,7 @@ from msgspec import Meta
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Channel, Reason, Status, Verdict
 from tidings.contracts.messages import Decision, DeliveryMessage
+from tidings.contracts.notifications import LeftOut
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 
@@ -89,6 +90,9 @@ class DryRun(Outgoing, frozen=True, kw_only=True):
 
     `code` is the error code that the request would get. `replay_of` is the notification of an earlier request
     with the same key. `warnings` are those that its response would have.
+
+    With a list in `to`, a `topic` or an `actor`, `user_ids` lists up to 1,000 of the `recipients`, and
+    `channels` are those of the first. `left_out` lists up to 1,000 of the `left_out_count` other people.
     """
 
     would: Would
@@ -100,6 +104,10 @@ class DryRun(Outgoing, frozen=True, kw_only=True):
     steps: list[ExplainedStep]
     channels: list[ChannelOutlook] = []
     warnings: list[RequestWarning] = []
+    recipients: int | None = None
+    user_ids: list[str] = []
+    left_out: list[LeftOut] = []
+    left_out_count: int = 0
 
 
 class NewChannelDryRun(Incoming, frozen=True, kw_only=True, omit_defaults=True):

@@ -71,6 +71,18 @@ Addressee = Annotated[
         " stored as users. Required unless you give a `user_id`",
     ),
 ]
+MOST_IN_LIST: Final = 1_000
+"""The length of a list in `to`, and of the lists of people in responses."""
+Addressees = Annotated[
+    To | Annotated[list[To], Meta(max_length=MOST_IN_LIST)] | None,
+    Meta(
+        title="Addressees",
+        description="Recipient, or a list of up to 1,000: an email address, your own id of a user, or a"
+        " device. New recipients are stored as users. Required unless you give a `user_id`, or a `topic` for"
+        " its followers",
+    ),
+]
+OwnChannel = Annotated[Channel, Meta(description="Required unless the template has `channels`")]
 TemplateId = Annotated[Slug, Meta(description="Template to send. Required unless you give `content`")]
 Variables = Annotated[dict[str, Any], Meta(description="Values for the variables of the template, by name")]
 Content = Annotated[
@@ -156,7 +168,7 @@ class NotificationFields(Incoming, frozen=True, kw_only=True):
 
     shown_first: ClassVar = (*MAIN_FIELDS, *ORDERED_FIELDS)
 
-    channel: Channel
+    channel: OwnChannel | None = None
     template_id: TemplateId | None = None
     variables: Variables = {}
     locale: Locale | None = None
@@ -169,9 +181,8 @@ class NotificationFields(Incoming, frozen=True, kw_only=True):
 
 
 class AddressedFields(NotificationFields, frozen=True, kw_only=True):
-    """The fields of a notification to one recipient. Schedules have these."""
+    """The fields of a notification that names its recipient. Schedules have these, and `to`."""
 
-    to: Addressee = None
     user_id: UserId | None = None
     also: Also | None = None
     fallback: Fallback | None = None
@@ -182,6 +193,7 @@ class AddressedFields(NotificationFields, frozen=True, kw_only=True):
 class TimedFields(AddressedFields, frozen=True, kw_only=True):
     """The fields of a notification that is sent once. The defaults of batches have these."""
 
+    to: Addressees = None
     expires_at: ExpiresAt | None = None
     send_at: SendAt | None = None
     send_at_local: SendAtLocal | None = None
@@ -189,10 +201,10 @@ class TimedFields(AddressedFields, frozen=True, kw_only=True):
 
 
 class NewNotification(TimedFields, frozen=True, kw_only=True):
-    """A request to send a notification to one recipient.
+    """A request to send a notification to one recipient or several.
 
-    Name the recipient with either `to` or `user_id`. Give either a `template_id` with its `variables`, or
-    your own `content`.
+    Name them with either `to` or `user_id`. Otherwise the followers of the `topic` get it. Give either a
+    `template_id` with its `variables`, or your own `content`.
     """
 
     request_id: RequestId | None = None
@@ -200,9 +212,10 @@ class NewNotification(TimedFields, frozen=True, kw_only=True):
 
     @property
     def channels(self) -> list[Channel]:
-        """The channels of its notifications: its own channel is first, and a fallback is last."""
+        """The channels that it names: its own channel is first, and a fallback is last."""
+        own = [] if self.channel is None else [self.channel]
         fallback = [] if self.fallback is None else [self.fallback.channel]
-        return [self.channel, *(self.also or ()), *fallback]
+        return [*own, *(self.also or ()), *fallback]
 
 
 class AcceptedBeside(Outgoing, frozen=True, kw_only=True):
@@ -216,7 +229,7 @@ class AcceptedBeside(Outgoing, frozen=True, kw_only=True):
 class LeftOut(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """A person who does not get the notification. `index` is their position in `to`."""
 
-    reason: Literal["actor", "muted", "repeated", "deduplicated", "unknown_user"]
+    reason: Literal["actor", "muted", "repeated", "deduplicated", "unknown_user", "rate_limited"]
     user_id: str | None = None
     index: int | None = None
 

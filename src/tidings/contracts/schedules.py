@@ -8,7 +8,7 @@ from uuid import UUID
 from msgspec import Meta
 
 from tidings.contracts.base import WALL_CLOCK, Incoming, Outgoing
-from tidings.contracts.notifications import AddressedFields
+from tidings.contracts.notifications import AddressedFields, Addressee
 from tidings.contracts.users import TimeZone
 from tidings.contracts.warnings import RequestWarning
 
@@ -53,6 +53,8 @@ class RecurringNotification(AddressedFields, frozen=True, kw_only=True):
     The recipient in `to` is looked up when you create the schedule, and stored as `user_id`. Attachments need
     a `url`, and are fetched again each time.
     """
+
+    to: Addressee = None
 
 
 class NewSchedule(Incoming, frozen=True, kw_only=True):

@@ -49,7 +49,7 @@ def _row(one: Schedule) -> tuple[str, ...]:
 
 
 def _ways(sent: RecurringNotification) -> str:
-    together = " and ".join([sent.channel, *(sent.also or [])])
+    together = " and ".join([sent.channel or "the template's channels", *(sent.also or [])])
     then = sent.fallback
     if then is None:
         return together

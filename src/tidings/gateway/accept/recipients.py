@@ -63,10 +63,12 @@ class RecipientFinder:
             return user_id, FoundRecipient()
         if request.user_id is not None:
             raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
+        if isinstance(request.to, list):
+            raise invalid_field("$.to", "Give one recipient")
         wanted = WantedRecipient(
             to=request.to,
             actor=caller.owner,
-            id_is_enough=CHANNELS[request.channel].address is None,
+            id_is_enough=CHANNELS[request.channels[0]].address is None,
         )
         return await self._look_up(wanted, caller, dry_run=dry_run)
 

@@ -195,6 +195,8 @@ def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
     Raises:
         Unprocessable: `repeated_channel`.
     """
+    if request.channel is None:
+        raise invalid_field("$.channel", "Give a `channel`")
     fields = {request.channel: "$.channel"}
     others = [(channel, f"$.also[{index}]") for index, channel in enumerate(request.also or ())]
     if request.fallback is not None:
@@ -270,6 +272,7 @@ def _messages(
             sandbox=caller.sandbox,
             content=content_for(request.content, request.category, channel) if request.content else None,
             secrets=[[CONTENT, channel]] if request.confidential else secrets,
+            topic=request.topic,
         )
         for notification_id, channel in zip(_new_ids(len(channels)), channels, strict=True)
     ]

@@ -225,7 +225,7 @@ class BroadcastPlanner:
 
     async def _details(self, user_id: UUID, request: NewNotification) -> dict[str, Any] | None:
         query = AudienceSliceQuery(
-            after=UUID(int=user_id.int - 1), up_to=user_id, limit=1, channel=request.channel, details=True
+            after=UUID(int=user_id.int - 1), up_to=user_id, limit=1, channel=request.channels[0], details=True
         )
         found = await self._asked(self._users.audience_slice(EVERYONE, query))
         return found.people[0].details if found.people else None

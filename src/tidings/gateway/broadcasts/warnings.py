@@ -32,7 +32,7 @@ def warnings_about(
     """The warnings about the notification of a broadcast. Reading a long template takes a while."""
     found = [*tag_warnings(request.content)] if request.content else []
     if request.content:
-        found += _other_tags(request.content, request.channel, {one.field for one in found})
+        found += _other_tags(request.content, request.channels[0], {one.field for one in found})
     if not category.required:
         found += _bad_links(request, template)
     if category.id == DEFAULT_CATEGORY:
@@ -87,7 +87,7 @@ def _bad_links(request: NewNotification, template: CompiledTemplate | None) -> I
         reader = TemplateReader(template.forms, template.partials)
         locales, sources = [], [*template.partials.values()]
         for locale, local in template.forms.items():
-            if form := local.on(request.channel):
+            if form := local.on(request.channels[0]):
                 fields = form.fields()
                 sources += fields.values()
                 html = fields.get("html", "")
@@ -97,10 +97,10 @@ def _bad_links(request: NewNotification, template: CompiledTemplate | None) -> I
         if locales:
             yield _missing_link("$.template_id", f"The template {template.id} ({', '.join(locales)})")
         yield from _broken_link("$.template_id", "\n".join(sources))
-    elif request.content is not None and request.channel not in SHORT:
+    elif request.content is not None and request.channels[0] not in SHORT:
         for name in BODIES:
-            field = f"$.content.{request.channel}.{name}"
-            if (body := getattr(request.content.on(request.channel), name)) is not None:
+            field = f"$.content.{request.channels[0]}.{name}"
+            if (body := getattr(request.content.on(request.channels[0]), name)) is not None:
                 visible = _without_hidden_links(body) if name == "html" else body
                 if not (request.content.fill_unsubscribe_url and TAG in visible):
                     yield _missing_link(field, f"The {name}")

@@ -43,7 +43,7 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
     `schedule_id` or `broadcast_id` what has created it. If a request has several channels, `group_id` is the
     id of its first notification. A fallback is not sent if `fallback_of` gets as far as `fallback_unless`,
     and `fallback_id` is the link in the other direction. With `shared_part`, `body` only has what that
-    part lacks (short_rows.py).
+    part lacks (short_rows.py). Rows with the same `digest_key` wait for one digest.
     """
 
     message: DeliveryMessage
@@ -59,6 +59,7 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
     schedule_id: UUID | None = None
     broadcast_id: UUID | None = None
     shared_part: int | None = None
+    digest_key: bytes | None = None
 
 
 class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
@@ -325,6 +326,9 @@ _LINKS = (
     "schedule_id",
     "broadcast_id",
     "shared_part",
+    "digest_key",
+    "message.topic",
+    "message.actor_id",
 )
 
 
@@ -356,29 +360,29 @@ insert into notifications
     (id, owner, request_id, channel, user_id, template_id, message, headers,
      accepted_at, updated_at, status, dispatch_at,
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
-     broadcast_id, shared_part)
+     broadcast_id, shared_part, digest_key, topic, actor_id)
 select id, owner, request_id, channel, user_id, template_id, message::jsonb, headers::jsonb,
      accepted_at, accepted_at, case when send_at is null then 'accepted' else 'scheduled' end,
      coalesce(send_at, accepted_at + $10::interval),
      replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
-     broadcast_id, shared_part
+     broadcast_id, shared_part, digest_key, topic, actor_id
 from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[],
             $8::text[], $9::timestamptz[],
             $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[], $16::uuid[], $17::uuid[],
-            $18::uuid[], $19::bigint[])
+            $18::uuid[], $19::bigint[], $20::bytea[], $21::text[], $22::text[])
     as incoming (id, owner, request_id, channel, user_id, template_id, message, headers, accepted_at,
                  replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id,
-                 schedule_id, broadcast_id, shared_part)
+                 schedule_id, broadcast_id, shared_part, digest_key, topic, actor_id)
 """
 # Both in one statement, which spares the accept path three round trips. Of a request for several channels,
 # the rows share the claim of the first. The result lists the first rows whose keys were taken.
 _TAKE = f"""
-with claimed as ({_CLAIM.format("$2", "$20", "$21", "$1", "$9", "$3", "$22")}), added as (
+with claimed as ({_CLAIM.format("$2", "$23", "$24", "$1", "$9", "$3", "$25")}), added as (
     {_INSERT_NOTIFICATIONS}
     where coalesce(group_id, id) in (select notification_id from claimed)
 )
 select array(
-    select id from unnest(($1::uuid[])[:cardinality($20::text[])]) as id
+    select id from unnest(($1::uuid[])[:cardinality($23::text[])]) as id
     where id not in (select notification_id from claimed)
 )
 """  # noqa: S608 - both parts are texts of ours
