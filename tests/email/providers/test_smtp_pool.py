@@ -1,6 +1,7 @@
 """The SMTP connection pool, observed between provider and server."""
 
 import asyncio
+import weakref
 from collections import Counter
 from collections.abc import AsyncIterator
 from contextlib import closing, suppress
@@ -27,6 +28,7 @@ from support.wire import Wire, wire_to
 from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Proven
 from tidings.delivery.outcome import Answer, ProviderAccepted, Refused
+from tidings.email.providers.smtp import wire as smtp_wire
 from tidings.email.providers.smtp.provider import SmtpProvider
 
 
@@ -120,21 +122,25 @@ async def test_rejected_last_connection_is_a_throttle(simulator: Simulator) -> N
 
 @dataclass
 class LimitedServer:
-    """After `most` emails on a connection, it replies to each `command` with the `refusal`."""
+    """After `most` emails on a connection, it replies to each `command` with the `refusal`, or hangs up."""
 
     most: int
     command: bytes = b"MAIL"
-    refusal: bytes = b"421 Enough"
+    refusal: bytes | None = b"421 Enough"
+    open: int = 0
     counts: list[int] = field(default_factory=list)
     """The accepted emails of each connection."""
 
     async def talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         own, replies = len(self.counts), {b"EHLO": b"250-hi\r\n250 PIPELINING", b"DATA": b"354 Go"}
         self.counts.append(0)
+        self.open += 1
 
         def reply_to(command: bytes) -> bytes:
             is_refused = command == self.command and self.counts[own] == self.most
             reply = self.refusal if is_refused else replies.get(command, b"250 Ok")
+            if reply is None:
+                raise ConnectionAbortedError
             writer.write(reply + b"\r\n")
             return reply
 
@@ -144,21 +150,23 @@ class LimitedServer:
                 if reply_to(line[:4]) == b"354 Go":
                     await reader.readuntil(b"\r\n.\r\n")
                     self.counts[own] += reply_to(b".") == b"250 Ok"
+        self.open -= 1
 
-    async def get(self, count: int) -> None:
-        """Send a list over one connection at a time. Each email must be accepted."""
+    async def get(self, count: int) -> list[ErrorOwner]:
+        """Send a list over one connection at a time. Returns the owners of the errors."""
         async with (
             await asyncio.start_server(self.talk, "127.0.0.1", 0) as server,
             provider_of(config_at(server.sockets[0].getsockname()[1], connections=1)) as provider,
         ):
             answers = await send_list(provider, [WatchedSend(email()) for _ in range(count)])
-        assert all(isinstance(answer, ProviderAccepted) for answer in answers)
+            await eventually(lambda: self.open <= 1)
+        return [answer.owner for answer in answers if not isinstance(answer, ProviderAccepted)]
 
 
 async def test_connection_is_replaced_after_1000_emails() -> None:
     """After a thousand emails, the next one gets a new connection."""
     server = LimitedServer(most=2000)
-    await server.get(1001)
+    assert await server.get(1001) == []
     assert server.counts == [1000, 1]
 
 
@@ -166,8 +174,32 @@ async def test_connection_is_replaced_after_1000_emails() -> None:
 async def test_limit_of_emails_for_a_connection_fails_no_email(command: bytes) -> None:
     """If a server accepts only a hundred emails on a connection, the others are sent once on a new one."""
     server = LimitedServer(100, command, b"451 No more" if command == b"." else b"550 No more")
-    await server.get(103)
+    assert await server.get(103) == []
     assert server.counts == [100, 3]
+
+
+@pytest.mark.parametrize(
+    ("refusal", "owner"), [(None, ErrorOwner.AMBIGUOUS), (b"554 No", ErrorOwner.CONTENT)]
+)
+async def test_body_is_not_repeated_on_a_new_connection(refusal: bytes | None, owner: ErrorOwner) -> None:
+    """Even after a hundred emails, a body without a reply or with a permanent rejection is sent only once."""
+    server = LimitedServer(100, b".", refusal)
+    assert await server.get(101) == [owner]
+    assert server.counts == [100]
+
+
+async def test_closed_connection_frees_its_buffers() -> None:
+    """The transport of a closed connection does not wait for a garbage collection."""
+
+    class Transport(asyncio.Transport):
+        """Unlike its base, it allows weak references."""
+
+    connection, transport = smtp_wire.Wire(), Transport()
+    connection.connection_made(transport)
+    kept = weakref.ref(transport)
+    del transport
+    connection.connection_lost(None)
+    assert kept() is None
 
 
 async def test_idle_connection_closed_by_server_is_replaced(wired: tuple[SmtpProvider, Wire]) -> None:

@@ -140,6 +140,8 @@ class Wire(asyncio.Protocol):
 
     def connection_lost(self, error: Exception | None) -> None:
         """For asyncio: the connection is closed."""
+        # The alarm keeps this object until a garbage collection, and the buffers of TLS are large.
+        self._transport = None
         self._finish(f"The connection was lost: {error}" if error else "The server closed the connection")
 
     def data_received(self, data: bytes) -> None:
