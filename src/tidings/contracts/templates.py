@@ -4,7 +4,7 @@ from datetime import datetime
 from functools import cached_property
 from typing import Annotated, Any, Final, Literal
 
-from msgspec import Meta, json
+from msgspec import UNSET, Meta, UnsetType, json
 
 from tidings.contracts.base import Html, Incoming, Locale, Outgoing, Slug
 from tidings.contracts.codes import Channel, WhenAmbiguous
@@ -28,6 +28,19 @@ PublishedBy = Annotated[
         examples=["Ada"],
     ),
 ]
+ChosenChannels = Annotated[
+    list[Channel],
+    Meta(
+        max_length=20,
+        description="Channels for requests without a `channel`. If you leave it out, the template keeps its "
+        "`channels` and its `fallback`. `[]` removes both",
+        examples=[["inbox", "push"]],
+    ),
+]
+
+
+class StoredFallback(Fallback, frozen=True, kw_only=True, forbid_unknown_fields=False):
+    """A template's fallback as readers take it."""
 
 
 class TemplateContent(Incoming, frozen=True, kw_only=True):
@@ -43,6 +56,8 @@ class TemplateContent(Incoming, frozen=True, kw_only=True):
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
     schema: dict[str, Any] | None = None
     sample: dict[str, Any] = {}
+    channels: ChosenChannels | UnsetType = UNSET
+    fallback: Fallback | UnsetType | None = UNSET
 
 
 class NewVersion(TemplateContent, frozen=True, kw_only=True, omit_defaults=True):
@@ -69,8 +84,8 @@ class Template(Outgoing, frozen=True, kw_only=True):
     """The source of one version of a template. A published version never changes.
 
     A draft shows the version it would become, and when and by whom it was saved. `variables` lists the
-    required variables for each channel: the top-level names in the source. Responses to changes contain
-    `warnings` about the source.
+    required variables for each channel: the top-level names in the source, except for those that Tidings has
+    `provided`. Responses to changes contain `warnings` about the source.
     """
 
     id: str
@@ -85,6 +100,9 @@ class Template(Outgoing, frozen=True, kw_only=True):
     variables: dict[Channel, list[str]]
     created_at: datetime
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
+    channels: list[Channel] = []
+    fallback: StoredFallback | None = None
+    provided: list[str] = []
     note: str | None = None
     published_by: str | None = None
     warnings: list[RenderWarning] = []
@@ -108,9 +126,12 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     partials: dict[str, str] = {}
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
     channels: list[Channel] = []
-    fallback: Fallback | None = None
+    fallback: StoredFallback | None = None
     provided: list[str] = []
-    """Those of `person`, `actor` and `sender` that it uses. Workers provide them unless a request does."""
+    """Those of `person`, `actor` and `sender` that it uses. Workers provide them unless a request does.
+
+    They are still in `variables`, so that gateways of earlier releases require them from callers.
+    """
 
     @cached_property
     def locales(self) -> dict[Channel, tuple[str, ...]]:

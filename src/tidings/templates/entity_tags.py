@@ -10,7 +10,8 @@ from tidings.contracts.templates import Partial, Template
 from tidings.kit.http import entity_tags
 from tidings.kit.http.entity_tags import is_known, not_modified, require_tag
 
-_NOT_TAGGED = frozenset({"note", "published_by", "warnings"})
+_NOT_TAGGED = frozenset({"note", "published_by", "warnings", "provided"})
+_TAGGED_IF_SET = frozenset({"channels", "fallback"})
 
 
 def tag_of(value: Template | Partial) -> str:
@@ -19,6 +20,7 @@ def tag_of(value: Template | Partial) -> str:
         return entity_tags.tag_of(value)
     # These fields only change together with others, and files in git contain tags from before they existed.
     fields = {name: part for name, part in msgspec.structs.asdict(value).items() if name not in _NOT_TAGGED}
+    fields = {name: part for name, part in fields.items() if part or name not in _TAGGED_IF_SET}
     return entity_tags.tag_of(fields, prefix=f"{value.version}-")
 
 

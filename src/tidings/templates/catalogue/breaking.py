@@ -48,6 +48,9 @@ def _channels(old: Template, new: Template) -> Iterator[BreakingChange]:
     for channel in sorted(_channels_of(old) - _channels_of(new)):
         message = f"{channel} was removed: notifications on this channel are rejected"
         yield BreakingChange(code="channel_removed", field="$.channel", message=message)
+    if old.channels and not new.channels:
+        message = "`channels` was removed: requests without a `channel` are rejected"
+        yield BreakingChange(code="channel_removed", field="$.channels", message=message)
 
 
 def _channels_of(template: Template) -> set[Channel]:
@@ -74,6 +77,15 @@ def _required(old: Template, new: Template) -> Iterator[BreakingChange]:
         if channel in old.variables:
             for name in sorted(set(names) - set(old.variables[channel]) - given):
                 yield _is_required(f"$.variables.{name}", name)
+    if old.channels:
+        for name in sorted(_without_channel(new) - _without_channel(old) - given):
+            yield _is_required(f"$.variables.{name}", name)
+
+
+def _without_channel(template: Template) -> set[str]:
+    """The names that a request needs if the template chooses the channels."""
+    chosen = [*template.channels, *([template.fallback.channel] if template.fallback else [])]
+    return {name for channel in chosen for name in template.variables.get(channel, ())}
 
 
 def _is_required(field: str, name: str) -> BreakingChange:

@@ -13,7 +13,7 @@ from tidings.rendering.source import forms
 from tidings.templates.catalogue.breaking import breaking_changes
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of
-from tidings.templates.catalogue.store import Source, TemplateStore
+from tidings.templates.catalogue.store import Source, TemplateStore, from_callers
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.processes import TemplateProcesses
@@ -67,7 +67,8 @@ class Comparison:
         except Unprocessable:  # a partial is missing or broken; publishing reports that
             used = {name: partials.get(name, text) for name, text in source.partials.items()}
             return msgspec.structs.replace(source, partials=used)
-        template = msgspec.structs.replace(source.template, variables=compiled.variables)
+        variables = from_callers(compiled.variables, compiled.provided)
+        template = msgspec.structs.replace(source.template, variables=variables)
         return Source(template=template, partials=compiled.partials)
 
 
@@ -81,6 +82,8 @@ def _fields(source: Source) -> dict[str, str]:
         "default_locale": template.default_locale,
         "category": template.category,
         "when_ambiguous": template.when_ambiguous,
+        "channels": ", ".join(template.channels) or "none",
+        "fallback": _pretty(template.fallback),
         "schema": _pretty(template.schema),
         "sample": _pretty(template.sample),
     }

@@ -1,5 +1,7 @@
 """The content that an author wrote, without the fields that the service adds."""
 
+from msgspec import UNSET, structs
+
 from tidings.contracts.templates import NewVersion, Template, TemplateContent
 
 
@@ -12,4 +14,17 @@ def content_of(template: Template | NewVersion) -> TemplateContent:
         when_ambiguous=template.when_ambiguous,
         schema=template.schema,
         sample=template.sample,
+        channels=template.channels,
+        fallback=template.fallback,
     )
+
+
+def with_channels_of(earlier: Template | None, content: TemplateContent) -> TemplateContent:
+    """The content with the `channels` and the `fallback` of the `earlier` version, unless it names channels.
+
+    Editors and clients that do not know these fields would otherwise remove them.
+    """
+    if content.channels is not UNSET or earlier is None:
+        return structs.replace(content, channels=content.channels or [], fallback=content.fallback or None)
+    fallback = earlier.fallback if content.fallback is UNSET else content.fallback
+    return structs.replace(content, channels=earlier.channels, fallback=fallback)

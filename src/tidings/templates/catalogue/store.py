@@ -1,6 +1,6 @@
 """Reads templates and their versions from PostgreSQL."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 from uuid import UUID
 
@@ -115,14 +115,21 @@ async def read_draft(connection: Connection, template_id: str) -> Source | None:
     return None if row is None else source_of(row)
 
 
+def from_callers(variables: Mapping[Channel, list[str]], provided: list[str]) -> dict[Channel, list[str]]:
+    """The required variables of each channel, without those that Tidings provides."""
+    return {channel: [one for one in names if one not in provided] for channel, names in variables.items()}
+
+
 def source_of(row: Any) -> Source:  # noqa: ANN401 - asyncpg's rows are untyped
     """Convert a row with the columns of `SOURCE`, `version`, `created_at` and `state`."""
     columns = dict(row)
+    columns["variables"] = from_callers(columns["variables"], columns["provided"])
     return Source(partials=columns.pop("partials"), template=msgspec.convert(columns, Template))
 
 
 SOURCE = """
-    template_id as id, default_locale, content, category, when_ambiguous, schema, sample, variables, partials
+    template_id as id, default_locale, content, category, when_ambiguous, schema, sample, variables, partials,
+    chosen_channels as channels, fallback, provided
 """
 
 _POINTER = "select newest, archived_at is not null as archived from templates where id = $1"
@@ -154,7 +161,7 @@ _DRAFT = f"""
 """  # noqa: S608 - the same
 _COMPILED = """
     select template_id as id, version, default_locale, category, when_ambiguous, schema, variables,
-           forms, partials
+           forms, partials, chosen_channels as channels, fallback, provided
     from versions where template_id = $1 and version = $2
 """
 _PAGE = """

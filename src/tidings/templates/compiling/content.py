@@ -10,7 +10,7 @@ import msgspec
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
-from tidings.contracts.templates import CompiledTemplate, TemplateContent
+from tidings.contracts.templates import CompiledTemplate, StoredFallback, TemplateContent
 from tidings.rendering import Fault, TemplateReader
 from tidings.rendering.faults import without_place
 from tidings.rendering.markup import pieces
@@ -39,14 +39,15 @@ _MARK = re.compile("\0([^\0:]*):(\\d+)\0")
 class Compiled:
     """A template's forms by locale, ready to be filled in.
 
-    `variables` are the names that a caller must give, per channel. `partials` are all that some field
-    uses, as they are now; those that are included stand in the forms already.
+    `variables` are the names that a caller must give, per channel, unless they are `provided`. `partials` are
+    all that some field uses, as they are now; those that are included stand in the forms already.
     """
 
     forms: dict[str, LocalForms]
     variables: dict[Channel, list[str]]
     partials: dict[str, str]
     warnings: list[RenderWarning]
+    provided: list[str]
 
     def template(self, template_id: str, version: int, content: TemplateContent) -> CompiledTemplate:
         """The version as those who send it need it. `content` is what this was made from."""
@@ -60,6 +61,9 @@ class Compiled:
             variables=self.variables,
             forms=self.forms,
             partials=self.partials,
+            channels=content.channels or [],
+            fallback=msgspec.convert(content.fallback or None, StoredFallback | None, from_attributes=True),
+            provided=self.provided,
         )
 
 
@@ -85,6 +89,7 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
         # As they were written, so that a changed one is noticed; what is imported is still to be read.
         partials={name: imported.get(name, partials[name]) for name in sorted(compiler.used)},
         warnings=list(reader.warnings()),
+        provided=[],
     )
 
 

@@ -26,11 +26,7 @@ def compile_checked(content: TemplateContent, partials: Mapping[str, str]) -> Co
         Unprocessable: `invalid_template` where a part is missing or does not fit another,
             `template_does_not_compile` with the line where the source is wrong.
     """
-    lacking = [*_unfit(content), *_wrong_data(content)]
-    if lacking:
-        raise Unprocessable(
-            f"The template is not valid: {_words(lacking)}", code="invalid_template", errors=lacking
-        )
+    _refuse_invalid([*_unfit(content), *_unfit_channels(content), *_wrong_data(content)])
     compiled = compile_content(content, partials)
     if not isinstance(compiled, Compiled):
         raise _does_not_compile(field_faults(compiled))
@@ -39,6 +35,11 @@ def compile_checked(content: TemplateContent, partials: Mapping[str, str]) -> Co
         message = f"with its partials, it has {length:,} bytes. The limit is {MAX_COMPILED:,}"
         raise _does_not_compile([_fault("$.content", message)])
     return compiled
+
+
+def check_channels(content: TemplateContent) -> None:
+    """Check only `channels` and `fallback`, as `compile_checked` does."""
+    _refuse_invalid(list(_unfit_channels(content)))
 
 
 def check_partial(source: str) -> None:
@@ -58,6 +59,13 @@ def check_partial(source: str) -> None:
 def field_faults(faults: Sequence[Fault]) -> list[FieldFault]:
     """Faults as they stand in an answer."""
     return [FieldFault(field=fault.path, message=fault.message) for fault in faults]
+
+
+def _refuse_invalid(faults: list[FieldFault]) -> None:
+    if faults:
+        raise Unprocessable(
+            f"The template is not valid: {_words(faults)}", code="invalid_template", errors=faults
+        )
 
 
 def _does_not_compile(broken: list[FieldFault]) -> Unprocessable:
@@ -81,6 +89,22 @@ def _unfit(content: TemplateContent) -> Iterator[FieldFault]:
         for field, message in source.faults():
             yield _fault(f"$.content.{locale}.{channel}{field}", f"the {channel} ({locale}) {message}")
     yield from _lacking_in_default(content.default_locale, by_locale)
+
+
+def _unfit_channels(content: TemplateContent) -> Iterator[FieldFault]:
+    named = [(f"$.channels[{at}]", channel) for at, channel in enumerate(content.channels or ())]
+    if content.fallback:
+        if not named:
+            yield _fault("$.fallback", "a `fallback` needs `channels`. Name the channels to try first")
+        named.append(("$.fallback.channel", content.fallback.channel))
+    written, seen = {channel for _, channel, _ in forms(content.content)}, set[Channel]()
+    for field, channel in named:
+        if channel in seen:
+            yield _fault(field, f"{channel} is named twice in `channels` and `fallback`")
+        elif channel not in written:
+            advice = "Add some, or change `channels` and `fallback`"
+            yield _fault(field, f"the template chooses {channel}, but has no content for it. {advice}")
+        seen.add(channel)
 
 
 def _lacking_in_default(default: str, by_locale: Mapping[str, set[Channel]]) -> list[FieldFault]:

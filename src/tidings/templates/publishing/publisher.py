@@ -7,10 +7,11 @@ import msgspec
 
 from tidings.contracts.templates import NewTemplate, NewVersion, Publication, Template, TemplateContent
 from tidings.kit.errors import NotFound, PreconditionFailed
-from tidings.templates.catalogue.content import content_of
+from tidings.templates.catalogue.content import content_of, with_channels_of
 from tidings.templates.catalogue.leases import NewestLeases
 from tidings.templates.catalogue.store import Source, TemplateStore
 from tidings.templates.compiling.content import Compiled
+from tidings.templates.compiling.rules import check_channels
 from tidings.templates.entity_tags import require_match
 from tidings.templates.errors import (
     TEMPLATE,
@@ -75,6 +76,7 @@ class TemplatePublisher:
         compiled = await self._compile(content)
         async with self._open(template_id, actor, publication) as held:
             require_match(if_match, held.current)
+            content = _following(held.newest, content)
             newest = _newest_saying(held, content, compiled) or await held.publish(content, compiled, detail)
         await self._leases.run_out(template_id)
         return _advised(newest, compiled)
@@ -118,7 +120,7 @@ class TemplatePublisher:
         compiled = await self._compile(content)
         async with self._open(template_id, actor, publication) as held:
             require_match(if_match, held.draft.template if held.draft else held.current)
-            saved = await held.save_draft(content, compiled)
+            saved = await held.save_draft(_following(held.draft or held.newest, content), compiled)
             return _advised(saved, compiled), held.draft is None
 
     async def drop_draft(self, template_id: str, if_match: str | None, *, actor: str) -> None:
@@ -204,6 +206,12 @@ class TemplatePublisher:
 def publication_of(new: NewVersion) -> Publication:
     """The entry of a version in the template's history."""
     return Publication(note=new.note, published_by=new.published_by)
+
+
+def _following(earlier: Source | None, content: TemplateContent) -> TemplateContent:
+    whole = with_channels_of(earlier.template if earlier else None, content)
+    check_channels(whole)
+    return whole
 
 
 def _advised(template: Template, compiled: Compiled) -> Template:

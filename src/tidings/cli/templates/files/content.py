@@ -12,18 +12,21 @@ from tidings.cli.templates.files.names import ABOUT, FORMS, forms_of, locale_of,
 from tidings.cli.templates.files.validation import convert, parse
 from tidings.cli.templates.files.yaml_text import dump, line_of
 from tidings.contracts.base import Incoming, Locale, Slug
-from tidings.contracts.codes import WhenAmbiguous
+from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SHORT, SOURCE, LocalContent
 from tidings.contracts.email import EmailContent
+from tidings.contracts.notifications import Fallback
 from tidings.contracts.templates import TemplateContent
 
 T = TypeVar("T", bound=msgspec.Struct)
 
 
-class _About(Incoming, frozen=True, kw_only=True):
+class _About(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     default_locale: str = "en"
     category: Slug = "general"
     when_ambiguous: WhenAmbiguous = WhenAmbiguous.RETRY
+    channels: list[Channel] = []
+    fallback: Fallback | None = None
     schema: dict[str, Any] | None = None
     sample: dict[str, Any] = {}
 
@@ -38,6 +41,10 @@ def files_of(content: TemplateContent) -> dict[str, str]:
     about: dict[str, Any] = {"default_locale": content.default_locale, "category": content.category}
     if content.when_ambiguous is not WhenAmbiguous.RETRY:
         about["when_ambiguous"] = content.when_ambiguous.value
+    if content.channels:
+        about["channels"] = msgspec.to_builtins(content.channels)
+    if content.fallback:
+        about["fallback"] = msgspec.to_builtins(_without_defaults(content.fallback))
     if content.schema is not None:
         about["schema"] = _sorted(content.schema)
     if content.sample:

@@ -110,4 +110,6 @@ def _as_written(template: Template) -> TemplateContent:
         when_ambiguous=template.when_ambiguous,
         schema=template.schema,
         sample=template.sample,
+        channels=template.channels or msgspec.UNSET,
+        fallback=template.fallback or msgspec.UNSET,
     )
