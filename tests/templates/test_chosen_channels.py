@@ -3,7 +3,11 @@
 import pytest
 
 CONTENT = {
-    "en": {"email": {"subject": "Hi", "text": "{{ link }}"}, "push": {"title": "Hi"}, "inbox": {"title": "Hi"}}
+    "en": {
+        "email": {"subject": "Hi", "text": "{{ link }}"},
+        "push": {"title": "Hi"},
+        "inbox": {"title": "Hi"},
+    }
 }
 FALLBACK = {"channel": "email", "after_seconds": 60, "unless": "displayed"}
 CHOICE = {"channels": ["inbox", "push"], "fallback": FALLBACK}

@@ -57,8 +57,8 @@ class Catalogue:
 
     async def compiled(self, template_id: str, version: int) -> CompiledTemplate:
         """A compiled version, ready to be rendered."""
-        # Earlier releases cache a version without its `channels` and `provided`, under the key without `2`.
-        key = f"{template_id}:{version}:2"
+        # Earlier releases cache a version without its `channels` and `provided`, under the key without `2:`.
+        key = f"2:{template_id}:{version}"
         [cached] = await self._cache.get_many([key])
         if cached is not None:
             try:

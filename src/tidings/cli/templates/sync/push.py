@@ -108,8 +108,8 @@ class TemplatePush:
             stored = await self._authoring.put_partial(change.partial, source, if_match=condition)
             return stored.etag, "stored"
         content = self._contents.templates[change.path]
-        stored = self._server.templates.get(change.path)
-        if stored and stored.content.channels and not content.channels:
+        before = self._server.templates.get(change.path)
+        if before and before.content.channels and not content.channels:
             content = msgspec.structs.replace(content, channels=[])  # the server would keep them
         if change.kind is Kind.NEW and change.path not in self._server.drafts:
             new = NewTemplate(id=change.path, note=self._note, **msgspec.structs.asdict(content))
