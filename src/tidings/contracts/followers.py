@@ -1,14 +1,18 @@
 """The followers of topics."""
 
 from datetime import datetime
-from typing import Final
+from typing import Annotated, Final
 from uuid import UUID
+
+from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.topics import Mute, StoredMute, Topic
 
 MOST_FOLLOWERS: Final = 20_000
 """A limit for each topic, because all notifications of an event are committed together."""
+MOST_MUTES: Final = 2_000
+"""A limit for each user, because every look-up of a contact returns all mutes."""
 
 
 class Follower(Outgoing, frozen=True, kw_only=True):
@@ -31,12 +35,15 @@ class Followers(Outgoing, frozen=True, kw_only=True):
 class ChangedFollowers(Outgoing, frozen=True, kw_only=True):
     """How many users were added and removed. `unknown` lists the ids that no user has.
 
-    `cancelled` counts the notifications that were waiting for the users in `remove`.
+    `user_ids` are the users whom the request removes from `topic`, even if they did not follow it.
+    `cancelled` counts the notifications that were waiting for them.
     """
 
     added: int = 0
     removed: int
     unknown: list[str] = []
+    topic: str = ""
+    user_ids: list[UUID] = []
     cancelled: int = 0
 
 
@@ -58,8 +65,15 @@ class FollowedTopics(Outgoing, frozen=True, kw_only=True):
 class MuteChanges(Incoming, frozen=True, kw_only=True):
     """Mutes to add for a user, and to remove."""
 
-    add: list[Mute] = []
-    remove: list[Mute] = []
+    add: Annotated[list[Mute], Meta(max_length=MOST_MUTES)] = []
+    remove: Annotated[list[Mute], Meta(max_length=MOST_MUTES)] = []
+
+
+class ChangedMutes(Outgoing, frozen=True, kw_only=True):
+    """How many mutes were added and removed."""
+
+    added: int
+    removed: int
 
 
 class Mutes(Outgoing, frozen=True, kw_only=True):

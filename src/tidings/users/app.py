@@ -42,6 +42,9 @@ from tidings.users.routes import API
 from tidings.users.senders.store import SenderStore
 from tidings.users.settings import UsersSettings
 from tidings.users.suppressions.store import SuppressionStore
+from tidings.users.topics.followers import FollowerStore
+from tidings.users.topics.mutes import MuteStore
+from tidings.users.topics.paths import whole_topics
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 
 
@@ -85,6 +88,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                     examination,
                 ],
             )
+            app.asgi_handler = whole_topics(app.asgi_handler)
             app.state.jobs = jobs
             yield app
 
@@ -117,8 +121,12 @@ def _collaborators(
     audience_store = AudienceStore(database)
     suppression_store = SuppressionStore(database, contact_cache.forget)
     device_store = DeviceStore(database, contact_cache.forget, most=settings.max_devices)
+    mute_store = MuteStore(database, contact_cache.forget)
     return [
         store,
+        mute_store,
+        FollowerStore(database),
+        contact_store,
         phone_numbers,
         UserFinder(database, phone_numbers),
         preferences_store,

@@ -17,6 +17,7 @@ from tidings.users.recipients import api as recipients
 from tidings.users.replies import api as replies
 from tidings.users.senders import api as senders
 from tidings.users.suppressions import api as suppressions
+from tidings.users.topics import api as topics
 from tidings.users.unsubscribe import api as unsubscribe
 
 API = HttpApi(
@@ -37,11 +38,14 @@ API = HttpApi(
         *senders.routes,
         *audiences.routes,
         *slices.routes,
+        *topics.routes,
+        *topics.internal_routes,
         *suppressions.routes,
         *replies.routes,
         *replies.internal_routes,
         *audit.routes,
         diagnose,
         *unsubscribe.routes,
+        *unsubscribe.internal_routes,
     ],
 )

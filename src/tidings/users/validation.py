@@ -6,10 +6,11 @@ from typing import TypeVar
 
 import msgspec
 
+from tidings.contracts.audiences import MAX_CHANGES, MemberChanges
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import NewUser, UserPatch
-from tidings.kit.errors import FieldFault, invalid_fields
+from tidings.kit.errors import FieldFault, invalid_field, invalid_fields
 from tidings.kit.language_tags import known_tag
 from tidings.kit.wall_clock import UNKNOWN_ZONE, zone_named
 from tidings.users.phone_numbers import PhoneNumbers
@@ -84,6 +85,14 @@ def known_time_zone(name: str) -> str | None:
         ValueError: there is no such time zone.
     """
     return None if name.strip().casefold() == UNKNOWN_ZONE.casefold() else zone_named(name).key
+
+
+def check_member_changes(changes: MemberChanges) -> None:
+    """Reject changes to a list or to followers that are too many, or that cannot be stored."""
+    if len(changes.add) + len(changes.remove) > MAX_CHANGES:
+        message = f"Add and remove up to {MAX_CHANGES:,} users together. Split them into several requests"
+        raise invalid_field("$", message)
+    refuse(unstorable(changes))
 
 
 def refuse(faults: list[FieldFault]) -> None:

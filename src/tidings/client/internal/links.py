@@ -13,6 +13,7 @@ import msgspec
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.contracts.sms import PHONE_NUMBER
+from tidings.contracts.topics import prefixes_of
 from tidings.kit.ids import now
 from tidings.kit.signed_links import (
     InvalidLink,
@@ -28,6 +29,8 @@ from tidings.kit.signed_links import (
 
 UNSUBSCRIBE = "unsubscribe"
 PREFERENCES = "preferences"
+MUTE = "mute"
+"""These links share the path of `UNSUBSCRIBE`. Earlier releases reject their signature."""
 ENGAGEMENT = "engagement"
 
 TEST_USER = UUID(int=0)
@@ -37,8 +40,11 @@ _TEST_USER_BYTES = TEST_USER.bytes
 ENGAGEMENT_LIFETIME = timedelta(days=30)
 """A push service keeps a message for at most 28 days. Later clicks are of no interest."""
 
-# One letter each, and ids of 22 characters, so that links stay short. Earlier releases ignore `s` and `a`.
-_USER, _CATEGORY, _SENDER, _ADDRESS = "u", "c", "s", "a"
+_MOST_PREFIX_BYTES = 100
+"""A longer prefix could make `List-Unsubscribe` too long for a line of a header."""
+
+# One letter each, and ids of 22 characters, so that links stay short. Earlier releases ignore `s`, `a`, `t`.
+_USER, _CATEGORY, _SENDER, _ADDRESS, _TOPIC = "u", "c", "s", "a", "t"
 _NOTIFICATION, _DEVICE, _EXPIRES = "n", "d", "x"
 
 _IN_TEXT = re.compile(rf"((?:{UNSUBSCRIBE}|{PREFERENCES})(?:/|%2[Ff]))((?:[A-Za-z0-9_-]|%5[Ff]){{40,}})")
@@ -59,7 +65,8 @@ class RecipientLink(msgspec.Struct, frozen=True):
     """The user of a link, and the category to unsubscribe from. Without a category, it is the whole channel.
 
     `sender` is the id of the sender of the message, and `address` is the email address or phone number that
-    got it. Links of earlier releases have neither, and their channel is email.
+    got it. Links of earlier releases have neither, and their channel is email. `topic` is the topic or
+    prefix that the page offers to mute.
     """
 
     user_id: UUID
@@ -67,6 +74,7 @@ class RecipientLink(msgspec.Struct, frozen=True):
     sender: str | None = None
     channel: Channel = Channel.EMAIL
     address: str | None = None
+    topic: str | None = None
 
 
 class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True):
@@ -81,6 +89,7 @@ class _Content(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True)
     category: str | None = None
     sealed_address: bytes | None = None
     sender: str | None = None
+    topic: str | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,14 +108,36 @@ def unsubscribe_path(
     *,
     channel: Channel = Channel.EMAIL,
     address: str | None = None,
+    topic: str | None = None,
 ) -> str:
     """The path for turning off a category on a channel, or the whole channel, below the gateway's public URL.
 
     GET shows a page and changes nothing. POST unsubscribes immediately (RFC 8058), so the URL can be used in
     `List-Unsubscribe`. `sender` is the id of the sender of the message; None is the category's. The `address`
-    that gets the message is encrypted.
+    that gets the message is encrypted. For an email with a `topic`, the page also offers to turn the category
+    off only for the topic's first prefix.
     """
-    return _path(secret, UNSUBSCRIBE, RecipientLink(user_id, category, sender, channel, address))
+    prefix = next(iter(prefixes_of(topic)), None) if topic and channel is Channel.EMAIL else None
+    if prefix and len(prefix.encode()) > _MOST_PREFIX_BYTES:
+        prefix = None
+    return _path(secret, UNSUBSCRIBE, RecipientLink(user_id, category, sender, channel, address, prefix))
+
+
+def mute_path(
+    secret: str,
+    user_id: UUID,
+    topic: str,
+    sender: str | None = None,
+    *,
+    channel: Channel = Channel.EMAIL,
+    address: str | None = None,
+    category: str | None = None,
+) -> str:
+    """The path for muting a topic or one of its prefixes, below the gateway's public URL.
+
+    GET shows a page and changes nothing. With a `category`, only that category on the `channel` is muted.
+    """
+    return _path(secret, MUTE, RecipientLink(user_id, category, sender, channel, address, topic))
 
 
 def preferences_path(
@@ -143,7 +174,8 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
     if content.sealed_address:
         plain = unseal(secret, content.user, content.sealed_address)
         address = f"+{int.from_bytes(plain)}" if _is_by_phone(content.channel) else plain.decode()
-    return RecipientLink(UUID(bytes=content.user), content.category, content.sender, content.channel, address)
+    user_id = UUID(bytes=content.user)
+    return RecipientLink(user_id, content.category, content.sender, content.channel, address, content.topic)
 
 
 def with_inert_links(shown: Shown) -> Shown:
@@ -192,13 +224,15 @@ def _path(secret: str, purpose: str, link: RecipientLink) -> str:
             _CATEGORY: link.category,
             _SENDER: link.sender,
             _ADDRESS: None if sealed is None else as_text(sealed),
+            _TOPIC: link.topic,
         }
         token = sign(secret, purpose, {name: value for name, value in claims.items() if value is not None})
     else:
-        content = _Content(user, link.channel, link.category, sealed, link.sender)
+        content = _Content(user, link.channel, link.category, sealed, link.sender, link.topic)
         token = sign_bytes(secret, purpose, msgspec.msgpack.encode(content))
+    page = UNSUBSCRIBE if purpose == MUTE else purpose
     # Some networks change underscores in text messages.
-    return f"/{purpose}/{token.replace('_', '%5F') if is_by_phone else token}"
+    return f"/{page}/{token.replace('_', '%5F') if is_by_phone else token}"
 
 
 def _unescaped(token: str) -> str:
@@ -226,7 +260,9 @@ def _decoded(encoded: bytes) -> _Content:
             return found
         sealed = urlsafe_b64decode(f"{found.get(_ADDRESS, '')}==")
         user = _long(found[_USER]).bytes
-        return _Content(user, Channel.EMAIL, found.get(_CATEGORY), sealed, found.get(_SENDER))
+        return _Content(
+            user, Channel.EMAIL, found.get(_CATEGORY), sealed, found.get(_SENDER), found.get(_TOPIC)
+        )
     except (KeyError, ValueError, msgspec.DecodeError) as error:
         raise InvalidLink("The token names no user") from error
 

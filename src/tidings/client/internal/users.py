@@ -2,7 +2,9 @@
 
 import asyncio
 from collections.abc import Iterable, Sequence
+from http import HTTPStatus
 from time import monotonic
+from typing import Any, TypeVar
 from urllib.parse import quote
 from uuid import UUID
 
@@ -23,7 +25,8 @@ from tidings.contracts.audiences import (
     Reachable,
     ReachableQuery,
 )
-from tidings.contracts.base import is_slug
+from tidings.contracts.base import Incoming, is_slug
+from tidings.contracts.followers import ParticipantQuery, Participants
 from tidings.contracts.kept_contacts import contact_key, kept_contact
 from tidings.contracts.recipients import (
     MOST_RECIPIENTS,
@@ -63,6 +66,9 @@ NEW_SECONDS = 5.0
 REDIS_REST_SECONDS = 1.0
 """How long Redis is not used after it failed to respond."""
 
+Details = dict[str, Any]
+Read = TypeVar("Read")
+
 log = structlog.get_logger(__name__)
 
 
@@ -87,6 +93,7 @@ class UsersClient:
         self._senders: dict[str, Sender] | None = None
         self._existing: TTLCache[str, bool] = TTLCache(MOST_EXISTING, EXISTING_SECONDS)
         self._lookups: Batcher[Sequence[str], Sequence[Contact | None]] = Batcher(self._look_up)
+        self._details: Batcher[Sequence[str], dict[str, Details]] = Batcher(self._look_up_details)
         self._recipients: Batcher[WantedRecipient, FoundRecipient] = Batcher(
             self._find_recipients, max_size=MOST_RECIPIENTS
         )
@@ -98,6 +105,24 @@ class UsersClient:
     async def contacts(self, user_ids: Sequence[str]) -> Sequence[Contact | None]:
         """The contacts of users; None for those who do not exist. Simultaneous calls share one look-up."""
         return await self._lookups.submit(user_ids)
+
+    async def people(self, user_ids: Sequence[str]) -> dict[str, Details]:
+        """The details that templates get as `person`, by id. Unknown and erased users are missing.
+
+        They are not cached. Simultaneous calls share one look-up.
+
+        Raises:
+            RemoteUnavailable: the user service is not responding, or belongs to an earlier release.
+        """
+        return await self._details.submit(user_ids)
+
+    async def participants(self, query: ParticipantQuery) -> Participants:
+        """The actor of an event, and the followers of its topic.
+
+        Raises:
+            RemoteUnavailable: the user service is not responding, or belongs to an earlier release.
+        """
+        return await self._ask_newer(Participants, "/participants", query)
 
     async def addressed(self, query: AddressedContactQuery) -> Contact | None:
         """The contact that a user would have with another address; None if there is no such user.
@@ -246,7 +271,7 @@ class UsersClient:
         return await self._http.read(Erasures, "/erasures", params={"after": str(after)})
 
     async def moves(self, *, after: int) -> Moves:
-        """Users whose time zone changed after the change with this number; 0 for the first page."""
+        """Users whose time zone or `every` changed after this number; 0 for the first page."""
         return await self._http.read(Moves, "/moves", params={"after": str(after)})
 
     async def audience_slice(self, audience_id: str, query: AudienceSliceQuery) -> AudienceSlice:
@@ -295,6 +320,23 @@ class UsersClient:
             for start in range(0, max(1, len(unknown)), MAX_IDS):
                 found |= await self._request(unknown[start : start + MAX_IDS])
         return [[found.get(user_id) for user_id in user_ids] for user_ids in lists]
+
+    async def _look_up_details(self, lists: Sequence[Sequence[str]]) -> Sequence[dict[str, Details]]:
+        wanted = list({user_id for user_ids in lists for user_id in user_ids})
+        found: dict[str, Details] = {}
+        for start in range(0, len(wanted), MAX_IDS):
+            query = ContactQuery(user_ids=wanted[start : start + MAX_IDS])
+            found |= await self._ask_newer(dict[str, Details], "/contacts/details", query)
+        return [{one: found[one] for one in user_ids if one in found} for user_ids in lists]
+
+    async def _ask_newer(self, kind: type[Read], path: str, query: Incoming) -> Read:
+        """Use a route that earlier releases lack. Until the upgrade, the service counts as unavailable."""
+        try:
+            return (await self._http.call("POST", path, body=query, attempts=3)).read(kind)
+        except RemoteProblem as refused:
+            if refused.problem.status == HTTPStatus.NOT_FOUND:
+                raise RemoteUnavailable(f"The user service does not know {path}. Upgrade it") from refused
+            raise
 
     async def _refresh(self) -> None:
         """Request the categories and senders again if they are older than a second."""

@@ -9,6 +9,7 @@ from msgspec import UNSET, Meta, UnsetType
 from tidings.contracts.base import Incoming, Locale, Outgoing
 from tidings.contracts.channels import CHANNELS, WithAddresses
 from tidings.contracts.codes import Channel
+from tidings.contracts.followers import FollowedTopic
 from tidings.contracts.replies import Reply
 from tidings.contracts.senders import Sender
 from tidings.contracts.topics import StoredMute
@@ -162,6 +163,8 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
     suppressions: list[Suppression] = []
     replies: list[Reply] = []
     audiences: list[str] = []
+    topics: list[FollowedTopic] = []
+    mutes: list[StoredMute] = []
     exported_at: datetime
     notifications: list[dict[str, Any]] | UnsetType = UNSET
     contents: list[ExportedContent] | UnsetType = UNSET
@@ -185,7 +188,7 @@ class Erasures(Outgoing, frozen=True, kw_only=True):
 
 
 class Moves(Outgoing, frozen=True, kw_only=True):
-    """The users whose time zone changed after a number, oldest first, and the last number."""
+    """The users whose time zone or `every` changed after a number, oldest first, and the last number."""
 
     user_ids: list[UUID]
     up_to: int

@@ -7,7 +7,6 @@ from litestar.openapi import ResponseSpec
 from litestar.params import FromPath, JSONBody
 
 from tidings.contracts.audiences import (
-    MAX_CHANGES,
     Audience,
     AudienceCount,
     Audiences,
@@ -22,7 +21,7 @@ from tidings.contracts.audiences import (
 from tidings.contracts.base import is_slug
 from tidings.contracts.users import Users
 from tidings.kit.auth import AuthenticatedRequest, requires
-from tidings.kit.errors import FieldFault, invalid_field
+from tidings.kit.errors import FieldFault
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
 from tidings.kit.http.routes import Routes
@@ -30,7 +29,7 @@ from tidings.users import examples
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.store import AUDIENCE, AudienceStore
-from tidings.users.validation import refuse, unstorable
+from tidings.users.validation import check_member_changes, refuse, unstorable
 
 UNKNOWN = "`unknown_audience`"
 INVALID = "`invalid_request`: `errors` lists each error in the filter, with what to write instead"
@@ -186,10 +185,7 @@ async def change_members(
 
     `unknown` lists the ids that no user has. The others are added and removed anyway.
     """
-    if len(data.add) + len(data.remove) > MAX_CHANGES:
-        message = f"Add and remove up to {MAX_CHANGES:,} users together. Split them into several requests"
-        raise invalid_field("$", message)
-    refuse(unstorable(data))
+    check_member_changes(data)
     return await audience_members.change(_known_form(audience_id), data, actor=request.user.owner)
 
 

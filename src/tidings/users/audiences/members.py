@@ -15,12 +15,14 @@ from tidings.contracts.users import User, Users
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
-from tidings.users.audiences.details import DETAILS
 from tidings.users.audiences.filters.nodes import Node, conditions_in
 from tidings.users.audiences.filters.sql import Definition, Parameters, Selection, checks_of, selection_of
 from tidings.users.audiences.store import AUDIENCE, AudienceStore, member_of
 from tidings.users.audiences.walk import FIRST, LAST, Span, steps
 from tidings.users.audiences.warnings import warnings_about
+from tidings.users.people.details import DETAILS
+from tidings.users.people.erasures import hold_erasures
+from tidings.users.people.names import find_users, ids_of
 from tidings.users.people.store import USER, PageQuery, UserStore
 
 COUNT_SECONDS = 2.0
@@ -29,15 +31,6 @@ SAMPLE = 10
 
 # Held until the commit, so that the audience cannot be deleted meanwhile.
 _LOCK_AUDIENCE = "select number, filter is null as is_list from audiences where id = $1 for key share"
-# An erasure takes this lock exclusively, and then deletes the user from all lists.
-_NO_ERASURES = "select pg_advisory_xact_lock_shared(hashtext(current_schema || '.erasures'))"
-_FIND = """
-    select given.name, coalesce(
-        (select id from users where id = given.id and erased_at is null),
-        (select id from users where external_id = given.name and erased_at is null)
-    ) as user_id
-    from unnest($1::text[], $2::uuid[]) as given (name, id)
-"""
 # In the same order everywhere, so that two requests cannot deadlock.
 _ADD = """
     insert into audience_members (audience, user_id)
@@ -77,9 +70,9 @@ class AudienceMembers:
         """
         async with self._database.transaction() as connection:
             number = await lock_list(connection, audience_id)
-            found = await _find(connection, [*changes.add, *changes.remove])
-            added = await connection.fetch(_ADD, number, _ids(found, changes.add))
-            removed = await connection.fetch(_REMOVE, number, _ids(found, changes.remove))
+            found = await find_users(connection, [*changes.add, *changes.remove])
+            added = await connection.fetch(_ADD, number, ids_of(found, changes.add))
+            removed = await connection.fetch(_REMOVE, number, ids_of(found, changes.remove))
             if added or removed:
                 detail = {"added": len(added), "removed": len(removed)}
                 await record(connection, actor, "audience_members.changed", audience_id, detail)
@@ -138,7 +131,7 @@ class AudienceMembers:
         parameters = Parameters()
         member, *checks = checks_of([member_of(audience_id), *conditions], definitions, parameters)
         async with self._database.connection() as connection:
-            user_id = USER.found((await _find(connection, [user]))[user], user)
+            user_id = USER.found((await find_users(connection, [user]))[user], user)
             statement = _CHECK.format(
                 details=DETAILS,
                 member=member,
@@ -171,7 +164,7 @@ async def lock_list(connection: Connection, audience_id: str) -> int:
             "users to a list, which is an audience without a filter"
         )
         raise Conflict(message, code="audience_has_filter")
-    await connection.execute(_NO_ERASURES)
+    await hold_erasures(connection)
     number: int = row["number"]
     return number
 
@@ -185,25 +178,6 @@ async def add_members(connection: Connection, audience_id: str, user_ids: Collec
     """
     number = await lock_list(connection, audience_id)
     await connection.execute(_ADD, number, list(user_ids))
-
-
-async def _find(connection: Connection, names: Collection[str]) -> dict[str, UUID | None]:
-    """The users with these ids or external ids."""
-    distinct = dict.fromkeys(names)
-    storable = [name for name in distinct if "\0" not in name]
-    rows = await connection.fetch(_FIND, storable, [_uuid(name) for name in storable])
-    return distinct | {row["name"]: row["user_id"] for row in rows}
-
-
-def _ids(found: dict[str, UUID | None], names: Collection[str]) -> list[UUID]:
-    return [user_id for name in names if (user_id := found[name]) is not None]
-
-
-def _uuid(text: str) -> UUID | None:
-    try:
-        return UUID(text)
-    except ValueError:
-        return None
 
 
 def _id(user: User) -> UUID:

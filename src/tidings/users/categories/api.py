@@ -1,5 +1,7 @@
 """The HTTP side of categories."""
 
+from datetime import timedelta
+
 import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
@@ -21,6 +23,8 @@ from tidings.users.validation import refuse, unstorable
 CATEGORY = Resource("category", code="unknown_category")
 UNKNOWN = "`unknown_category`"
 NOT_ALLOWED = "`missing_scope` or `sender_not_allowed`"
+
+SHORTEST_DIGEST, LONGEST_DIGEST = timedelta(seconds=10), timedelta(days=7)
 
 NEWS = NewCategory(
     name="News and offers",
@@ -71,8 +75,8 @@ async def put_category(
     category_store: Store,
     request: AuthenticatedRequest,
 ) -> Response[Category]:
-    """Stores a category of notifications. A `required` category cannot be off by default."""
-    refuse([*_id_faults(category_id), *unstorable(data), *_required_but_off(data)])
+    """Stores a category. A `required` category cannot be off by default or have a `digest`."""
+    refuse([*_id_faults(category_id), *unstorable(data), *_required_but_off(data), *_digest_faults(data)])
     category, is_new = await category_store.put(category_id, data, request.user)
     return Response(category, status_code=201 if is_new else 200)
 
@@ -111,6 +115,18 @@ def _id_faults(category_id: str) -> list[FieldFault]:
         return []
     message = "An id can have up to 100 characters: a-z, 0-9, _, . and -. It starts with a letter or digit"
     return [FieldFault(field="$.category_id", message=message)]
+
+
+def _digest_faults(new: NewCategory) -> list[FieldFault]:
+    if new.digest is None:
+        return []
+    if new.required:
+        message = "A required category is never held back, so it cannot have a digest. Use another category"
+        return [FieldFault(field="$.digest", message=message)]
+    period = new.digest.period
+    if isinstance(period, timedelta) and not SHORTEST_DIGEST <= period <= LONGEST_DIGEST:
+        return [FieldFault(field="$.digest.every", message="A digest can wait from `10s` to `7d`")]
+    return []
 
 
 def _required_but_off(new: NewCategory) -> list[FieldFault]:

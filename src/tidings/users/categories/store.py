@@ -18,7 +18,7 @@ MAX_CATEGORIES = 200
 
 _OWN_COLUMNS = frozenset({Channel.EMAIL, Channel.PUSH})
 """The defaults for other channels are together in the column `channels`."""
-_READ_ALL = "select id, name, description, required, email, push, channels, sender from categories"
+_READ_ALL = "select id, name, description, required, email, push, channels, sender, digest from categories"
 _READ_TRANSLATED = "select * from categories"
 _READ = "select * from categories where id = $1"
 _PAGE = "select * from categories where $1::text is null or id > $1 order by id limit $2"
@@ -26,12 +26,14 @@ _PAGE = "select * from categories where $1::text is null or id > $1 order by id 
 _ONE_WRITER = "lock table categories in share row exclusive mode"
 _COUNT = "select count(*), count(*) filter (where id = $1) as known from categories"
 _PUT = """
-    insert into categories (id, name, description, required, email, push, channels, translations, sender)
-    values ($1, $2, $3, $4, $5, $6, $7, $8, $9)
+    insert into categories (
+        id, name, description, required, email, push, channels, translations, sender, digest
+    )
+    values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)
     on conflict (id) do update set
         name = excluded.name, description = excluded.description, required = excluded.required,
         email = excluded.email, push = excluded.push, channels = excluded.channels,
-        translations = excluded.translations, sender = excluded.sender
+        translations = excluded.translations, sender = excluded.sender, digest = excluded.digest
     returning *
 """
 _SENDER_EXISTS = "select exists (select from senders where id = $1)"
@@ -84,6 +86,7 @@ class CategoryStore:
             others,
             translations,
             new.sender,
+            msgspec.to_builtins(new.digest),
         )
         async with self._database.transaction() as connection:
             await connection.execute(_ONE_WRITER)  # so no sender that is named here can be deleted meanwhile
@@ -129,7 +132,8 @@ async def _check_caller(
     if not caller.senders:
         return
     row = await connection.fetchrow(_READ, category_id)
-    stored = row and msgspec.convert(_category(row), NewCategory, from_attributes=True)
+    fields = row and msgspec.to_builtins(_category(row))
+    stored = fields and msgspec.convert({name: fields[name] for name in fields.keys() - {"id"}}, NewCategory)
     if stored and stored.sender is None and stored != new:
         message = f"All senders share the category {category_id}, so a limited API key cannot change it"
         raise Forbidden(message, code="sender_not_allowed")
@@ -146,7 +150,9 @@ async def _check_sender(connection: Connection, sender: str | None) -> None:
 
 
 def _category(row: asyncpg.Record) -> Category:
-    return msgspec.convert({**row, **row["channels"]}, Category)
+    # A process of an earlier release can make a category required, and leaves its digest in the row.
+    digest = None if row["required"] else row["digest"]
+    return msgspec.convert({**row, **row["channels"], "digest": digest}, Category)
 
 
 def _built_in(category_id: str) -> Conflict:

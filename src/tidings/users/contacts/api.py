@@ -1,6 +1,6 @@
 """Contacts over HTTP: what workers ask before they send."""
 
-from uuid import UUID
+from typing import Any
 
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
@@ -11,6 +11,8 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactFinder
+from tidings.users.contacts.store import ContactStore
+from tidings.users.people.names import uuid_of
 from tidings.users.people.store import USER, UserStore, erased_user
 
 Finder = NamedDependency[ContactFinder]
@@ -50,7 +52,7 @@ async def read_contacts(
     categories_and_senders: NamedDependency[CategoriesAndSenders],
 ) -> Contacts:
     """Returns up to 500 contacts by id, and all categories and senders. Unknown ids are missing."""
-    asked = {text: parsed for text in data.user_ids if (parsed := _uuid_of(text))}
+    asked = {text: parsed for text in data.user_ids if (parsed := uuid_of(text))}
     found = await contact_finder.find(set(asked.values()))
     categories, senders = await categories_and_senders.all()
     return Contacts(
@@ -60,20 +62,19 @@ async def read_contacts(
     )
 
 
-internal_routes = Routes(
-    "/contacts/addressed", guards=[requires("users:read"), only_services], include_in_schema=False
-)
+internal_routes = Routes("/contacts", guards=[requires("users:read"), only_services], include_in_schema=False)
 
 
-@internal_routes.post(status_code=200)
+@internal_routes.post("/addressed", status_code=200)
 async def read_addressed_contact(data: JSONBody[AddressedContactQuery], contact_finder: Finder) -> Contacts:
     """For workers: the contact for a notification to an address that its user does not have any more."""
     found = await contact_finder.addressed(data)
     return Contacts(contacts={} if found is None else {str(data.user_id): found})
 
 
-def _uuid_of(text: str) -> UUID | None:
-    try:
-        return UUID(text)
-    except ValueError:
-        return None
+@internal_routes.post("/details", status_code=200)
+async def read_details(
+    data: JSONBody[ContactQuery], contact_store: NamedDependency[ContactStore]
+) -> dict[str, dict[str, Any]]:
+    """For workers: the details that templates get as `person` or `actor`, by id."""
+    return await contact_store.details([parsed for text in data.user_ids if (parsed := uuid_of(text))])

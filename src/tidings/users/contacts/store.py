@@ -1,6 +1,7 @@
 """SQL for contacts, many in one statement."""
 
 from collections.abc import Collection
+from typing import Any
 from uuid import UUID
 
 import asyncpg
@@ -13,8 +14,10 @@ from tidings.kit.database import Connection, Database
 from tidings.users.addresses import is_address
 from tidings.users.opt_outs.rules import with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
+from tidings.users.people.details import DETAILS
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import DEVICE_AS_JSON
+from tidings.users.people.topics import MUTES_AS_JSON
 
 # If several reasons apply, the first one in this list is reported.
 _STRONGEST = """
@@ -50,6 +53,7 @@ _CONTACT = f"""
             ),
             '[]'
         ) as tokens,
+        {MUTES_AS_JSON} as mutes,
         {REFUSED % "$2"} as refused
 """  # noqa: S608 - a constant of ours
 SELECT_CONTACTS = f"{_CONTACT} from users where id = any($1) and erased_at is null"
@@ -59,6 +63,7 @@ SELECT_ADDRESSED = f"""
         from users where id = $1 and erased_at is null
     ) as users
 """  # noqa: S608 - the same
+_DETAILS = f"select id::text, {DETAILS} from users where id = any($1) and erased_at is null"  # noqa: S608 - the same
 
 
 class ContactStore:
@@ -80,6 +85,10 @@ class ContactStore:
         addresses = [getattr(query, name) for name in SINGLE_FIELDS]
         row = await self._database.fetchrow(SELECT_ADDRESSED, query.user_id, self._opt_outs.keys, *addresses)
         return None if row is None else _contact(row)
+
+    async def details(self, user_ids: Collection[UUID]) -> dict[str, dict[str, Any]]:
+        """The details for templates of those users that exist and are not erased."""
+        return {row[0]: row[1] for row in await self._database.fetch(_DETAILS, list(user_ids))}
 
     async def read(self, connection: Connection, user_ids: Collection[UUID]) -> dict[UUID, Contact]:
         """The contacts of users, inside a transaction."""

@@ -178,7 +178,7 @@ async def erase_user(user_id: FromPath[str], store: Store, request: Authenticate
     errors={404: UNKNOWN_USER},
 )
 async def export_user(user_id: FromPath[str], store: Store, request: AuthenticatedRequest) -> UserExport:
-    """Returns all data about a user: profile, removed devices, suppressions and notifications.
+    """Returns all data about a user: profile, removed devices, suppressions, topics and notifications.
 
     The notifications also need the scope `notifications:read`; without it, they are left out.
     """

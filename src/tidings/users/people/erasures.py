@@ -20,6 +20,7 @@ After = Annotated[int, QueryParameter(ge=0, le=2**63 - 1, description="the numbe
 
 # The number is taken under the lock, which is held until the commit. So no smaller number can appear later.
 IN_ORDER = "select pg_advisory_xact_lock(hashtext(current_schema || '.erasures'))"
+NO_ERASURES = "select pg_advisory_xact_lock_shared(hashtext(current_schema || '.erasures'))"
 ADD_ERASURE = "insert into erasures (user_id, erased_at) values ($1, now())"
 SELECT_ERASURES = "select number, user_id, erased_at from erasures where number > $1 order by number limit $2"
 
@@ -40,6 +41,11 @@ async def add_erasure(connection: Connection, user_id: UUID) -> None:
     """Add an erasure in its own transaction, as the last step before the commit."""
     await connection.execute(IN_ORDER)
     await connection.execute(ADD_ERASURE, user_id)
+
+
+async def hold_erasures(connection: Connection) -> None:
+    """Make erasures wait for this transaction. Their triggers then delete its members and followers, too."""
+    await connection.execute(NO_ERASURES)
 
 
 routes = Routes("/erasures", guards=[requires("erasures:read"), only_services], include_in_schema=False)

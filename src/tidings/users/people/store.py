@@ -13,6 +13,7 @@ from msgspec.structs import astuple
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
 from tidings.contracts.push import normal_token
+from tidings.contracts.topics import StoredMute
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
@@ -23,8 +24,10 @@ from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FI
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.erasures import add_erasure
+from tidings.users.people.names import find_users, uuid_of
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.rules import merged
+from tidings.users.people.topics import MUTES_AS_JSON, topics_of
 from tidings.users.replies.store import replies_of
 
 USER = Resource("user", code="unknown_user")
@@ -93,6 +96,8 @@ SELECT_LISTS = """
     select audiences.id from audience_members join audiences on number = audience
     where user_id = $1 order by audiences.id
 """
+_MUTES = f"select {MUTES_AS_JSON} from users where id = $1"  # noqa: S608 - the same
+_IS_ERASED = "select erased_at is not null from users where id = $1"
 _EXTERNAL_ID = "select external_id from users where id = $1"
 _FILTERS_WITH_ID = """
     select id, filter from audiences where strpos(filter::text, to_json($1::text)::text) > 0
@@ -170,6 +175,23 @@ class UserStore:
         """
         async with self._database.connection() as connection:
             return await self._read(connection, user_id)
+
+    async def id_of(self, name: str) -> UUID:
+        """The id of the user with this `id` or `external_id`.
+
+        Raises:
+            NotFound: there is no such user.
+            Gone: the user is erased.
+        """
+        async with self._database.connection() as connection:
+            found = (await find_users(connection, [name]))[name]
+            if found is None and await connection.fetchval(_IS_ERASED, uuid_of(name)):
+                raise erased_user(name)
+        return USER.found(found, name)
+
+    async def mutes(self, user_id: UUID) -> list[StoredMute]:
+        """All mutes of a user, by topic."""
+        return convert(await self._database.fetchval(_MUTES, user_id) or [], list[StoredMute])
 
     async def page(self, query: PageQuery) -> list[User]:
         """A page of users, newest first, without erased ones."""
@@ -259,6 +281,8 @@ class UserStore:
             addresses = [getattr(user, name) for name in SINGLE_FIELDS]
             suppressions = await connection.fetch(SELECT_SUPPRESSIONS, digests, *addresses)
             lists = await connection.fetch(SELECT_LISTS, user_id)
+            topics = await topics_of(connection, user_id)
+            mutes = await connection.fetchval(_MUTES, user_id)
             replies = await replies_of(connection, user_id, user.phone) if with_replies else []
         found = {
             "user": user,
@@ -266,6 +290,8 @@ class UserStore:
             "suppressions": [dict(row) for row in suppressions],
             "replies": replies,
             "audiences": [row["id"] for row in lists],
+            "topics": topics,
+            "mutes": mutes,
             "exported_at": now(),
         }
         return msgspec.convert(found, UserExport)

@@ -1,4 +1,4 @@
-"""Changed time zones of users, for services that send at a local time."""
+"""Users whose time zone or `every` changed, for services that send at the times of each user."""
 
 from typing import Annotated
 from uuid import UUID
@@ -19,7 +19,7 @@ SELECT_MOVES = "select number, user_id from moves where number > $1 order by num
 
 
 class TimeZoneStore:
-    """Users by the last change of their time zone."""
+    """Users by the last change of their time zone, or of the frequency of a digest."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
@@ -36,7 +36,7 @@ routes = Routes("/moves", guards=[requires("users:read"), only_services], includ
 
 @routes.get()
 async def list_moves(time_zone_store: NamedDependency[TimeZoneStore], after: After = 0) -> Moves:
-    """For Tidings' own services: changed time zones, up to 500.
+    """For Tidings' own services: the users who changed, up to 500.
 
     An empty page means that there are no more.
     """

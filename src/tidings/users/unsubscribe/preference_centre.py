@@ -1,6 +1,7 @@
 """Actions for the holder of a signed link: unsubscribe, and change preferences."""
 
 from collections.abc import Sequence
+from uuid import UUID
 
 import msgspec
 import structlog
@@ -9,12 +10,14 @@ from tidings.client.internal.links import preferences_path, read_link
 from tidings.contracts.codes import Channel
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.users import Category, Preferences, User
+from tidings.contracts.users.choices import Choices
 from tidings.users.categories.store import CategoryStore
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
 from tidings.users.unsubscribe.rules import PageSender, Submitted, turned
+from tidings.users.unsubscribe.words import language_for, named
 
 RECIPIENT = "recipient"
 """The actor in the audit log for changes through a link.
@@ -97,25 +100,39 @@ class PreferenceCentre:
             Gone: the user has been erased.
         """
         link = read_link(self._secrets, purpose, token)
-        user = await self._people.user(link.user_id)
-        if user.erased_at is not None:
-            raise erased_user(user.id)
-        known = await self._categories.translated()
+        user, known = await self._user(link.user_id), await self._known()
         category = next((category for category in known if category.id == link.category), None)
         sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER)
         return RecipientVisit(
             user=user,
             preferences=user.preferences,
             sender=sender,
-            categories=sorted(
-                (one for one in known if one.sender in {None, sender.id}),
-                key=lambda category: (category.required, category.id),
-            ),
+            categories=[one for one in known if one.sender in {None, sender.id}],
             channels=self._channels,
             channel=link.channel,
             address=link.address,
             category=category,
         )
+
+    async def choices(self, user_id: UUID, locale: str, accept_language: str) -> Choices:
+        """A user's preferences, with the categories of all senders. Raises the same errors as `open`."""
+        user = await self._user(user_id)
+        wanted = locale or user.locale
+        language = language_for(wanted, accept_language)
+        return Choices(
+            preferences=user.preferences,
+            channels={channel: language.channels[channel] for channel in self._channels},
+            categories=[named(one, language, wanted) for one in await self._known()],
+        )
+
+    async def _user(self, user_id: UUID) -> User:
+        user = await self._people.user(user_id)
+        if user.erased_at is not None:
+            raise erased_user(user.id)
+        return user
+
+    async def _known(self) -> list[Category]:
+        return sorted(await self._categories.translated(), key=lambda one: (one.required, one.id))
 
     async def _sender(self, sender_id: str) -> PageSender:
         """The sender as pages show it. A deleted one has no name and no look, and not those of another."""

@@ -1,0 +1,14 @@
+"""The data from which the bell builds a person's preferences."""
+
+from tidings.contracts.base import Outgoing
+from tidings.contracts.codes import Channel
+from tidings.contracts.users.categories import Category
+from tidings.contracts.users.preferences import Preferences
+
+
+class Choices(Outgoing, frozen=True, kw_only=True):
+    """A person's preferences. The names of the channels and the categories are in the person's language."""
+
+    preferences: Preferences
+    channels: dict[Channel, str]
+    categories: list[Category]

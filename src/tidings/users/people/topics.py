@@ -1,0 +1,49 @@
+"""SQL that reads the topics and the mutes of a user, for lists, contacts and exports."""
+
+from uuid import UUID
+
+from tidings.contracts.followers import FollowedTopic
+from tidings.contracts.topics import is_prefix, prefixes_of
+from tidings.kit.database import Connection
+
+_LAST_TOPIC = "\U0010ffff" * 200
+
+MUTES_AS_JSON = """
+    array_to_json(array(
+        select json_build_object(
+            'topic', topic, 'category', nullif(category, ''), 'channel', nullif(channel, '')
+        )
+        from mutes where user_id = users.id order by topic, category, channel
+    ))
+"""
+
+ALTOGETHER = "category = '' and channel = ''"
+_TOPICS = """
+    select topic, since from followers where user_id = $1 and topic between $2 and $3 and topic > $4
+    order by topic limit $5
+"""
+_MUTED = f"select array(select topic from mutes where user_id = $1 and {ALTOGETHER})"  # noqa: S608 - a constant of ours
+
+
+async def topics_of(
+    connection: Connection,
+    user_id: UUID,
+    name: str | None = None,
+    *,
+    after: str = "",
+    limit: int | None = None,
+) -> list[FollowedTopic]:
+    """A user's topics by name, from the one that follows `after`. A `name` must cover them."""
+    muted = set(await connection.fetchval(_MUTED, user_id))
+    rows = await connection.fetch(_TOPICS, user_id, *range_of(name), after, limit)
+    return [
+        FollowedTopic(topic=topic, since=since, muted=not muted.isdisjoint([topic, *prefixes_of(topic)]))
+        for topic, since in rows
+    ]
+
+
+def range_of(name: str | None) -> tuple[str, str]:
+    """The first and the last topic that a name covers. Without a name, those of all topics."""
+    if name is None:
+        return "", _LAST_TOPIC
+    return name, name + _LAST_TOPIC if is_prefix(name) else name
