@@ -38,9 +38,9 @@ class NewCancel(Incoming, frozen=True, kw_only=True):
 class NewCancels(Incoming, frozen=True, kw_only=True):
     """The notifications to cancel. Give one of `group_id`, `schedule_id`, `request_ids` and `filter`.
 
-    A group contains the notifications that one request sent on several channels. A `filter` cancels matching
-    notifications that are waiting, newest first; `before` continues after the notification with this id.
-    `dry_run` only counts the waiting notifications.
+    A group contains the notifications that one request sent to several people or channels. A `filter` cancels
+    matching notifications that are waiting, newest first; `before` continues after the notification with this
+    id. `dry_run` only counts the waiting notifications.
     """
 
     group_id: UUID | None = None

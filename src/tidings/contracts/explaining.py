@@ -52,7 +52,8 @@ class Explanation(Outgoing, frozen=True, kw_only=True):
     """The decisions that led to a notification's state.
 
     `waits_for` and `until` are included while it is waiting. `replays` are the notifications that repeat it.
-    `group_id` is the id of the first notification of a request with several channels.
+    `group_id` is the id of the first notification of a request with several channels or people. `digest_id`
+    is the digest that it went into; `summary` and `advice` then describe the outcome of that digest.
     """
 
     id: UUID
@@ -70,6 +71,7 @@ class Explanation(Outgoing, frozen=True, kw_only=True):
     fallback_of: UUID | None = None
     fallback_id: UUID | None = None
     schedule_id: UUID | None = None
+    digest_id: UUID | None = None
     steps: list[ExplainedStep]
 
 

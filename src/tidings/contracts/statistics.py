@@ -39,7 +39,7 @@ class Statistics(Outgoing, frozen=True, kw_only=True):
 
     `counts` covers the whole time, grouped by `split`; `""` stands for notifications that no provider was
     asked to send. `more`: further names with smaller counts were left out. `periods` is only included if you
-    ask for it.
+    ask for it. Events that went into a digest count as `digested`, and not as `suppressed`.
     """
 
     since: datetime

@@ -48,9 +48,12 @@ async def select(connection: Connection, wanted: NewCancels, caller: Principal) 
     rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
     room = MAX_CANCELS - len(rows)
     left = 0 if room else await _count(connection, condition, terms, MAX_CANCELS + MAX_LEFT) - MAX_CANCELS
-    if room and wanted.schedule_id is None:  # a schedule may have created too many
-        settled = _SETTLED_GROUP if wanted.request_ids is None else _SETTLED_NAMES
-        rows += await connection.fetch(settled, *terms, WAITING, room)
+    if room and wanted.request_ids is not None:
+        rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, room)
+    elif room and wanted.group_id is not None:
+        # The last request for a large group must not count those of the earlier requests again.
+        settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, room + 1)
+        rows += settled if len(settled) <= room else []
     unknown = []
     if wanted.request_ids is not None:
         met = {row["request_id"] for row in rows}

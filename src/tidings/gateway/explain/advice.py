@@ -6,6 +6,7 @@ from typing import Final
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification
+from tidings.gateway.explain.summary import is_skipped
 
 _REPLAY: Final = "then replay its dead letter"
 _BY_ITSELF: Final = "Nothing for now. Tidings retries automatically"
@@ -21,6 +22,9 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.CHANNEL_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their preferences.",
     Reason.CATEGORY_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their "
     "preferences.",
+    Reason.TOPIC_MUTED: "Nothing. The user has muted the topic, and can change that in their preferences.",
+    Reason.NO_RECIPIENTS: "If you expected recipients, check the followers of the topic. The actor gets "
+    "nothing, and neither do people who have muted the topic.",
     Reason.ADDRESS_SUPPRESSED: "If the address works and the recipient has agreed, delete its suppression. "
     "Then send the notification again.",
     Reason.FREQUENCY_CAPPED: "Nothing. The user has received as many notifications as they allow.",
@@ -60,8 +64,9 @@ def advice(found: Notification, reason: Reason | None) -> str | None:
         return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
     if found.status is Status.SENT and reason is None:
         return "Nothing. Some providers report later whether it has arrived."
-    if found.status is Status.EXPIRED:
-        return _BY_REASON[Reason.EXPIRED]
+    if is_skipped(found):
+        return "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
+    reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
     if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
         return f"{_BY_ITSELF}."
     if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:

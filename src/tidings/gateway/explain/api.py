@@ -1,5 +1,7 @@
 """Why a notification is where it is, over HTTP."""
 
+from uuid import UUID
+
 from litestar.di import NamedDependency
 from litestar.params import FromPath
 
@@ -8,7 +10,7 @@ from tidings.contracts.explaining import Explanation
 from tidings.contracts.notifications import Notification
 from tidings.gateway.credentials.reach import reached
 from tidings.gateway.explain import examples
-from tidings.gateway.explain.explanation import explanation
+from tidings.gateway.explain.explanation import explanation, with_digest
 from tidings.gateway.explain.outages import OutageFinder
 from tidings.gateway.explain.store import ExplanationStore
 from tidings.gateway.explain.summary import WaitingConditions, is_due
@@ -36,12 +38,18 @@ async def explain_notification(
     outage_finder: NamedDependency[OutageFinder],
 ) -> Explanation:
     """Lists every decision about a notification in order. If it is waiting, says for what and until when."""
-    found = reached(request.user, await search_store.notification(NOTIFICATION.id_of(notification_id)))
-    # Read second, so that no step of the timeline lacks its trace.
-    background = await explanation_store.background(found.id) if found else None
-    if found is None or background is None:
-        raise NOTIFICATION.missing(notification_id)
-    return explanation(found, background, await _conditions(found, explanation_store, outage_finder))
+
+    async def explain(wanted: UUID) -> Explanation | None:
+        found = reached(request.user, await search_store.notification(wanted))
+        # Read second, so that no step of the timeline lacks its trace.
+        background = await explanation_store.background(found.id) if found else None
+        if found is None or background is None:
+            return None
+        return explanation(found, background, await _conditions(found, explanation_store, outage_finder))
+
+    own = NOTIFICATION.found(await explain(NOTIFICATION.id_of(notification_id)), notification_id)
+    digest = await explain(own.digest_id) if own.digest_id else None
+    return with_digest(own, digest) if digest else own
 
 
 async def _conditions(

@@ -3,7 +3,9 @@
 from collections.abc import Iterator
 from datetime import datetime
 
-from tidings.contracts.codes import Status, Step, Verdict
+from msgspec.structs import replace
+
+from tidings.contracts.codes import Reason, Status, Step, Verdict
 from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.explaining import ExplainedStep, Explanation
 from tidings.contracts.messages import Decision
@@ -38,7 +40,19 @@ def explanation(
         fallback_of=background.fallback_of,
         fallback_id=background.fallback_id,
         schedule_id=found.schedule_id,
+        digest_id=found.digest_id,
         steps=list(_steps(found, background)),
+    )
+
+
+def with_digest(event: Explanation, digest: Explanation) -> Explanation:
+    """The explanation of an event, continued with the outcome of the digest that it went into."""
+    outcome = f"The digest {digest.summary.removeprefix('It ')}"
+    step = ExplainedStep(
+        step=Step.DIGEST, verdict=_verdict(digest.status), detail=outcome, until=digest.until
+    )
+    return replace(
+        event, summary=f"{event.summary} {outcome}", advice=digest.advice, steps=[*event.steps, step]
     )
 
 
@@ -84,6 +98,9 @@ def _accepted(found: Notification, background: Background, event: TimelineEvent)
     else:
         detail = f"{found.template_id}, version {found.template_version}"
         yield step(Step.TEMPLATE, Verdict.PASSED, detail)
+    if background.event_count is not None:
+        detail = f"a digest of {background.event_count} events, which the filter `digest_id` finds"
+        yield step(Step.DIGEST, Verdict.PASSED, detail)
     if found.replay_of is not None:
         yield step(Step.REPLAY, Verdict.PASSED, _repeats(found))
     if background.fallback_id is not None:
@@ -95,7 +112,7 @@ def _repeats(found: Notification) -> str:
 
 
 def _scheduled(background: Background, event: TimelineEvent) -> ExplainedStep:
-    name, detail = Step.SCHEDULE, None
+    name, detail = Step.DIGEST if background.is_held else Step.SCHEDULE, None
     if background.fallback_of is not None:
         name = Step.FALLBACK
         detail = f"unless {background.fallback_of} is {background.fallback_unless} first"
@@ -104,14 +121,16 @@ def _scheduled(background: Background, event: TimelineEvent) -> ExplainedStep:
     )
 
 
+def _verdict(status: Status) -> Verdict:
+    if status in _GOOD:
+        return Verdict.PASSED
+    return Verdict.STOPPED if status.settled else Verdict.WAITS
+
+
 def _event(event: TimelineEvent) -> ExplainedStep:
-    if event.status in _GOOD:
-        verdict = Verdict.PASSED
-    else:
-        verdict = Verdict.STOPPED if event.status.settled else Verdict.WAITS
     return ExplainedStep(
         step=Step.STATUS,
-        verdict=verdict,
+        verdict=Verdict.PASSED if event.reason is Reason.DIGESTED else _verdict(event.status),
         at=event.at,
         attempt=event.attempt,
         status=event.status,

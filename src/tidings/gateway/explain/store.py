@@ -27,7 +27,7 @@ class Background:
     """Facts about a notification that are not in its timeline. `traces` are the decisions of its events.
 
     `caller` is the name of the API key or service that sent it. Until `dispatch_at`, it is not published
-    again.
+    again. `is_held`: it waits for a digest, or has waited for one. Only a digest has an `event_count`.
     """
 
     caller: str
@@ -40,6 +40,8 @@ class Background:
     fallback_unless: str | None
     fallback_id: UUID | None
     traces: Mapping[EventId, list[Decision]]
+    is_held: bool = False
+    event_count: str | None = None
 
     def trace_of(self, event: TimelineEvent) -> list[Decision]:
         """The worker's decisions that led to an event; empty if there were none."""
@@ -78,7 +80,8 @@ class ExplanationStore:
 
 _READ = """
 select coalesce(k.name, n.owner) as caller, n.queued_at, n.dispatch_at, n.group_id, n.fallback_of,
-    n.fallback_unless, n.fallback_id,
+    n.fallback_unless, n.fallback_id, n.digest_key is not null or n.digest_id is not null as is_held,
+    case when n.message @> '{"is_digest": true}' then n.message #>> '{variables,count}' end as event_count,
     (select id from dead_letters where notification_id = n.id order by id desc limit 1) as dead_letter_id,
     array(select id from notifications where replay_of = n.id order by id limit $2) as replays
 from notifications n left join api_keys k on k.id::text = n.owner

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from datetime import datetime
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification, TimelineEvent
 from tidings.gateway.explain.outages import Outage
@@ -24,7 +25,7 @@ _NOT_TAKEN = {
     Status.CANCELLED: "It was cancelled",
     Status.DEAD_LETTERED: "It failed permanently, and is kept as a dead letter",
 }
-
+_NO_ADDRESS = {channel.address.missing for channel in CHANNELS.values() if channel.address}
 
 FEW_AHEAD = 20
 """This many notifications are sent almost immediately."""
@@ -101,10 +102,13 @@ def _held_up(outage: Outage) -> Awaited:
 
 def _scheduled(found: Notification, background: Background) -> Awaited:
     at = f" at {written(found.send_at)}" if found.send_at else ""
+    what, sentence = "its scheduled time", f"It will be sent{at}"
+    if background.is_held:  # an earlier event may close the digest sooner
+        what, sentence = "its digest", f"It is held for a digest, which is sent{at} at the latest"
     if background.fallback_of is None:
-        return Awaited("its scheduled time", f"It will be sent{at}.", found.send_at)
+        return Awaited(what, f"{sentence}.", found.send_at)
     condition = f"{background.fallback_of} is {background.fallback_unless}"
-    return Awaited(f"whether {condition}", f"It will be sent{at}, unless {condition} first.", found.send_at)
+    return Awaited(f"whether {condition}", f"{sentence}, unless {condition} first.", found.send_at)
 
 
 def _turn(conditions: WaitingConditions) -> str:
@@ -130,6 +134,8 @@ def summary(found: Notification, waits: Awaited | None) -> str:
     """The state in one or two sentences."""
     if waits is not None:
         return waits.summary
+    if found.digest_id is not None:
+        return f"It went into the digest {found.digest_id}."
     last = _decisive(found)
     if last is not None and found.status in _TAKEN:
         on = f", on attempt {last.attempt}" if last.attempt > 1 else ""
@@ -141,7 +147,13 @@ def summary(found: Notification, waits: Awaited | None) -> str:
     if found.status is Status.DEAD_LETTERED and last and last.reason is Reason.ATTEMPTS_EXHAUSTED:
         # The detail says that it failed permanently.
         return f"It is kept as a dead letter. {why}."
-    return f"{_NOT_TAKEN.get(found.status, 'It was not sent')}{': ' if why else ''}{why}."
+    outcome = "It was skipped" if is_skipped(found) else _NOT_TAKEN.get(found.status, "It was not sent")
+    return f"{outcome}{': ' if why else ''}{why}."
+
+
+def is_skipped(found: Notification) -> bool:
+    """Whether the template chose a channel on which the user has no address."""
+    return found.status is Status.SUPPRESSED and found.reason in _NO_ADDRESS
 
 
 def _remark(found: Notification) -> str:

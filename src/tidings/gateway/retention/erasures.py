@@ -17,6 +17,7 @@ from tidings.contracts.users import Erasure
 from tidings.gateway.broadcasts.recipients import forget_recipient
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.outbox.id_spans import ONLY_BY_INDEX, span_of
+from tidings.gateway.retention.actors import caused_by, forget_actor
 from tidings.gateway.retention.partitions import ACTOR, SETTLED
 from tidings.gateway.retention.redaction import ERASED, redact, redact_letters
 from tidings.gateway.schedules.store import end_for_erased
@@ -75,7 +76,8 @@ class HistoryErasures:
         """Do the next step of an erasure; None if there is nothing to do now.
 
         The user's schedules end, scheduled notifications are cancelled, and finished ones are redacted,
-        including the user's id. Unfinished notifications are checked again after `unsettled_after`.
+        including the user's id. Other people's notifications lose the user as their actor. Unfinished
+        notifications are checked again after `unsettled_after`.
         """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             row = await connection.fetchrow(_NEXT, now())
@@ -89,7 +91,7 @@ class HistoryErasures:
             # Read the time before the selection. Notifications that finish in between are then selected now,
             # or checked again soon.
             unsettled = await connection.fetchval(_UNSETTLED, names, SETTLED)
-            chosen = await _choose(connection, names)
+            chosen = await _choose(connection, row["user_id"], names)
             scheduled, settled = await _lock(connection, chosen)
             await self._cancel(connection, scheduled)
             await forget_recipient(connection, row["user_id"])
@@ -98,6 +100,7 @@ class HistoryErasures:
             # Including notifications that arrived after the others were redacted.
             letters = await connection.fetch(_LETTERS, chosen.letters, names)
             await redact_letters(connection, letters, erased=True)
+            await forget_actor(connection, row["user_id"], chosen.caused)
             await connection.execute(_BROADCASTS, row["user_id"])
             first = chosen.whole and row["applied_at"] is None
             applied = Applied(row["user_id"], len(scheduled), len(redacted), chosen.whole, first)
@@ -125,23 +128,26 @@ class _Chosen:
     scheduled: list[UUID]
     settled: list[UUID]
     letters: list[UUID]
+    caused: list[UUID]
 
     @property
     def whole(self) -> bool:
-        return all(len(ids) < BATCH for ids in (self.scheduled, self.settled, self.letters))
+        return all(len(ids) < BATCH for ids in (self.scheduled, self.settled, self.letters, self.caused))
 
 
-async def _choose(connection: Connection, names: Sequence[str]) -> _Chosen:
+async def _choose(connection: Connection, user_id: UUID, names: Sequence[str]) -> _Chosen:
     scheduled = await connection.fetch(_SCHEDULED, names, list(Channel), [Status.SCHEDULED], BATCH)
     settled = await connection.fetch(_SETTLED_ONES, names, list(Channel), SETTLED, BATCH)
     letters = await connection.fetch(_LETTER_IDS, names, BATCH)
-    return _Chosen(*([row["id"] for row in rows] for rows in (scheduled, settled, letters)))
+    own = [[row["id"] for row in rows] for rows in (scheduled, settled, letters)]
+    return _Chosen(*[*own, await caused_by(connection, user_id, limit=BATCH)])
 
 
 async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], list[UUID]]:
     """Lock each table's rows in the order of ids; returns the scheduled and the finished ones."""
-    span = span_of([*chosen.scheduled, *chosen.settled])
-    rows = await connection.fetch(_LOCK, *span, SETTLED)
+    own = {*chosen.scheduled, *chosen.settled}
+    span = span_of([*own, *chosen.caused])
+    rows = [row for row in await connection.fetch(_LOCK, *span, SETTLED) if row["id"] in own]
     await connection.execute(_LOCK_LETTERS, chosen.letters, span.ids)
     scheduled = [row["id"] for row in rows if row["untouched"]]
     return scheduled, [row["id"] for row in rows if row["settled"]]
@@ -254,6 +260,7 @@ where id = any(array(
 """
 _UNSETTLED = """
 select exists (select from notifications where user_id = any($1::text[]) and status <> all($2::text[]))
+    or exists (select from notifications where actor_id = any($1::text[]))
 """
 _NOTE = """
 update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_at = $5 where user_id = $1

@@ -28,11 +28,10 @@ def redacted_message(body: bytes, *, erased: bool) -> bytes:
         message = _message(body)
     except msgspec.DecodeError:
         return b""
-    user_id = ERASED if erased else message.user_id
+    if erased:
+        message = msgspec.structs.replace(message, user_id=ERASED, topic=None, actor_id=None)
     silent = msgspec.structs.replace(message, variables={}, content=None, secrets=[], address=None)
-    return msgspec.json.encode(
-        msgspec.structs.replace(silent, user_id=user_id, metadata={}, email=None, note=None)
-    )
+    return msgspec.json.encode(msgspec.structs.replace(silent, metadata={}, email=None, note=None))
 
 
 def redacted_callback(body: bytes, *, erased: bool) -> bytes:
@@ -40,7 +39,9 @@ def redacted_callback(body: bytes, *, erased: bool) -> bytes:
     callback = msgspec.json.decode(body)  # as plain values, because it may name a channel of a newer release
     callback["data"] |= {"metadata": {}, "detail": None, "recipient": None}
     if erased:
-        callback["data"] |= {"user_id": ERASED, "provider_ref": None, "target": None}
+        callback["data"] |= {"user_id": ERASED} | dict.fromkeys(
+            ("provider_ref", "target", "topic", "actor_id")
+        )
     return msgspec.json.encode(callback)
 
 
@@ -105,7 +106,7 @@ class RedactionStore:
 async def redact(connection: Connection, ids: Sequence[UUID], *, erased: bool) -> None:
     """Redact finished notifications and everything about them, in the transaction of `connection`.
 
-    `erased`: the user was erased, so the user's id is removed too.
+    `erased`: the user was erased, so the user's id is removed too, with the topic and the actor.
     """
     if not ids:
         return
@@ -168,8 +169,12 @@ _NOTIFICATIONS = """
 update notifications
 set message = message || '{"variables": {}, "metadata": {}, "email": null, "note": null, "content": null,
             "secrets": []}'
-        || case when $5 then jsonb_build_object('user_id', $6::text) else '{}' end,
+        || case when $5 then jsonb_build_object('user_id', $6::text, 'topic', null, 'actor_id', null)
+            else '{}' end,
     user_id = case when $5 then $6 else user_id end,
+    topic = case when not $5 then topic end,
+    actor_id = case when not $5 then actor_id end,
+    digest_key = case when not $5 then digest_key end,
     redacted_at = coalesce(redacted_at, $4)
 where id = any($1::uuid[]) and id between $2 and $3
 """
