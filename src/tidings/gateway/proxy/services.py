@@ -25,7 +25,7 @@ MAX_UNREAD_BYTES = 1024**3
 REQUEST_HEADERS = ("if-match", "if-none-match", "accept")
 RESPONSE_HEADERS = ("content-type", "location", "retry-after", "etag", "cache-control", "vary")
 FORWARDED = {
-    "users": ("users", "audiences", "categories", "senders", "suppressions", "replies"),
+    "users": ("users", "audiences", "categories", "senders", "suppressions", "replies", "topics"),
     "templates": ("templates", "partials"),
 }
 """First parts of the paths under `/v1` that each service answers."""
