@@ -11,13 +11,17 @@ import httpx
 class Page:
     """The contents of a page. `switches` maps the name and value of each checkbox to whether it is on.
 
-    `images` maps the address of each image to its text.
+    `images` maps the address of each image to its text. `submits` are the names and values of the buttons,
+    `actions` the addresses that forms name, and `options` those of all lists, with whether they are selected.
     """
 
     language: str = ""
     direction: str = ""
     words: str = ""
     buttons: int = 0
+    submits: list[tuple[str, str]] = field(default_factory=list)
+    actions: list[str] = field(default_factory=list)
+    options: dict[str, bool] = field(default_factory=dict)
     links: list[str] = field(default_factory=list)
     images: dict[str, str] = field(default_factory=dict)
     switches: dict[tuple[str, str], bool] = field(default_factory=dict)
@@ -51,6 +55,11 @@ class _Reader(HTMLParser):
             self.page.images[given["src"]] = given["alt"]
         elif tag == "button":
             self.page.buttons += 1
+            self.page.submits += [(given["name"], given["value"])] if "name" in given else []
+        elif tag == "form" and "action" in given:
+            self.page.actions.append(given["action"])
+        elif tag == "option":
+            self.page.options[given["value"]] = "selected" in given
         elif tag == "input" and given["type"] == "checkbox":
             self.page.switches[given["name"], given["value"]] = "checked" in given
         elif tag == "input":

@@ -16,6 +16,7 @@ NEWS = {
     "sms": True,
     "translations": {"de": {"name": "Neues", "description": ""}},
     "sender": None,
+    "digest": None,
 }
 SEEDED = {"general": False, "transactional": True, "security": True, "marketing": False}
 """Whether each is required."""
@@ -36,7 +37,14 @@ async def test_adding_and_replacing_a_category(users: httpx.AsyncClient) -> None
     assert (added.status_code, added.json()) == (201, {"id": "news", **NEWS})
     assert read.json() == added.json()
     defaults = {"description": "", "required": False, "email": True, "push": True, "inbox": True, "sms": True}
-    expected = {"id": "news", "name": "The news", "translations": {}, "sender": None, **defaults}
+    expected = {
+        "id": "news",
+        "name": "The news",
+        "translations": {},
+        "sender": None,
+        "digest": None,
+        **defaults,
+    }
     assert (replaced.status_code, replaced.json()) == (200, expected)
 
 

@@ -88,6 +88,7 @@ async def test_reading_a_contact(users: httpx.AsyncClient, add_user: AddUser) ->
             "frequency_caps": [],
         },
         "tokens": [],
+        "mutes": [],
     }
 
 

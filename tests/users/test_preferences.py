@@ -28,8 +28,8 @@ EVERYTHING = {
     "inbox": True,
     "sms": True,
     "categories": {
-        "marketing": {"email": None, "push": False, "inbox": None, "sms": None},
-        "security": {"email": True, "push": None, "inbox": None, "sms": None},
+        "marketing": {"email": None, "push": False, "inbox": None, "sms": None, "every": None},
+        "security": {"email": True, "push": None, "inbox": None, "sms": None, "every": None},
     },
     "quiet_hours": [
         {"days": ["fri", "sat"], "start": "22:00", "end": "07:30", "channels": ["push"]},

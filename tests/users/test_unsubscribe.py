@@ -86,7 +86,9 @@ async def test_unsubscribing(
         assert "set-cookie" not in answer.headers
         after = await wishes(users, user_id)
         assert (after["email"], after["push"]) == (True, True)
-        assert after["categories"] == {news: {"email": False, "push": None, "inbox": None, "sms": None}}
+        assert after["categories"] == {
+            news: {"email": False, "push": None, "inbox": None, "sms": None, "every": None}
+        }
 
 
 @pytest.mark.parametrize("category", ["news", None])

@@ -155,6 +155,7 @@ def _collaborators(
             settings.service_secrets,
             people=store,
             preferences=preferences_store,
+            mutes=mute_store,
             categories=category_store,
             senders=sender_store,
             channels=settings.channels,

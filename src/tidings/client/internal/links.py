@@ -178,6 +178,15 @@ def read_link(secrets: Sequence[str], purpose: str, token: str) -> RecipientLink
     return RecipientLink(user_id, content.category, content.sender, content.channel, address, content.topic)
 
 
+def is_mute_link(secrets: Sequence[str], token: str) -> bool:
+    """Whether a token below the path of `UNSUBSCRIBE` was signed for `MUTE`."""
+    try:
+        read_bytes(secrets, MUTE, _unescaped(token))
+    except InvalidLink:
+        return False
+    return True
+
+
 def with_inert_links(shown: Shown) -> Shown:
     """A copy of a text or a structure for anyone but its recipient, in which the links open no user."""
     if isinstance(shown, str) and not _IN_TEXT.search(shown):
@@ -229,7 +238,8 @@ def _path(secret: str, purpose: str, link: RecipientLink) -> str:
         token = sign(secret, purpose, {name: value for name, value in claims.items() if value is not None})
     else:
         content = _Content(user, link.channel, link.category, sealed, link.sender, link.topic)
-        token = sign_bytes(secret, purpose, msgspec.msgpack.encode(content))
+        fields = msgspec.structs.astuple(content)
+        token = sign_bytes(secret, purpose, msgspec.msgpack.encode(fields if link.topic else fields[:-1]))
     page = UNSUBSCRIBE if purpose == MUTE else purpose
     # Some networks change underscores in text messages.
     return f"/{page}/{token.replace('_', '%5F') if is_by_phone else token}"

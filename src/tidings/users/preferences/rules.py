@@ -6,11 +6,13 @@ import msgspec
 from msgspec import structs
 
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
 from tidings.contracts.users import (
     Category,
     NewPreferences,
     Preferences,
     PreferencesPatch,
+    StoredChoice,
     is_sender_key,
     never_end,
 )
@@ -46,6 +48,15 @@ def patched(held: Preferences, patch: PreferencesPatch) -> NewPreferences:
         raise invalid_field("$.categories", str(error)) from error
 
 
+def with_frequencies(held: Preferences, frequencies: Mapping[str, Frequency | None]) -> Preferences:
+    """Preferences after choosing how often the digests of these categories come."""
+    changed = {
+        category: structs.replace(held.categories.get(category, StoredChoice()), every=every)
+        for category, every in frequencies.items()
+    }
+    return structs.replace(held, categories=held.categories | changed)
+
+
 def _category_faults(
     new: NewPreferences, held: NewPreferences, categories: Mapping[str, Category]
 ) -> Iterator[FieldFault]:
@@ -57,7 +68,12 @@ def _category_faults(
         category = categories.get(category_id)
         if category is None:
             yield FieldFault(field=field, message=_unknown(category_id, categories))
-        elif category.required:
+            continue
+        has_new_every = choice.every not in {None, before and before.every}
+        if has_new_every and (category.required or is_sender_key(category_id)):
+            message = "Senders and required categories have no digests"
+            yield FieldFault(field=f"{field}.every", message=message)
+        if category.required:
             for channel in Channel:
                 if getattr(choice, channel) is False:
                     message = f"{category.name} ({category_id}) is required and cannot be turned off"

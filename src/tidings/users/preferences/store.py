@@ -1,12 +1,13 @@
 """SQL for preferences, which are a column of the user."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from uuid import UUID
 
 import asyncpg
 import msgspec
 
 from tidings.contracts.decoding import convert
+from tidings.contracts.digests import Frequency
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.users import Category, NewPreferences, Preferences, sender_key
 from tidings.kit.audit.store import record
@@ -16,7 +17,7 @@ from tidings.users.categories.store import categories_by_id
 from tidings.users.opt_outs.rules import Choice, chosen
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import USER, Forget, erased_user, lock_user
-from tidings.users.preferences.rules import faults_of
+from tidings.users.preferences.rules import faults_of, with_frequencies
 from tidings.users.validation import refuse
 
 _READ = "select preferences, erased_at from users where id = $1"
@@ -83,6 +84,7 @@ class PreferencesStore:
         *,
         actor: str,
         edit: Callable[[Preferences], NewPreferences] | None = None,
+        frequencies: Mapping[str, Frequency | None] | None = None,
         address: str | None = None,
         if_match: str | None = None,
     ) -> Preferences:
@@ -100,6 +102,7 @@ class PreferencesStore:
             # Recipients can only make valid choices. An opt-out is stored even if its category or sender is
             # deleted at the same time.
             new = await _checked(connection, edit(held), held) if edit else chosen(held, choices)
+            new = with_frequencies(new, frequencies or {})
             await self._opt_outs.note(connection, user_id, choices, address)
             stored = chosen(new, await self._opt_outs.read(connection, user_id))
             # Without this field, the entry would look like one of the first release, which did not store it.

@@ -1,16 +1,24 @@
 """Pages that a signed link opens to whoever holds it: there is no login, and so no cookie to be misused."""
 
+from collections.abc import Sequence
+from datetime import timedelta
 from typing import Any
 
+from babel.dates import format_timedelta
+from babel.numbers import format_decimal
 from litestar import Request, Response
 from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery
 
 from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, LinkOfTest
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
+from tidings.contracts.followers import MOST_MUTES, MuteChanges
+from tidings.contracts.topics import Mute, is_prefix
+from tidings.contracts.users import Category
 from tidings.contracts.users.choices import Choices
 from tidings.kit.auth import requires
-from tidings.kit.errors import Gone, NotFound
+from tidings.kit.errors import Conflict, Gone, NotFound
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.requests import UNLOGGED_PATH
 from tidings.kit.http.routes import Routes
@@ -18,8 +26,8 @@ from tidings.kit.signed_links import InvalidLink
 from tidings.users.people.store import USER
 from tidings.users.unsubscribe.pages import page
 from tidings.users.unsubscribe.preference_centre import PreferenceCentre, RecipientVisit
-from tidings.users.unsubscribe.rules import PageSender, is_on, submitted, switch_id
-from tidings.users.unsubscribe.words import Language, Words, language_for, named
+from tidings.users.unsubscribe.rules import PageSender, is_on, mute_id, submitted, switch_id
+from tidings.users.unsubscribe.words import Language, Words, filled, language_for, named
 
 MAX_FORM_BYTES = 64 * 1024
 RESUME = "resume"
@@ -72,6 +80,8 @@ routes = Routes(
 async def ask(token: FromPath[str], request: PageRequest, preference_centre: Centre) -> Response[str]:
     """Ask whether to stop. Changes nothing: mail scanners open every link."""
     visit = await preference_centre.open(UNSUBSCRIBE, token)
+    if visit.offered:
+        return await _mute_page(request, visit, preference_centre)
     return _unsubscribe_page(request, visit, preference_centre)
 
 
@@ -83,6 +93,8 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
     """
     form = await request.form()
     visit = await preference_centre.open(UNSUBSCRIBE, token)
+    if visit.offered:
+        return await _mute(request, visit, preference_centre)
     if RESUME in form:
         after = await preference_centre.resume(visit)
         return _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
@@ -96,7 +108,7 @@ async def show_preferences(
 ) -> Response[str]:
     """The preference centre."""
     visit = await preference_centre.open(PREFERENCES, token)
-    return _preferences_page(request, visit, saved=False)
+    return _preferences_page(request, visit, await preference_centre.mutes(visit), saved=False)
 
 
 @routes.post("/preferences/{token:str}")
@@ -107,7 +119,7 @@ async def save_preferences(
     form = await request.form()
     visit = await preference_centre.open(PREFERENCES, token)
     after = await preference_centre.save(visit, submitted(form))
-    return _preferences_page(request, after, saved=True)
+    return _preferences_page(request, after, await preference_centre.mutes(after), saved=True)
 
 
 internal_routes = Routes(guards=[requires("users:read")], include_in_schema=False)
@@ -122,6 +134,54 @@ async def read_choices(
     return await preference_centre.choices(USER.id_of(user_id), locale, accepted)
 
 
+async def _mute(request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre) -> Response[str]:
+    """Mute or unmute what the button names. Without a button, mute the topic of the link."""
+    form = await request.form()
+    unmuted = form.get("unmute")
+    muted = form.get("mute", mute_id(visit.offered[0]) if unmuted is None else None)
+    add, remove = ([one for one in visit.offered if mute_id(one) == name] for name in (muted, unmuted))
+    try:
+        await centre.change_mutes(visit, MuteChanges(add=add, remove=remove))
+    except Conflict:
+        return await _mute_page(request, visit, centre, is_full=True)
+    return await _mute_page(request, visit, centre)
+
+
+async def _mute_page(
+    request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre, *, is_full: bool = False
+) -> Response[str]:
+    language = _language(request, visit.user.locale)
+    words, held = language.words.topics, {mute_id(one) for one in await centre.mutes(visit)}
+    heading, text = words.ask, words.ask_explained
+    if is_full:
+        most = format_decimal(MOST_MUTES, locale=language.tag)
+        heading, text = words.full, filled(words.full_explained, most=most)
+    elif any(mute_id(one) in held for one in visit.offered):
+        heading, text = words.muted, words.muted_explained
+    values = {
+        "heading": heading,
+        "text": text,
+        "address": visit.address,
+        "mutes": [_mute_row(one, visit, language, is_on=mute_id(one) in held) for one in visit.offered],
+        "preferences_url": f"..{centre.preferences_path(visit)}",
+    }
+    return page("mute.html", language, values, sender=visit.sender, status=409 if is_full else 200)
+
+
+def _mute_row(mute: Mute, visit: RecipientVisit, language: Language, *, is_on: bool) -> dict[str, object]:
+    known = (
+        named(one, language, visit.user.locale).name for one in visit.categories if one.id == mute.category
+    )
+    only = [next(known, mute.category), mute.channel and language.channels[mute.channel]]
+    name = language.words.topics.everything_in if is_prefix(mute.topic) else "{topic}"
+    return {
+        "id": mute_id(mute),
+        "name": filled(name, topic=mute.topic.removesuffix("/")),
+        "only": " · ".join(filter(None, only)),
+        "is_on": is_on,
+    }
+
+
 def _unsubscribe_page(
     request: PageRequest,
     visit: RecipientVisit,
@@ -132,13 +192,20 @@ def _unsubscribe_page(
 ) -> Response[str]:
     language = _language(request, visit.user.locale).about(visit.channel)
     heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
+    only_in = None
+    if visit.topic and visit.category:
+        only_in = {
+            "label": filled(language.words.topics.only_in, topic=visit.topic.removesuffix("/")),
+            "url": f"..{centre.mute_path(visit, visit.topic, visit.category)}",
+        }
     values = {
-        "heading": _naming(visit.sender, heading),
-        "text": text and _naming(visit.sender, text),
+        "heading": filled(heading, sender=visit.sender.name),
+        "text": text and filled(text, sender=visit.sender.name),
         "address": visit.address,
         "channel": None if visit.channel is Channel.EMAIL else language.channels[visit.channel],
         "category": named(visit.category, language, visit.user.locale) if visit.category else None,
         "asks": visit.gets_them and not visit.always_gets,
+        "only_in": only_in,
         "offers_undo": visit.can_resume and not visit.always_gets,
         "resume": RESUME,
         # Relative, so that it is also right where a proxy serves the gateway below a path of its own.
@@ -169,19 +236,16 @@ def _is_one_of_several(sender: PageSender) -> bool:
     return bool(sender.others and sender.name)
 
 
-def _naming(sender: PageSender, text: str) -> str:
-    # Isolated (Unicode UAX #9), because the name may be written in the other direction than the sentence.
-    return text.replace("{sender}", f"\u2068{sender.name}\u2069")
-
-
-def _preferences_page(request: PageRequest, visit: RecipientVisit, *, saved: bool) -> Response[str]:
+def _preferences_page(
+    request: PageRequest, visit: RecipientVisit, mutes: Sequence[Mute], *, saved: bool
+) -> Response[str]:
     chosen, language = visit.preferences, _language(request, visit.user.locale)
     legend = language.words.sender_channels if _is_one_of_several(visit.sender) else language.words.channels
     labels = [(channel, language.channels[channel]) for channel in visit.channels]
     values = {
         "saved": saved,
         "address": visit.address,
-        "channels_legend": _naming(visit.sender, legend),
+        "channels_legend": filled(legend, sender=visit.sender.name),
         "channels": [
             {"name": channel, "label": label, "id": channel, "on": chosen.allow(visit.sender.id, channel)}
             for channel, label in labels
@@ -198,11 +262,29 @@ def _preferences_page(request: PageRequest, visit: RecipientVisit, *, saved: boo
                     }
                     for channel, label in labels
                 ],
+                "frequencies": _frequencies(category, visit, language),
             }
             for category in visit.categories
         ],
+        "mutes": [_mute_row(one, visit, language, is_on=True) for one in mutes],
     }
     return page("preferences.html", language, values, sender=visit.sender)
+
+
+def _frequencies(category: Category, visit: RecipientVisit, language: Language) -> list[dict[str, object]]:
+    if category.digest is None:
+        return []
+    words, period = language.words.every, category.digest.period
+    if isinstance(period, timedelta):
+        usual = format_timedelta(period, threshold=2, locale=language.tag)  # "90 minutes", not "2 hours"
+    else:
+        usual = getattr(words, period)
+    labels = [(None, filled(words.default, every=usual)), *((one, getattr(words, one)) for one in Frequency)]
+    choice = visit.preferences.categories.get(category.id)
+    return [
+        {"id": switch_id(category, every), "label": label, "on": every == (choice and choice.every)}
+        for every, label in labels
+    ]
 
 
 def _language(request: PageRequest, locale: str | None = None) -> Language:

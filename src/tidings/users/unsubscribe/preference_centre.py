@@ -1,4 +1,4 @@
-"""Actions for the holder of a signed link: unsubscribe, and change preferences."""
+"""Actions for the holder of a signed link: unsubscribe, mute, and change preferences."""
 
 from collections.abc import Sequence
 from uuid import UUID
@@ -6,9 +6,19 @@ from uuid import UUID
 import msgspec
 import structlog
 
-from tidings.client.internal.links import preferences_path, read_link
+from tidings.client.internal.links import (
+    MUTE,
+    UNSUBSCRIBE,
+    RecipientLink,
+    is_mute_link,
+    mute_path,
+    preferences_path,
+    read_link,
+)
 from tidings.contracts.codes import Channel
+from tidings.contracts.followers import MuteChanges
 from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.topics import Mute, prefixes_of
 from tidings.contracts.users import Category, Preferences, User
 from tidings.contracts.users.choices import Choices
 from tidings.users.categories.store import CategoryStore
@@ -16,7 +26,8 @@ from tidings.users.opt_outs.rules import Choice
 from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
-from tidings.users.unsubscribe.rules import PageSender, Submitted, turned
+from tidings.users.topics.mutes import MuteStore
+from tidings.users.unsubscribe.rules import PageSender, Submitted, frequencies, mute_id, turned
 from tidings.users.unsubscribe.words import language_for, named
 
 RECIPIENT = "recipient"
@@ -34,6 +45,7 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     If the category was deleted, the link is also about the whole channel, so that unsubscribing still works.
     `address` got the message. Pages show no other, because the user's current one may be someone else's.
     `categories` are those of the sender, and those that belong to no sender. `channels` have switches.
+    `offered` are the mutes that a link for muting can add and remove, its own `topic` first.
     """
 
     user: User
@@ -44,6 +56,8 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     channel: Channel
     address: str | None
     category: Category | None = None
+    topic: str | None = None
+    offered: Sequence[Mute] = ()
 
     @property
     def always_gets(self) -> bool:
@@ -78,6 +92,7 @@ class PreferenceCentre:
         *,
         people: UserStore,
         preferences: PreferencesStore,
+        mutes: MuteStore,
         categories: CategoryStore,
         senders: SenderStore,
         channels: Sequence[Channel],
@@ -86,6 +101,7 @@ class PreferenceCentre:
         self._secrets = secrets
         self._people = people
         self._preferences = preferences
+        self._mutes = mutes
         self._categories = categories
         self._senders = senders
         self._channels = channels
@@ -99,6 +115,8 @@ class PreferenceCentre:
             NotFound: there is no such user.
             Gone: the user has been erased.
         """
+        if purpose == UNSUBSCRIBE and is_mute_link(self._secrets, token):
+            purpose = MUTE
         link = read_link(self._secrets, purpose, token)
         user, known = await self._user(link.user_id), await self._known()
         category = next((category for category in known if category.id == link.category), None)
@@ -112,6 +130,8 @@ class PreferenceCentre:
             channel=link.channel,
             address=link.address,
             category=category,
+            topic=link.topic,
+            offered=_offered(link) if purpose == MUTE else (),
         )
 
     async def choices(self, user_id: UUID, locale: str, accept_language: str) -> Choices:
@@ -189,14 +209,33 @@ class PreferenceCentre:
 
     async def save(self, visit: RecipientVisit, sent: Submitted) -> RecipientVisit:
         """Store the choices from the preference centre."""
+        if sent.unmute:
+            held = [one for one in await self.mutes(visit) if mute_id(one) in sent.unmute]
+            await self.change_mutes(visit, MuteChanges(remove=held))
+            return visit
         preferences = await self._preferences.choose(
             visit.user.id,
             lambda held: turned(held, visit.categories, visit.channels, sent, visit.sender),
+            frequencies=frequencies(visit.categories, sent),
             actor=RECIPIENT,
             address=visit.address,
         )
         log.info("preferences_saved", user_id=str(visit.user.id))
         return msgspec.structs.replace(visit, preferences=preferences)
+
+    async def mutes(self, visit: RecipientVisit) -> Sequence[Mute]:
+        """The visitor's mutes, without those for the categories of other senders."""
+        own = {one.id for one in visit.categories}
+        others = (await self._categories.all()).keys() - own
+        return [one for one in await self._people.mutes(visit.user.id) if one.category not in others]
+
+    async def change_mutes(self, visit: RecipientVisit, changes: MuteChanges) -> None:
+        """Mute and unmute as the recipient.
+
+        Raises:
+            Conflict: `too_many_mutes`.
+        """
+        await self._mutes.change(visit.user.id, changes, actor=RECIPIENT)
 
     def preferences_path(self, visit: RecipientVisit) -> str:
         """The path of the visitor's preference centre."""
@@ -204,3 +243,22 @@ class PreferenceCentre:
         return preferences_path(
             self._secrets[0], visit.user.id, sender, channel=visit.channel, address=visit.address
         )
+
+    def mute_path(self, visit: RecipientVisit, prefix: str, category: Category) -> str:
+        """The path for turning a category off on the visit's channel, but only below a prefix."""
+        return mute_path(
+            self._secrets[0],
+            visit.user.id,
+            prefix,
+            visit.sender.id,
+            channel=visit.channel,
+            address=visit.address,
+            category=category.id,
+        )
+
+
+def _offered(link: RecipientLink) -> list[Mute]:
+    topic = link.topic or ""
+    if link.category:
+        return [Mute(topic=topic, category=link.category, channel=link.channel)]
+    return [Mute(topic=name) for name in (topic, *reversed(prefixes_of(topic)))]

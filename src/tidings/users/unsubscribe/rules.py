@@ -6,7 +6,9 @@ import msgspec
 from litestar.datastructures import FormMultiDict
 
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
 from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.topics import Mute
 from tidings.contracts.users import Category, Preferences, sender_key
 from tidings.users.opt_outs.rules import Choice
 
@@ -22,15 +24,17 @@ class Submitted(msgspec.Struct, frozen=True, kw_only=True):
     shown: frozenset[str]
     on: frozenset[str]
     was: frozenset[str]
+    every: frozenset[str]
+    unmute: frozenset[str]
 
 
 def submitted(form: FormMultiDict) -> Submitted:
     """Read the form of `preferences.html`. Other fields are ignored."""
-    channels, shown, on, was = (
+    channels, shown, on, was, every, unmute = (
         frozenset(value for value in form.getall(name, []) if isinstance(value, str))
-        for name in ("channel", "shown", "on", "was")
+        for name in ("channel", "shown", "on", "was", "every", "unmute")
     )
-    return Submitted(channels=channels, shown=shown, on=on, was=was)
+    return Submitted(channels=channels, shown=shown, on=on, was=was, every=every, unmute=unmute)
 
 
 def is_on(preferences: Preferences, category: Category, channel: Channel) -> bool:
@@ -95,13 +99,29 @@ def turned(
     return choices
 
 
+def frequencies(categories: Iterable[Category], submitted: Submitted) -> dict[str, Frequency | None]:
+    """The frequencies that a recipient changed before saving, by category. None is the default."""
+    changed = submitted.every - submitted.was
+    return {
+        category.id: every
+        for category in categories
+        for every in (None, *Frequency)
+        if category.digest and switch_id(category, every) in changed
+    }
+
+
 def _is_touched(submitted: Submitted, switch: str, *, wanted: bool) -> bool:
     return not submitted.was or wanted != (switch in submitted.was)
 
 
-def switch_id(category: Category, channel: Channel) -> str:
-    """The name of a switch in the form. Ids of categories never contain a slash."""
-    return f"{category.id}/{channel}"
+def switch_id(category: Category, choice: Channel | Frequency | None) -> str:
+    """The name of a switch or of a frequency in the form. Ids of categories never contain a slash."""
+    return f"{category.id}/{choice or ''}"
+
+
+def mute_id(mute: Mute) -> str:
+    """The name of a mute in a form."""
+    return f"{mute.category or ''}/{mute.channel or ''}/{mute.topic}"
 
 
 def _could_turn(category: Category, submitted: Submitted) -> bool:

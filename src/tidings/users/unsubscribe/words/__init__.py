@@ -30,6 +30,33 @@ class MessageWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fie
     always_sent_explained: str
 
 
+class TopicWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The texts about muting. `{topic}` stands for a prefix, and `{most}` for the limit."""
+
+    ask: str
+    ask_explained: str
+    muted: str
+    muted_explained: str
+    mute: str
+    unmute: str
+    everything_in: str
+    only_in: str
+    list: str
+    full: str
+    full_explained: str
+
+
+class FrequencyWords(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """The texts for choosing how often a digest comes. `{every}` stands for the category's default."""
+
+    label: str
+    default: str
+    now: str
+    hour: str
+    day: str
+    week: str
+
+
 class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     """All texts of the pages. If a language file lacks one, it does not load.
 
@@ -70,6 +97,8 @@ class Words(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tru
     sender: str
     address: str
     messages: MessageWords
+    topics: TopicWords
+    every: FrequencyWords
     built_in: dict[str, CategoryWords]
 
 
@@ -128,6 +157,14 @@ def named(category: Category, language: Language, locale: str | None) -> Categor
         name=after.name if category.name == before.name else category.name,
         description=after.description if category.description == before.description else category.description,
     )
+
+
+def filled(text: str, **values: object) -> str:
+    """A text with a value in the place of each `{name}`."""
+    for name, value in values.items():
+        # Isolated (Unicode UAX #9), because it may be written in the other direction than the sentence.
+        text = text.replace(f"{{{name}}}", f"\u2068{value}\u2069")
+    return text
 
 
 def _by_preference(accept_language: str) -> list[str]:

@@ -1,0 +1,172 @@
+"""Mutes: through the API, by the link in a message, and in the preference centre."""
+
+from collections.abc import AsyncIterator, Awaitable, Callable
+from uuid import UUID, uuid4
+
+import httpx
+import pytest
+
+from support.servers import SERVICE_SECRET, client_of
+from tidings.client.internal.links import (
+    TEST_USER,
+    UNSUBSCRIBE,
+    mute_path,
+    preferences_path,
+    read_link,
+    unsubscribe_path,
+    with_inert_links,
+)
+from tidings.contracts.codes import Channel
+from tidings.contracts.followers import MOST_MUTES
+from tidings.kit.signed_links import InvalidLink
+from tidings.users.app import open_app
+from tidings.users.settings import UsersSettings
+from users.pages import page_of
+
+AddUser = Callable[..., Awaitable[str]]
+
+TOPIC = 'acme/<b>"site"/issue:17'
+NARROW = {"topic": "acme/", "category": "marketing", "channel": "email"}
+
+
+@pytest.fixture(scope="module")
+async def browser(users_settings: UsersSettings) -> AsyncIterator[httpx.AsyncClient]:
+    """A recipient without a credential."""
+    async with open_app(users_settings, background=False) as app, client_of(app) as client:
+        yield client
+
+
+async def change(users: httpx.AsyncClient, user_id: str, **changes: list[dict]) -> httpx.Response:
+    return await users.post(f"/users/{user_id}/mutes", json=changes)
+
+
+async def mutes(users: httpx.AsyncClient, user_id: str) -> list[dict]:
+    """The mutes in the user's contact, which workers apply."""
+    return (await users.get(f"/users/{user_id}/contact")).json()["mutes"]
+
+
+async def test_mute_and_unmute(users: httpx.AsyncClient, add_user: AddUser) -> None:
+    """A cached contact shows each change immediately. The audit log gets numbers, and no topics."""
+    user_id, wanted = await add_user(), [{"topic": "acme/"}, NARROW, {"topic": TOPIC}]
+    assert await mutes(users, user_id) == []
+    answers = [await change(users, user_id, add=[*reversed(wanted), NARROW]) for _ in range(2)]
+    assert [answer.json()["added"] for answer in answers] == [3, 0]
+    assert await mutes(users, user_id) == wanted
+    first = (await users.get(f"/users/{user_id}/mutes", params={"limit": 1})).json()
+    rest = (await users.get(f"/users/{user_id}/mutes", params={"cursor": first["next_cursor"]})).json()
+    assert (first["mutes"], rest) == (wanted[:1], {"mutes": wanted[1:], "next_cursor": None})
+    assert (await change(users, user_id, remove=wanted[:1])).json() == {"added": 0, "removed": 1}
+    assert await mutes(users, user_id) == wanted[1:]
+    log = await users.get("/audit-log", params={"subject": user_id, "action": "mutes.changed"})
+    assert [one["detail"] for one in log.json()["entries"]] == [
+        {"added": 0, "removed": 1},
+        {"added": 3, "removed": 0},
+    ]
+
+
+async def test_following_again_does_not_unmute(users: httpx.AsyncClient, add_user: AddUser) -> None:
+    """Both lists mark a topic whose prefix is muted, but not one that is only muted for a category."""
+    user_id, space = await add_user(), uuid4().hex
+    await change(users, user_id, add=[{"topic": f"{space}/a/"}, {**NARROW, "topic": f"{space}/"}])
+    for topic in ("a/1", "b/1"):
+        for changes in ("add", "remove", "add"):
+            await users.post(f"/topics/{space}/{topic}/followers", json={changes: [user_id]})
+    topics = (await users.get(f"/users/{user_id}/topics")).json()["topics"]
+    pages = [(await users.get(f"/topics/{one['topic']}/followers")).json() for one in topics]
+    assert (
+        [one["muted"] for one in topics] == [page["followers"][0]["muted"] for page in pages] == [True, False]
+    )
+
+
+@pytest.mark.parametrize("category", ["misspelt", "security"])
+async def test_mute_without_effect(users: httpx.AsyncClient, add_user: AddUser, category: str) -> None:
+    """A mute for an unknown or a required category is rejected."""
+    answer = await change(users, await add_user(), add=[{"topic": TOPIC, "category": category}])
+    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, "$.add[0].category")
+
+
+async def test_limit(users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser) -> None:
+    """The API and the page name the limit. Mutes can still be replaced by their prefix."""
+    user_id, many = await add_user(), [{"topic": f"old/{number}"} for number in range(MOST_MUTES)]
+    assert (await change(users, user_id, add=many)).is_success
+    refused = await change(users, user_id, add=[NARROW])
+    page = await browser.post(mute_path(SERVICE_SECRET, UUID(user_id), TOPIC))
+    assert (refused.json()["code"], page.status_code) == ("too_many_mutes", 409)
+    assert "2,000" in refused.json()["detail"]
+    assert "2,000" in page_of(page).words
+    await change(users, user_id, add=[{"topic": "old/"}], remove=many)
+    assert await mutes(users, user_id) == [{"topic": "old/"}]
+
+
+@pytest.mark.parametrize("channel", [Channel.EMAIL, Channel.SMS])
+async def test_link(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, channel: Channel
+) -> None:
+    """GET changes nothing. Each button mutes the topic or a prefix on all channels, and can be undone."""
+    user_id = await add_user()
+    link = mute_path(SERVICE_SECRET, UUID(user_id), TOPIC, channel=channel)
+    asked = page_of(await browser.get(link))
+    assert TOPIC in asked.words
+    assert await mutes(users, user_id) == []
+    for position, topic in enumerate([TOPIC, 'acme/<b>"site"/', "acme/"]):
+        done = page_of(await browser.post(link, data=dict([asked.submits[position]])))
+        assert "You have muted this" in done.words
+        assert await mutes(users, user_id) == [{"topic": topic}]
+        assert page_of(await browser.post(link, data=dict([done.submits[position]]))) == asked
+        assert await mutes(users, user_id) == []
+
+
+async def test_link_is_only_for_its_topic(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
+) -> None:
+    """The button of another page changes nothing. The link is not valid for unsubscribing or preferences."""
+    user_id = await add_user()
+    link, other = (mute_path(SERVICE_SECRET, UUID(user_id), topic) for topic in (TOPIC, "other"))
+    await browser.post(link, data=dict(page_of(await browser.get(other)).submits))
+    await browser.post(link, data=dict(page_of(await browser.post(other)).submits))
+    assert await mutes(users, user_id) == [{"topic": "other"}]
+    assert (await browser.get(link.replace("/unsubscribe/", "/preferences/"))).status_code == 404
+    with pytest.raises(InvalidLink):  # as earlier releases read this path
+        read_link([SERVICE_SECRET], UNSUBSCRIBE, link.rpartition("/")[2])
+
+
+async def test_inert_links(users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser) -> None:
+    """Links in tests and in copies lead to a notice."""
+    user_id = await add_user()
+    real, test = (mute_path(SERVICE_SECRET, one, TOPIC) for one in (UUID(user_id), TEST_USER))
+    for link in (with_inert_links(real), test):
+        assert "from a test message or a copy" in page_of(await browser.post(link)).words
+    assert await mutes(users, user_id) == []
+
+
+async def test_unsubscribing_in_one_workspace(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
+) -> None:
+    """The unsubscribe page offers to mute its category and channel for the first prefix, if there is one."""
+    user_id = await add_user()
+    link, flat = (
+        unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=one) for one in (TOPIC, "a")
+    )
+    assert page_of(await browser.get(flat)).actions == []
+    (action,) = page_of(await browser.get(link)).actions
+    done = page_of(await browser.post(action.removeprefix("..")))
+    contact = (await users.get(f"/users/{user_id}/contact")).json()
+    assert (contact["mutes"], contact["preferences"]["categories"]) == ([NARROW], {})
+    assert "News and offers · Email" in done.words
+    await browser.post(action.removeprefix(".."), data=dict(done.submits))
+    await browser.post(link, data={"List-Unsubscribe": "One-Click"})
+    contact = (await users.get(f"/users/{user_id}/contact")).json()
+    assert (contact["mutes"], contact["preferences"]["categories"]["marketing"]["email"]) == ([], False)
+
+
+async def test_preference_centre(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
+) -> None:
+    """The page lists mutes. A button removes one, and changes no preferences; saving removes none."""
+    user_id = await add_user()
+    await change(users, user_id, add=[NARROW, {"topic": TOPIC}])
+    link = preferences_path(SERVICE_SECRET, UUID(user_id))
+    page = page_of(await browser.post(link, data=page_of(await browser.get(link)).form()))
+    after = page_of(await browser.post(link, data=dict(page.submits[1:])))
+    assert (TOPIC in page.words, TOPIC in after.words, after.switches) == (True, False, page.switches)
+    assert await mutes(users, user_id) == [NARROW]
