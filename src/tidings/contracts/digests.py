@@ -66,8 +66,12 @@ class DigestedEvent(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DigestVariables(msgspec.Struct, frozen=True, kw_only=True):
-    """The variables of a digest. The counts are exact, and `events` are the newest, in the order of time."""
+    """The variables of a digest. The counts are exact, and `events` are the newest, in the order of time.
 
+    `category` is that of the events. The worker goes by it, whichever category the digest's template has.
+    """
+
+    category: str
     count: int
     actor_count: int
     events: list[DigestedEvent]

@@ -1,0 +1,1 @@
+"""Holds the notifications of a category, and sends them as one digest."""
