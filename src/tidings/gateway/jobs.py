@@ -26,6 +26,9 @@ from tidings.gateway.dead_letters.consumer import DeadLetterRecorder
 from tidings.gateway.dead_letters.replays.store import NEXT_REPLAY
 from tidings.gateway.dead_letters.replays.worker import ReplayWorker
 from tidings.gateway.diagnosis.gauges import FindingsGauge
+from tidings.gateway.digests.closing import DigestCloser
+from tidings.gateway.digests.rescheduling import DigestRescheduler
+from tidings.gateway.digests.store import NEXT_DIGEST, WHILE_HELD
 from tidings.gateway.events.feed import CHANNEL, Feed
 from tidings.gateway.idempotency.middleware import IdempotencyMiddleware
 from tidings.gateway.inbox.feed import CountFeed
@@ -56,6 +59,8 @@ class Workers:
     dispatcher: Dispatcher
     schedules: ScheduleWorker
     moves: TimeZoneFollower
+    digests: DigestCloser
+    digest_times: DigestRescheduler
     broadcasts: BroadcastWorkers
     callbacks: Callbacks
     replies: ReplyFollower
@@ -81,6 +86,7 @@ def gateway_jobs(
     jobs = [
         *dispatching(workers.dispatcher),
         *_sending_later(workers),
+        *_digests(workers),
         *_broadcasts(database, workers),
         *_callbacks(workers),
         *_retention(settings, database, workers),
@@ -170,6 +176,14 @@ def _sending_later(workers: Workers) -> list[Job]:
             every=60,
             waits="noting_providers_failed",
         ),
+    ]
+
+
+def _digests(workers: Workers) -> list[Job]:
+    job = partial(Job, waits="digests_wait", failed="digests_failed", outages=(RemoteProblem,))
+    return [
+        job("digests", workers.digests.close_due, due=NEXT_DIGEST),
+        job("digest_periods", workers.digest_times.follow_categories, due=WHILE_HELD, pause=5),
     ]
 
 

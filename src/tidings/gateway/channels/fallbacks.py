@@ -57,6 +57,8 @@ def follows(first: First, unless: Reached) -> NotSent | AtOnce | None:
         return NotSent(Reason.NOT_NEEDED, f"The first notification was {first.reached}")
     if first.status is Status.CANCELLED:
         return NotSent(first.reason, "The first notification was cancelled")
+    if first.reason is Reason.DIGESTED:
+        return NotSent(Reason.NOT_NEEDED, "The first notification went into a digest")
     if first.status.settled and first.status not in _BY_STATE:
         return AtOnce()
     return None

@@ -79,9 +79,10 @@ where id = any($1::uuid[]) and id between $2 and $3
     and status = 'scheduled' and dispatch_at = send_at and fallback_of is not null
 order by id for update
 """
+# A fallback that waits for a digest keeps its time.
 _MAKE_DUE = """
 update notifications set send_at = $4, dispatch_at = $4, updated_at = $4
-where id = any($1::uuid[]) and id between $2 and $3 and send_at > $4
+where id = any($1::uuid[]) and id between $2 and $3 and send_at > $4 and digest_key is null
 """
 _CANCEL = """
 with cancels as (

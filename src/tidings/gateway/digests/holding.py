@@ -141,8 +141,9 @@ def _may_wait(first: NewRow) -> bool:
 
 
 def _has_only_sender(parts: EmailParts | None) -> bool:
-    return parts is None or _NO_PARTS == replace(
-        parts, sender=None, key_senders=[], from_name=None, from_name_for=None
+    return (
+        parts is None
+        or replace(parts, sender=None, key_senders=[], from_name=None, from_name_for=None) == _NO_PARTS
     )
 
 

@@ -55,3 +55,9 @@ create index callback_deliveries_of_replies on callback_deliveries (event_id) wh
 create index notifications_by_topic on notifications (topic, id) where topic is not null;
 create index notifications_by_digest on notifications (digest_id, id) where digest_id is not null;
 create index notifications_by_actor on notifications (actor_id, id) where actor_id is not null;
+
+-- Notifications that wait for a digest: the next that are due, and all of one digest.
+create index notifications_of_due_digests on notifications (send_at, digest_key)
+    where digest_key is not null and status = 'scheduled' and dispatch_at = send_at;
+create index notifications_by_digest_key on notifications (digest_key, send_at, id)
+    where digest_key is not null and status = 'scheduled' and dispatch_at = send_at;

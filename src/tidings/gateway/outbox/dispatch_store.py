@@ -19,6 +19,13 @@ from tidings.kit.ids import now
 
 _WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
 """In these states a notification is a message on a queue."""
+HELD = "digest_key is not null and status = 'scheduled' and dispatch_at = send_at"
+"""SQL for whether a notification waits for a digest. A lease, also by an earlier release, ends that."""
+DISPATCHED_COLUMNS = """
+id, channel, message ->> 'priority' as priority, headers,
+(case when send_at is null then message
+    else message || jsonb_build_object('due_at', send_at) end)::text as body
+"""
 
 
 class Dispatch(msgspec.Struct, frozen=True):
@@ -41,6 +48,12 @@ class Dispatch(msgspec.Struct, frozen=True):
         due_at = message.accepted_at + DISPATCH_GRACE
         return cls(message.notification_id, queue, row.body, row.headers, due_at)
 
+    @classmethod
+    def leased(cls, row: asyncpg.Record, until: datetime) -> "Dispatch":
+        """The message for the broker of a row with the `DISPATCHED_COLUMNS`."""
+        queue = work_queue(Channel(row["channel"]), Priority(row["priority"]))
+        return cls(row["id"], queue, row["body"].encode(), row["headers"], until)
+
 
 class DispatchStore:
     """Committed notifications on their way to the broker."""
@@ -56,15 +69,13 @@ class DispatchStore:
     async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
         """Committed notifications that should have been published. No other gateway gets them for `lease`.
 
-        Those on channels of a newer release are left to its gateways.
+        Those on channels of a newer release are left to its gateways, and held ones to their digests.
         """
         until = now() + lease
         rows = await self._database.fetch(
             _LEASE_DUE, now(), until, limit, priority, list(Channel), limit=BATCH_TIMEOUT
         )
-        return [
-            Dispatch(row["id"], _queue_of(row), row["body"].encode(), row["headers"], until) for row in rows
-        ]
+        return [Dispatch.leased(row, until) for row in rows]
 
     async def release(self, ids: Sequence[UUID], *, after: timedelta) -> None:
         """Return the lease of notifications that could not be published. They are due again soon."""
@@ -96,10 +107,6 @@ def next_dispatch(priority: Priority) -> str:
     """  # noqa: S608 - constants of ours
 
 
-def _queue_of(row: asyncpg.Record) -> str:
-    return work_queue(Channel(row["channel"]), Priority(row["priority"]))
-
-
 # Rows are locked in the order of their ids, as everywhere, because two transactions could deadlock otherwise.
 # Notifications that a worker has reported are marked already. The commit does not wait for the disk, because
 # the commits of callers would wait for it, too. Marks that a power failure takes are written again.
@@ -117,20 +124,20 @@ set dispatch_at = null, queued_at = coalesce(n.queued_at, queued.at),
 from unhurried, locked join unnest($1::uuid[], $4::timestamptz[]) as queued (id, at) using (id)
 where n.id = locked.id and n.id between $2 and $3
 """
-# A trigger makes short rows whole.
-_LEASE_DUE = """
+# A trigger makes short rows whole. If a digest is late, the fallbacks of its events wait for it.
+_LEASE_DUE = f"""
 with due as materialized (
-    select id from notifications
+    select id from notifications n
     where message ->> 'priority' = $4 and dispatch_at <= $1 and channel = any($5::text[])
+        and ({HELD}) is not true
+        and (fallback_of is null or (select {HELD} from notifications where id = n.fallback_of) is not true)
     order by dispatch_at limit $3 for update skip locked
 )
 update notifications set dispatch_at = $2
 where id = any(array(select id from due))
     and id between (select id from due order by id limit 1) and (select id from due order by id desc limit 1)
-returning id, channel, message ->> 'priority' as priority, headers,
-    (case when send_at is null then message
-        else message || jsonb_build_object('due_at', send_at) end)::text as body
-"""
+returning {DISPATCHED_COLUMNS}
+"""  # noqa: S608 - constants of ours
 _RELEASE = """
 with locked as (
     select id from notifications

@@ -1,9 +1,10 @@
-"""Checks schedules again when their recipients move to another time zone."""
+"""Checks schedules and digests again when their recipients change their time zone or frequency."""
 
 from collections.abc import Sequence
 from uuid import UUID
 
 from tidings.client.internal.users import UsersClient
+from tidings.gateway.digests.rescheduling import DigestRescheduler
 from tidings.gateway.outbox.store import BATCH_TIMEOUT
 from tidings.kit.database import Database
 from tidings.kit.ids import now, spellings_of
@@ -31,20 +32,22 @@ class TimeZoneStore:
 
 
 class TimeZoneFollower:
-    """Polls the user service for users whose time zone has changed.
+    """Polls the user service for users whose time zone or frequency has changed.
 
     If this fails, a schedule notices the new time zone when it is due in the old one. Its notification can
     then be late, but is not lost.
     """
 
-    def __init__(self, store: TimeZoneStore, users: UsersClient) -> None:
+    def __init__(self, store: TimeZoneStore, users: UsersClient, digests: DigestRescheduler) -> None:
         self._store = store
         self._users = users
+        self._digests = digests
 
     async def follow(self) -> None:
         received = await self._store.last_received()
         while (page := await self._users.moves(after=received)).user_ids:
             received = page.up_to
+            await self._digests.follow_users(page.user_ids)
             await self._store.look_again(page.user_ids, up_to=received)
 
 
