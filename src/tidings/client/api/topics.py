@@ -9,6 +9,7 @@ from tidings.client.paging import Listing, each
 from tidings.contracts.audiences import MemberChanges
 from tidings.contracts.followers import (
     ChangedFollowers,
+    ChangedMutes,
     FollowedTopic,
     FollowedTopics,
     Follower,
@@ -25,7 +26,8 @@ REPEATS = 3
 class TopicsClient:
     """Followers and mutes. Every method may raise `RemoteProblem` and `RemoteUnavailable`.
 
-    A name that ends with `/` is a prefix, which stands for all topics that begin with it.
+    A name that ends with `/` is a prefix, which stands for all topics that begin with it. A `user_id` may
+    also be an `external_id`.
     """
 
     def __init__(self, http: ServiceHttp) -> None:
@@ -46,28 +48,35 @@ class TopicsClient:
         answer = await self._http.call("POST", _followers_path(topic), body=changes, attempts=REPEATS)
         return answer.read(ChangedFollowers)
 
-    def followed(self, user_id: UUID, *, topic: str | None = None) -> Listing[FollowedTopic, FollowedTopics]:
+    def followed(
+        self, user_id: UUID | str, *, topic: str | None = None
+    ) -> Listing[FollowedTopic, FollowedTopics]:
         """The topics that a user follows, by name. `topic` selects one, or those with a prefix."""
-        path = f"/v1/users/{user_id}/topics"
+        path = _user_path(user_id, "topics")
         return each(self._http, FollowedTopics, path, lambda page: page.topics, topic=topic)
 
-    async def unfollow(self, user_id: UUID, topic: str) -> ChangedFollowers:
+    async def unfollow(self, user_id: UUID | str, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
-        path = f"/v1/users/{user_id}/topics"
+        path = _user_path(user_id, "topics")
         answer = await self._http.call("DELETE", path, params={"topic": topic}, attempts=REPEATS)
         return answer.read(ChangedFollowers)
 
-    def mutes(self, user_id: UUID) -> Listing[StoredMute, Mutes]:
+    def mutes(self, user_id: UUID | str) -> Listing[StoredMute, Mutes]:
         """The topics and prefixes that a user has muted, by name."""
-        return each(self._http, Mutes, f"/v1/users/{user_id}/mutes", lambda page: page.mutes)
+        return each(self._http, Mutes, _user_path(user_id, "mutes"), lambda page: page.mutes)
 
     async def change_mutes(
-        self, user_id: UUID, *, add: Collection[Mute] = (), remove: Collection[Mute] = ()
-    ) -> None:
+        self, user_id: UUID | str, *, add: Collection[Mute] = (), remove: Collection[Mute] = ()
+    ) -> ChangedMutes:
         """Add mutes for a user, and remove others."""
         changes = MuteChanges(add=list(add), remove=list(remove))
-        await self._http.call("POST", f"/v1/users/{user_id}/mutes", body=changes, attempts=REPEATS)
+        answer = await self._http.call("POST", _user_path(user_id, "mutes"), body=changes, attempts=REPEATS)
+        return answer.read(ChangedMutes)
 
 
 def _followers_path(topic: str) -> str:
     return f"/v1/topics/{quote(topic, safe='')}/followers"
+
+
+def _user_path(user_id: UUID | str, part: str) -> str:
+    return f"/v1/users/{quote(str(user_id), safe='')}/{part}"
