@@ -43,6 +43,41 @@ async def test_sending(ask: Both, remote: Remote) -> None:
     }
 
 
+@pytest.mark.parametrize(
+    ("fields", "channel"),
+    [
+        ({}, "email"),
+        ({"channel": "template"}, None),
+        ({"to": ["ada@example.com"]}, None),
+        ({"to": []}, None),
+        ({"topic": "issue:17"}, None),
+        ({"actor": "bob"}, None),
+        ({"actor": None, "topic": None}, "email"),
+        ({"topic": "issue:17", "channel": "push"}, "push"),
+        ({"topic": "issue:17", "template": None, "subject": "Hello"}, "email"),
+    ],
+)
+async def test_default_channel(ask: Both, remote: Remote, fields: dict, channel: str | None) -> None:
+    """Templates choose the channels of events. Other calls stay emails, alone and in a batch."""
+    remote.replies(ACCEPTED, Reply({"accepted": 1, "refused": 0, "items": []}))
+    usual = {"to": "ada@example.com", "template": "comment"}
+    await ask("send", **usual | fields)
+    await ask("send_many", [usual | fields])
+    await ask("send_many", [{}], **usual | fields)
+    single, *batches = (asked.body for asked in remote.asked)
+    assert single.get("channel") == channel
+    assert [batch["defaults"] | batch["notifications"][0] for batch in batches] == [single, single]
+
+
+async def test_missing_recipient_does_not_mean_followers(ask: Both, remote: Remote) -> None:
+    """A recipient who is None by mistake does not turn a private message into one for all followers."""
+    for method, to in (("send", None), ("send_many", [{"to": None}])):
+        with pytest.raises(Refused, match="send_to_followers"):
+            await ask(method, to, template="comment", topic="issue:17")
+    await ask("send_to_followers", "issue:17", "comment")
+    assert [asked.body for asked in remote.asked] == [{"topic": "issue:17", "template_id": "comment"}]
+
+
 async def test_results_show_duplicates_and_warnings(ask: Both, remote: Remote) -> None:
     """The result of a single notification and the items of a batch have both fields."""
     warning = {"code": "unknown_category", "field": "$.category", "message": "There is no category"}

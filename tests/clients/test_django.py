@@ -291,6 +291,14 @@ async def test_confidential_emails(remote: Remote) -> None:
 
 
 @pytest.mark.usefixtures("site")
+async def test_options_of_one_message(remote: Remote) -> None:
+    """The attribute `tidings` of a message sets its options, such as a topic. It stays an email."""
+    message = mail.EmailMessage("New comment", "Hello", to=["ada@example.com"])
+    message.tidings = options = {"category": "comments", "topic": "issue:17", "actor": "bob"}
+    assert (await sent(remote, message)).items() >= {"channel": "email", **options}.items()
+
+
+@pytest.mark.usefixtures("site")
 async def test_repeated_recipient(remote: Remote) -> None:
     """A recipient who is listed several times gets one email, as with a mail server."""
     to = ["Ada <ada@example.com>", "ADA@example.com", ""]

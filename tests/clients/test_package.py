@@ -11,7 +11,7 @@ import pytest
 from standardwebhooks.webhooks import Webhook
 
 from docs.markdown import ROOT
-from tidings.contracts import batches, callbacks, notifications, users
+from tidings.contracts import batches, callbacks, cancels, followers, notifications, topics, users
 from tidings_client import Refused, answers, verify_callback
 from tidings_client.configuration import Target, find_target
 from tidings_client.options import EmailOptions, Options
@@ -42,6 +42,13 @@ def test_options_match_the_api() -> None:
     [
         (answers.Accepted, notifications.Accepted),
         (answers.Notification, notifications.Notification),
+        (answers.LeftOut, notifications.LeftOut),
+        (answers.Cancels, cancels.CancelAnswer),
+        (answers.Cancel, cancels.CancelItem),
+        (answers.ChangedFollowers, followers.ChangedFollowers),
+        (answers.Follower, followers.Follower),
+        (answers.FollowedTopic, followers.FollowedTopic),
+        (answers.Mute, topics.StoredMute),
         (answers.Step, notifications.TimelineEvent),
         (answers.Batch, batches.BatchAnswer),
         (answers.Sent, batches.BatchItem),

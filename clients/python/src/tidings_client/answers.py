@@ -17,10 +17,21 @@ class RequestWarning(msgspec.Struct, frozen=True, kw_only=True):
     message: str
 
 
+class LeftOut(msgspec.Struct, frozen=True, kw_only=True):
+    """A person who does not get a notification, such as its `actor`. `index` is their position in `to`."""
+
+    reason: str
+    user_id: str | None = None
+    index: int | None = None
+
+
 class Accepted(msgspec.Struct, frozen=True, kw_only=True):
     """An accepted notification: it is committed, and will not be lost.
 
     If it is `deduplicated`, nothing new is sent, and `id` is the earlier notification with its `dedupe_key`.
+
+    With a list of recipients, a `topic` or an `actor`, the notifications of all `recipients` have one
+    `group_id`. `left_out` lists up to 1,000 of the `left_out_count` other people.
     """
 
     id: UUID
@@ -29,6 +40,10 @@ class Accepted(msgspec.Struct, frozen=True, kw_only=True):
     accepted_at: datetime
     deduplicated: bool = False
     warnings: list[RequestWarning] = []
+    group_id: UUID | None = None
+    recipients: int | None = None
+    left_out: list[LeftOut] = []
+    left_out_count: int = 0
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True):
@@ -50,7 +65,10 @@ class Recipient(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Notification(msgspec.Struct, frozen=True, kw_only=True):
-    """What became of a notification. Once it is `settled`, only a delivery report can change its status."""
+    """What became of a notification. Once it is `settled`, only a delivery report can change its status.
+
+    An event that went into a digest is `suppressed`, with the reason `digested` and the `digest_id`.
+    """
 
     id: UUID
     request_id: str
@@ -62,9 +80,36 @@ class Notification(msgspec.Struct, frozen=True, kw_only=True):
     settled: bool
     reason: str | None = None
     metadata: dict[str, str] = {}
+    group_id: UUID | None = None
+    topic: str | None = None
+    actor_id: str | None = None
+    digest_id: UUID | None = None
     accepted_at: datetime
     updated_at: datetime
     timeline: list[Step] = []
+
+
+class Notifications(msgspec.Struct, frozen=True, kw_only=True):
+    """A page of notifications. `next_cursor` leads to the next page, if there is one."""
+
+    notifications: list[Notification]
+    next_cursor: str | None = None
+
+
+class Cancel(msgspec.Struct, frozen=True, kw_only=True):
+    """The result for one notification. It is cancelled if there is no `problem`."""
+
+    id: UUID
+    problem: Problem | None = None
+
+
+class Cancels(msgspec.Struct, frozen=True, kw_only=True):
+    """The results for up to 1,000 notifications. `left` counts those that are still waiting."""
+
+    cancelled: int
+    refused: int
+    left: int
+    items: list[Cancel]
 
 
 class Sent(msgspec.Struct, frozen=True, kw_only=True):
@@ -76,6 +121,10 @@ class Sent(msgspec.Struct, frozen=True, kw_only=True):
     status: str | None = None
     deduplicated: bool = False
     warnings: list[RequestWarning] = []
+    group_id: UUID | None = None
+    recipients: int | None = None
+    left_out: list[LeftOut] = []
+    left_out_count: int = 0
     problem: Problem | None = None
 
 
@@ -124,6 +173,12 @@ class User(msgspec.Struct, frozen=True, kw_only=True):
     attributes: dict[str, Any] = {}
 
 
+class Users(msgspec.Struct, frozen=True, kw_only=True):
+    """A page of users."""
+
+    users: list[User]
+
+
 class Sender(msgspec.Struct, frozen=True, kw_only=True):
     """A sender of emails. `send` takes its `id`."""
 
@@ -152,6 +207,59 @@ class ChangedMembers(msgspec.Struct, frozen=True, kw_only=True):
     added: int
     removed: int
     unknown: list[str] = []
+
+
+class ChangedFollowers(ChangedMembers, frozen=True, kw_only=True):
+    """The same for followers. `cancelled` counts the notifications that were waiting for removed users."""
+
+    cancelled: int = 0
+
+
+class Follower(msgspec.Struct, frozen=True, kw_only=True):
+    """A user who follows a topic, and whether they have muted it."""
+
+    user_id: UUID
+    external_id: str | None = None
+    name: str | None = None
+    since: datetime
+    muted: bool = False
+
+
+class Followers(msgspec.Struct, frozen=True, kw_only=True):
+    """A page of followers."""
+
+    followers: list[Follower]
+    next_cursor: str | None = None
+
+
+class FollowedTopic(msgspec.Struct, frozen=True, kw_only=True):
+    """A topic that a user follows, and whether they have muted it."""
+
+    topic: str
+    since: datetime
+    muted: bool = False
+
+
+class FollowedTopics(msgspec.Struct, frozen=True, kw_only=True):
+    """A page of a user's topics."""
+
+    topics: list[FollowedTopic]
+    next_cursor: str | None = None
+
+
+class Mute(msgspec.Struct, frozen=True, kw_only=True):
+    """A topic or a prefix that a user has muted: altogether, or only for a `category` or a `channel`."""
+
+    topic: str
+    category: str | None = None
+    channel: str | None = None
+
+
+class Mutes(msgspec.Struct, frozen=True, kw_only=True):
+    """A page of a user's mutes."""
+
+    mutes: list[Mute]
+    next_cursor: str | None = None
 
 
 class CallbackEndpoint(msgspec.Struct, frozen=True, kw_only=True):

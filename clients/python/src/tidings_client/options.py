@@ -5,6 +5,8 @@ from datetime import datetime
 from typing import Any, Literal, Required, TypedDict
 from uuid import UUID
 
+from tidings_client.errors import Problem, Refused
+
 Channel = Literal["email", "push", "inbox", "sms"]
 """Where a notification is sent. `inbox` is the in-app inbox."""
 
@@ -23,6 +25,10 @@ class Recipient(TypedDict, total=False):
 
 To = str | Recipient | UUID
 """An email address, a phone number that begins with `+`, a person, or a user's `id` in Tidings."""
+Several = Sequence[str | Recipient]
+"""Up to 1,000 recipients."""
+Frequency = Literal["now", "hour", "day", "week"]
+"""How often a person gets the digest of a category."""
 
 
 class UserDetails(TypedDict, total=False):
@@ -79,15 +85,28 @@ class Fallback(TypedDict, total=False):
     unless: Literal["sent", "delivered", "displayed", "clicked"]
 
 
+class Digest(TypedDict, total=False):
+    """The digest of a category. `every` is a time such as `10m` or `2h`, or a `Frequency`."""
+
+    template_id: Required[str]
+    every: Required[str]
+    per_topic: bool
+
+
 class Options(TypedDict, total=False):
     """All options except the recipient, the template and its variables.
 
     `subject`, `text` and `html` are an email without a template. On the channel `sms`, `text` is the text
     message. `content` contains the content for any channel. If it is `confidential`, only the recipient can
     read it. `sender` is the same as `sender` in the email options.
+
+    With the channel `template`, the template chooses the channels. That is the default for a template with
+    a list of recipients, a `topic` or an `actor`. Otherwise the default is `email`.
     """
 
-    channel: Channel
+    channel: Channel | Literal["template"]
+    topic: str
+    actor: str | UUID
     subject: str
     text: str
     html: str
@@ -112,7 +131,7 @@ class Options(TypedDict, total=False):
 class NewNotification(Options, total=False):
     """A notification in a batch, with the options that the batch does not set for all."""
 
-    to: To
+    to: To | Several
     template: str
     variables: Mapping[str, Any]
 
@@ -121,6 +140,7 @@ class BroadcastOptions(TypedDict, total=False):
     """All options except the audience, the template and its variables (docs/broadcasts.md)."""
 
     channel: Channel
+    topic: str
     subject: str
     text: str
     html: str
@@ -159,9 +179,30 @@ def as_broadcast(fields: Mapping[str, Any]) -> dict[str, Any]:
     return {**own, "notification": as_request({"channel": "email", **notification})}
 
 
+def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
+    """A notification as fields of the API, with its channel. `defaults` are those of its batch.
+
+    Raises:
+        Refused: `invalid_request`: `to` is None, so the gateway would send it to all followers of its topic.
+    """
+    fields = _given(defaults) | _given(own)
+    if "to" not in fields and "to" in {*own, *defaults} and "topic" in fields:
+        message = "`to` is None. For the followers of a topic, use `send_to_followers`"
+        raise Refused(Problem(code="invalid_request", detail=message))
+    # Calls that were emails before templates had channels stay emails, whatever their template says.
+    is_event = "topic" in fields or "actor" in fields or isinstance(fields.get("to"), list | tuple | set)
+    channel = fields.get("channel", "template" if is_event and "template" in fields else "email")
+    return as_request({**own, "channel": None if channel == "template" else channel})
+
+
+def as_defaults(defaults: Mapping[str, Any]) -> dict[str, Any]:
+    """The defaults of a batch as fields of the API. Each notification has its own channel, or none."""
+    return {name: value for name, value in as_request(defaults).items() if name != "channel"}
+
+
 def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
-    """A notification as fields of the API."""
-    fields = {name: value for name, value in notification.items() if value is not None}
+    """Options as fields of the API."""
+    fields = _given(notification)
     if "template" in fields:
         fields["template_id"] = fields.pop("template")
     if isinstance(fields.get("to"), UUID):
@@ -173,3 +214,7 @@ def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
     if "sender" in fields:
         fields["email"] = {"sender": fields.pop("sender"), **fields.get("email", {})}
     return fields
+
+
+def _given(options: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in options.items() if value is not None}

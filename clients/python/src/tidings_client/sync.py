@@ -6,7 +6,7 @@ from itertools import chain, repeat
 from time import monotonic
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack
-from urllib.parse import quote
+from urllib.parse import quote, urlencode
 from uuid import UUID
 
 from tidings_client.answers import (
@@ -15,24 +15,36 @@ from tidings_client.answers import (
     Batch,
     Broadcast,
     CallbackEndpoint,
+    Cancels,
+    ChangedFollowers,
     ChangedMembers,
     Device,
+    FollowedTopics,
+    Followers,
+    Mutes,
     Notification,
+    Notifications,
     Sender,
     Senders,
     User,
+    Users,
 )
 from tidings_client.calls import make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Unavailable
 from tidings_client.options import (
     BroadcastOptions,
+    Channel,
+    Digest,
+    Frequency,
     NewNotification,
     Options,
+    Several,
     To,
     UserDetails,
     as_broadcast,
-    as_request,
+    as_defaults,
+    as_notification,
 )
 from tidings_client.repeating import Attempts, Outage
 
@@ -62,33 +74,45 @@ class Tidings:
 
     def send(
         self,
-        to: To,
+        to: To | Several,
         template: str | None = None,
         variables: Mapping[str, Any] | None = None,
         **options: Unpack[Options],
     ) -> Accepted:
-        """Notify somebody, by email unless there is a `channel`. When this returns, it will not be lost.
+        """Notify one recipient, or a list of them. When this returns, it will not be lost.
 
         With a `request_id` of your own you may call it again, even after a crash: it is sent once.
         """
-        fields = {"channel": "email", "to": to, "template": template, "variables": variables, **options}
-        body = as_request(fields)
-        # With a key in the header, the gateway would take `request_id` as a name only.
-        return self._call(Accepted, "POST", "/v1/notifications", body, once="request_id" not in body)
+        return self._send({"to": to, "template": template, "variables": variables, **options})
+
+    def send_to_followers(
+        self,
+        topic: str,
+        /,
+        template: str | None = None,
+        variables: Mapping[str, Any] | None = None,
+        **options: Unpack[Options],
+    ) -> Accepted:
+        """Notify the followers of a topic, except the `actor` and those who have muted it."""
+        return self._send({"template": template, "variables": variables, **options, "topic": topic})
 
     def send_many(
         self, notifications: Iterable[NewNotification], **defaults: Unpack[NewNotification]
     ) -> Batch:
         """Notify up to 1,000 people, each accepted or refused for itself. `defaults` are for all of them."""
         body = {
-            "notifications": [as_request(one) for one in notifications],
-            "defaults": as_request({"channel": "email", **defaults}),
+            "notifications": [as_notification(one, defaults) for one in notifications],
+            "defaults": as_defaults(defaults),
         }
         return self._call(Batch, "POST", "/v1/notifications/batch", body, once=True)
 
     def read(self, notification_id: UUID | str) -> Notification:
         """What became of a notification."""
         return self._call(Notification, "GET", f"/v1/notifications/{_in_path(notification_id)}")
+
+    def find(self, **filters: object) -> Notifications:
+        """A page of notifications, newest first, by the API's filters, such as `topic` or `digest_id`."""
+        return self._call(Notifications, "GET", f"/v1/notifications{_query(**filters)}")
 
     def wait(self, notification_id: UUID | str, *, seconds: float = 60.0) -> Notification:
         """A notification once it is `settled`, or as it is after so many seconds."""
@@ -104,6 +128,70 @@ class Tidings:
         """Cancel a notification: when this returns, it is never sent. `already_sending` is a refusal."""
         path = f"/v1/notifications/{_in_path(notification_id)}/cancel"
         return self._call(Notification, "POST", path, {"reason": reason})
+
+    def cancel_many(self, **which: object) -> Cancels:
+        """Cancel up to 1,000 notifications: by `request_ids`, by `group_id`, or by `filter={"topic": …}`.
+
+        While some are `left`, call it again. For a filter, set `before` to the id of the last of the `items`.
+        """
+        return self._call(Cancels, "POST", "/v1/notifications/cancel", which)
+
+    def change_followers(
+        self, topic: str, *, add: Iterable[UUID | str] = (), remove: Iterable[UUID | str] = ()
+    ) -> ChangedFollowers:
+        """Add followers and remove others, up to 1,000 together, by `id` or `external_id`.
+
+        Notifications about the topic that wait for a user in `remove` are cancelled. Mutes stay.
+        """
+        fields = {"add": _ids(add), "remove": _ids(remove)}
+        return self._call(ChangedFollowers, "POST", f"/v1/topics/{_in_path(topic)}/followers", fields)
+
+    def followers(self, topic: str, *, cursor: str | None = None) -> Followers:
+        """A page of the users who follow a topic."""
+        path = f"/v1/topics/{_in_path(topic)}/followers{_query(cursor=cursor)}"
+        return self._call(Followers, "GET", path)
+
+    def followed(
+        self, user_id: UUID | str, topic: str | None = None, *, cursor: str | None = None
+    ) -> FollowedTopics:
+        """A page of the topics that a user follows. `topic` selects one, or those with a prefix."""
+        path = f"/v1/users/{_in_path(user_id)}/topics{_query(topic=topic, cursor=cursor)}"
+        return self._call(FollowedTopics, "GET", path)
+
+    def unfollow(self, user_id: UUID | str, topic: str) -> ChangedFollowers:
+        """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
+        path = f"/v1/users/{_in_path(user_id)}/topics{_query(topic=topic)}"
+        return self._call(ChangedFollowers, "DELETE", path)
+
+    def mute(
+        self, user_id: UUID | str, topic: str, *, category: str | None = None, channel: Channel | None = None
+    ) -> None:
+        """Send a user nothing about a topic or a prefix. `category` and `channel` narrow the mute."""
+        fields = {"add": [{"topic": topic, "category": category, "channel": channel}]}
+        self._call(object, "POST", f"/v1/users/{_in_path(user_id)}/mutes", fields)
+
+    def unmute(
+        self, user_id: UUID | str, topic: str, *, category: str | None = None, channel: Channel | None = None
+    ) -> None:
+        """Remove the mute with these arguments."""
+        fields = {"remove": [{"topic": topic, "category": category, "channel": channel}]}
+        self._call(object, "POST", f"/v1/users/{_in_path(user_id)}/mutes", fields)
+
+    def mutes(self, user_id: UUID | str, *, cursor: str | None = None) -> Mutes:
+        """A page of a user's mutes."""
+        return self._call(Mutes, "GET", f"/v1/users/{_in_path(user_id)}/mutes{_query(cursor=cursor)}")
+
+    def put_category(
+        self, category_id: str, name: str, *, digest: Digest | None = None, **details: object
+    ) -> None:
+        """Store or replace a category. `details` are its other fields, such as `required`."""
+        fields = {"name": name, **({} if digest is None else {"digest": digest}), **details}
+        self._call(object, "PUT", f"/v1/categories/{_in_path(category_id)}", fields)
+
+    def set_frequency(self, user_id: UUID | str, category: str, every: Frequency | None) -> None:
+        """Choose how often a user gets the digest of a category. None selects the category's default."""
+        fields = {"categories": {category: {"every": every}}}
+        self._call(object, "PATCH", f"/v1/users/{_in_path(user_id)}/preferences", fields)
 
     def send_broadcast(
         self,
@@ -141,6 +229,11 @@ class Tidings:
     def put_user(self, external_id: str, **details: Unpack[UserDetails]) -> User:
         """Store or replace a person under the id that your own system has for them."""
         return self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
+
+    def find_user(self, external_id: str) -> User | None:
+        """The person with this id from your own system, if there is one."""
+        found = self._call(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
+        return next(iter(found.users), None)
 
     def erase_user(self, user_id: UUID | str) -> None:
         """Erase everything personal of somebody."""
@@ -218,6 +311,11 @@ class Tidings:
     ) -> None:
         self.close()
 
+    def _send(self, fields: Mapping[str, Any]) -> Accepted:
+        body = as_notification(fields, {})
+        # With a key in the header, the gateway would take `request_id` as a name only.
+        return self._call(Accepted, "POST", "/v1/notifications", body, once="request_id" not in body)
+
     def _call(self, kind: type[T], method: str, path: str, body: object = None, *, once: bool = False) -> T:
         call = make_call(self._target, method, path, body, once=once)
         attempts = Attempts(self._outage)
@@ -249,7 +347,12 @@ class Tidings:
 
 def _ids(users: Iterable[UUID | str]) -> list[str]:
     # A single id is also an iterable: of its letters.
-    return [users] if isinstance(users, str) else [str(one) for one in users]
+    return [str(users)] if isinstance(users, str | UUID) else [str(one) for one in users]
+
+
+def _query(**parameters: object) -> str:
+    given = {name: value for name, value in parameters.items() if value is not None}
+    return f"?{urlencode(given, doseq=True)}" if given else ""
 
 
 def _in_path(part: UUID | str) -> str:

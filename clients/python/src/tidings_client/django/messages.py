@@ -43,6 +43,7 @@ def notifications_of(message: EmailMessage) -> list[NewNotification]:
     text, files = _content(message)
     usual: NewNotification = {"category": "transactional"}
     usual.update(getattr(settings, "TIDINGS_EMAIL", None) or NewNotification())
+    usual.update(getattr(message, "tidings", None) or NewNotification())
     sender = _header(message, "from", str(message.from_email))
     notifications = []
     for number, address in enumerate(to):
