@@ -65,8 +65,9 @@ COMMANDS = [
     LazyCommand("doctor", "doctor.commands", "Find problems in an installation and how to fix them."),
     LazyCommand("prove", "prove.commands", "Prove on this machine that no notification is lost."),
     LazyCommand("send", "notifications.commands", "Send a notification and print its id."),
+    LazyCommand("search", "notifications.search", "List notifications, newest first."),
     LazyCommand("status", "notifications.commands", "Show the state and timeline of a notification."),
-    LazyCommand("cancel", "notifications.commands", "Cancel a notification before it is sent."),
+    LazyCommand("cancel", "notifications.search", "Cancel notifications before they are sent."),
     LazyCommand("repeat", "notifications.commands", "Send a notification again and print its new id."),
     LazyCommand("explain", "notifications.commands", "Show every decision about a notification, in order."),
     click.Group(
@@ -92,6 +93,8 @@ COMMANDS = [
     LazyCommand("dead-letters", "dead_letters.commands", "Find, fix and replay notifications that failed."),
     LazyCommand("schedules", "schedules.commands", "Manage recurring notifications."),
     LazyCommand("audiences", "audiences.commands", "Manage groups of users, by conditions or as lists."),
+    LazyCommand("topics", "topics.commands", "Manage the followers of topics, and users' mutes."),
+    LazyCommand("digests", "digests", "Manage digests, and how often users get them."),
     LazyCommand("broadcasts", "broadcasts.commands", "Send notifications to audiences and follow them."),
 ]
 

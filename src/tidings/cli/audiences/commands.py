@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from contextlib import suppress
+from functools import partial
 from typing import IO, Any
 
 import click
@@ -11,24 +12,14 @@ from tidings.cli.audiences.tables import show_audience, show_list, show_membersh
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import json_option
-from tidings.cli.output import answer, counted, exit_unless, out
+from tidings.cli.output import answer, exit_unless, out
 from tidings.cli.target import with_client
+from tidings.cli.users import change_in_parts, file_option, user_argument, users_argument
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.sdk import Tidings
-from tidings.contracts.audiences import MAX_CHANGES, NewAudience
-from tidings.kit.text_files import decode_text
-
-MAX_SHOWN = 10
-"""How many unknown ids an error lists."""
+from tidings.contracts.audiences import NewAudience
 
 audience_argument = click.argument("audience_id", metavar="ID")
-users_argument = click.argument("users", metavar="USER...", nargs=-1)
-file_option = click.option(
-    "--file",
-    "listed",
-    type=click.File("rb"),
-    help="File with one id on each line, or `-` for standard input.",
-)
 
 
 @click.group()
@@ -84,7 +75,7 @@ async def add(*, audience_id: str, users: Sequence[str], listed: IO[bytes] | Non
 
     Exits with code 1 if an id belongs to no user. The other users are added anyway.
     """
-    await _change_members(client, audience_id, [*users, *_read_ids(listed)], removing=False)
+    await change_in_parts(partial(client.audiences.change_members, audience_id), users, listed, "add")
 
 
 @audiences.command()
@@ -96,12 +87,12 @@ async def remove(
     *, audience_id: str, users: Sequence[str], listed: IO[bytes] | None, client: Tidings
 ) -> None:
     """Remove users from a list, by their id or external id."""
-    await _change_members(client, audience_id, [*users, *_read_ids(listed)], removing=True)
+    await change_in_parts(partial(client.audiences.change_members, audience_id), users, listed, "remove")
 
 
 @audiences.command()
 @audience_argument
-@click.argument("user", metavar="USER")
+@user_argument
 @json_option
 @with_client(Tidings)
 async def check(*, audience_id: str, user: str, as_json: bool, client: Tidings) -> None:
@@ -121,28 +112,6 @@ async def delete(*, audience_id: str, client: Tidings) -> None:
     """Delete an audience, but not its users."""
     await client.audiences.delete(audience_id)
     out(f"{audience_id} is deleted")
-
-
-def _read_ids(file: IO[bytes] | None) -> list[str]:
-    try:
-        text = decode_text(file.read()) if file else ""
-    except UnicodeDecodeError as error:
-        raise CannotContinue("The file is not text in UTF-8 or UTF-16. Save it as UTF-8") from error
-    return [line for line in map(str.strip, text.split("\n")) if line]
-
-
-async def _change_members(client: Tidings, audience_id: str, users: list[str], *, removing: bool) -> None:
-    """Add or remove users, in requests of 1,000, and print the progress after each one."""
-    done, unknown = 0, list[str]()
-    for start in range(0, len(users), MAX_CHANGES):
-        changes = {"remove" if removing else "add": users[start : start + MAX_CHANGES]}
-        changed = await client.audiences.change_members(audience_id, **changes)
-        done += changed.removed if removing else changed.added
-        unknown += changed.unknown
-        click.echo(f"{counted(done, 'user')} {'removed' if removing else 'added'}", err=True)
-    if unknown:
-        named = ", ".join(unknown[:MAX_SHOWN]) + (", …" if len(unknown) > MAX_SHOWN else "")
-        raise CannotContinue(f"No users found for {counted(len(unknown), 'id')}: {named}")
 
 
 def _filter(text: str) -> dict[str, Any]:

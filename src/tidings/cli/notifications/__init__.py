@@ -1,1 +1,1 @@
-"""`tidings send`, `status`, `cancel`, `repeat` and `explain`: commands for a single notification."""
+"""`tidings send`, `search`, `status`, `cancel`, `repeat` and `explain`: commands for notifications."""

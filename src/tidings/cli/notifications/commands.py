@@ -1,4 +1,4 @@
-"""`tidings send`, `status`, `cancel`, `repeat` and `explain`."""
+"""`tidings send`, `status`, `repeat` and `explain`."""
 
 import asyncio
 from time import monotonic
@@ -36,7 +36,7 @@ id_argument = click.argument("notification_id", metavar="ID", type=click.UUID)
 @click.option(
     "--wait",
     is_flag=True,
-    help="Wait for the outcome on the first channel. Exits with code 1 unless it was sent.",
+    help="Wait for the outcome of the first notification. Exits with code 1 unless it was sent.",
 )
 @click.option(
     "--timeout",
@@ -60,7 +60,10 @@ async def send(
 ) -> None:
     """Send a notification and print its id.
 
-    The ids of notifications on other channels go to standard error.
+    Without a recipient, the followers of the --topic get it.
+
+    The ids of notifications on other channels go to standard error. So do the number of recipients, and the
+    people who were left out.
     """
     if dry_run and wait:
         raise click.UsageError("Use either --dry-run or --wait: a dry run sends nothing to wait for.")
@@ -85,18 +88,6 @@ async def send(
 async def status(*, notification_id: UUID, as_json: bool, client: Tidings) -> None:
     """Show the state and timeline of a notification."""
     answer(await client.notifications.read(notification_id), tables.show_notification, as_json=as_json)
-
-
-@click.command()
-@id_argument
-@click.option("--reason", metavar="TEXT", help="Reason for the timeline, up to 200 characters.")
-@with_client(Tidings)
-async def cancel(*, notification_id: UUID, reason: str | None, client: Tidings) -> None:
-    """Cancel a notification before it is sent.
-
-    Exits with code 1 if it is too late.
-    """
-    tables.show_notification(await client.notifications.cancel(notification_id, reason=reason))
 
 
 @click.command()
@@ -148,12 +139,16 @@ async def explain(*, notification_id: UUID, as_json: bool, client: Tidings) -> N
 
 
 async def _follow(client: Tidings, notification_id: UUID, seconds: float) -> Notification:
-    """The finished notification. The cause of a delay is printed immediately, also without a terminal."""
+    """The finished notification, or its digest. The cause of a delay is printed immediately."""
     console = Console(stderr=True, soft_wrap=True)
     started, printed = monotonic(), ""
     with console.status("accepted") as line:
         while True:
             found = await client.notifications.read(notification_id)
+            if found.digest_id:
+                console.print(Text(f"{notification_id} went into the digest {found.digest_id}"))
+                notification_id = found.digest_id
+                continue
             if found.settled:
                 return found
             if monotonic() - started > seconds:

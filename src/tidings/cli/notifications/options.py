@@ -13,12 +13,15 @@ from tidings.cli.options import Option, wanted_options
 from tidings.contracts.codes import Channel, Priority, Reached
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import Fallback, NewNotification
+from tidings.contracts.recipients import Recipient, To
 from tidings.contracts.schedules import NewSchedule, RecurringNotification
 
 MOMENT = "2027-01-31T09:00:00Z or 2027-01-31T09:00:00+01:00"
 WALL = "2027-01-31T09:00:00"
 
 CHANNELS = click.Choice([one.value for one in Channel])
+OF_TEMPLATE = "template"
+"""The value of --channel with which the template chooses the channels."""
 
 
 def notification_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -52,11 +55,12 @@ def notification_fields(
 ) -> dict[str, Any]:
     """The fields of a notification from `field_options`. Options with the name of a field need no code."""
     inline = {name: rest.pop(name) for name in OF_INLINE}
-    content = inline_content({Channel(channel), *other_channels}, **inline)
+    own = [] if channel == OF_TEMPLATE else [Channel(channel)]
+    content = inline_content({*own, *other_channels}, **inline)
     if content is None and rest["template_id"] is None:
         raise click.UsageError("Add the content: --template, or --subject and --text, or --title.")
     return {
-        "channel": Channel(channel),
+        "channel": own[0] if own else None,
         "variables": parse_variables(variables),
         "email": None if sender is None else EmailOptions(sender=sender),
         "content": content,
@@ -74,11 +78,17 @@ def _notification(**asked: Any) -> NewNotification:  # noqa: ANN401 - click's op
 
 def _schedule(**asked: Any) -> NewSchedule:  # noqa: ANN401 - click's options
     own = {name: asked.pop(name) for name in ("rrule", "start_at_local", "time_zone", "name")}
-    return NewSchedule(notification=RecurringNotification(**_addressed_fields(**asked)), **own)
+    fields = _addressed_fields(**asked)
+    if isinstance(fields["to"], list) or (fields["to"] is None and fields["user_id"] is None):
+        raise click.UsageError("A schedule has one recipient: --to, --external-id or --user.")
+    return NewSchedule(notification=RecurringNotification(**fields), **own)
 
 
 def _addressed_fields(
     *,
+    channel: str | None,
+    to: tuple[str, ...],
+    external_ids: tuple[str, ...],
     priority: str,
     also: tuple[str, ...],
     fallback: str | None,
@@ -87,12 +97,23 @@ def _addressed_fields(
     fill_unsubscribe_url: bool,
     **rest: Any,  # noqa: ANN401 - click's options
 ) -> dict[str, Any]:
-    """The fields of a notification to one recipient."""
-    fields = notification_fields([Channel(one) for one in (*also, fallback) if one is not None], **rest)
+    """The fields of a notification that is not a broadcast."""
+    people: list[To] = [*to, *(Recipient(external_id=one) for one in external_ids)]
+    if channel is None:
+        # Commands that sent emails before templates had channels still do, whatever their template says.
+        is_event = len(people) > 1 or rest["topic"] is not None or rest["actor"] is not None
+        channel = OF_TEMPLATE if is_event and rest["template_id"] is not None else "email"
+    others = [Channel(one) for one in (*also, fallback) if one is not None]
+    fields = notification_fields(others, channel=channel, **rest)
+    fields["to"] = people[0] if len(people) == 1 else people or None
     if fields["content"] is not None and fill_unsubscribe_url:
         fields["content"] = msgspec.structs.replace(fields["content"], fill_unsubscribe_url=True)
-    if (fields["to"] is None) == (fields["user_id"] is None):
-        raise click.UsageError("Add the recipient: either --to ada@example.com or --user ID.")
+    has_user = fields["user_id"] is not None
+    if bool(people) == has_user and (has_user or fields["topic"] is None):
+        raise click.UsageError(
+            "Add the recipient: either --to ada@example.com or --user ID. With only a --topic, its followers "
+            "get it."
+        )
     return fields | {
         "priority": Priority(priority),
         "also": [Channel(one) for one in also] or None,
@@ -145,10 +166,10 @@ def field_options(*, broadcast: bool) -> list[Option]:
     """The options that `send`, schedules and broadcasts share. A broadcast has no single recipient."""
     same, whose = (", the same for everyone", "each user's") if broadcast else ("", "the user's")
     return [
+        *(_BROADCAST_CHANNEL if broadcast else _RECIPIENT),
         click.option(
-            "--channel", type=CHANNELS, default="email", show_default=True, help="Channel to send on."
+            "--topic", metavar="TOPIC", help="What it is about, such as issue:17. Users can mute it."
         ),
-        *(() if broadcast else _RECIPIENT),
         click.option("--template", "template_id", metavar="ID", help="Template to send."),
         click.option(
             "--var",
@@ -167,13 +188,33 @@ def field_options(*, broadcast: bool) -> list[Option]:
     ]
 
 
+_BROADCAST_CHANNEL = [
+    click.option("--channel", type=CHANNELS, default="email", show_default=True, help="Channel to send on.")
+]
 _RECIPIENT = [
     click.option(
+        "--channel",
+        type=click.Choice([*CHANNELS.choices, OF_TEMPLATE]),
+        help="Channel to send on, or those of the template. [default: email; the template's with several "
+        "recipients, --topic or --actor]",
+    ),
+    click.option(
         "--to",
+        multiple=True,
         metavar="ADDRESS",
-        help="Email address or phone number of the recipient, who is stored as a user.",
+        help="Email address or phone number of a recipient, who is stored as a user. Can be repeated.",
+    ),
+    click.option(
+        "--external-id",
+        "external_ids",
+        multiple=True,
+        metavar="ID",
+        help="Your own id of a recipient. Can be repeated.",
     ),
     click.option("--user", "user_id", metavar="ID", help="Id of a stored user. Use either --to or --user."),
+    click.option(
+        "--actor", metavar="USER", help="Id or external id of the user who caused it and gets nothing."
+    ),
 ]
 _PERSONAL_CONTENT = [
     click.option(

@@ -5,10 +5,10 @@ from itertools import groupby
 
 import click
 
-from tidings.cli.output import moment, out, table
-from tidings.contracts.codes import Step, Verdict
+from tidings.cli.output import counted, moment, out, table
+from tidings.contracts.codes import Reason, Status, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Explanation, Would
-from tidings.contracts.notifications import Accepted, Notification, TimelineEvent
+from tidings.contracts.notifications import Accepted, LeftOut, Notification, TimelineEvent
 from tidings.contracts.unsubscribe_tag import FILL
 from tidings.contracts.warnings import RequestWarning
 
@@ -18,6 +18,16 @@ _WOULD = {
     Would.NOT_SEND: "would not be sent",
     Would.UNKNOWN: "cannot be determined now",
 }
+_LEFT_OUT = {
+    "actor": "is the actor",
+    "muted": "has muted the topic",
+    "repeated": "is in the list more than once",
+    "deduplicated": "already has a notification with this --dedupe-key",
+    "unknown_user": "is not a stored user",
+    "rate_limited": "has reached the limit for one recipient",
+}
+MOST_LEFT_OUT = 20
+"""How many of the people who were left out are listed."""
 _STYLES = {Verdict.STOPPED: "red", Verdict.WAITS: "yellow", Verdict.UNKNOWN: "magenta"}
 AT_WIDTH = len("2026-01-31T12:00:00.000Z")
 NAME_WIDTH = max(map(len, Step))
@@ -34,7 +44,10 @@ def show_accepted(accepted: Accepted) -> None:
 
 
 def show_remarks(accepted: Accepted) -> None:
-    """Print a note about a duplicate, and the warnings, to stderr."""
+    """Print the recipients, a note about a duplicate, and the warnings, to stderr."""
+    if accepted.recipients is not None:
+        click.echo(f"{counted(accepted.recipients, 'recipient')}, group {accepted.group_id}", err=True)
+    _show_left_out(accepted.left_out, accepted.left_out_count)
     if accepted.deduplicated:
         click.echo("Nothing new is sent. An earlier notification has the same --dedupe-key.", err=True)
     show_warnings(accepted.warnings)
@@ -49,11 +62,22 @@ def show_warnings(warnings: Sequence[RequestWarning]) -> None:
 
 def show_notification(notification: Notification) -> None:
     """Print the state and timeline of a notification."""
-    reason = f" ({notification.reason})" if notification.reason else ""
-    out(f"{notification.id}  {notification.channel}  {notification.status}{reason}")
+    out(f"{notification.id}  {notification.channel}  {_state(notification.status, notification.reason)}")
     if notification.recipient and notification.recipient.address:
         out(f"to {notification.recipient.address}")
+    for label, value in (
+        ("about", notification.topic),
+        ("caused by", notification.actor_id),
+        ("in the digest", notification.digest_id),
+    ):
+        if value:
+            out(f"{label} {value}")
     table([_event(event) for event in notification.timeline])
+
+
+def show_list(notifications: Sequence[Notification]) -> None:
+    """Print a line for each notification."""
+    table([("ID", "ACCEPTED", "CHANNEL", "TO", "TEMPLATE", "TOPIC", "STATE"), *map(_row, notifications)])
 
 
 def state(notification: Notification) -> str:
@@ -64,8 +88,7 @@ def state(notification: Notification) -> str:
 
 def show_explanation(explanation: Explanation) -> None:
     """Print the state in a sentence, then each decision, grouped by attempt."""
-    reason = f" ({explanation.reason})" if explanation.reason else ""
-    out(f"{explanation.id}  {explanation.status}{reason}")
+    out(f"{explanation.id}  {_state(explanation.status, explanation.reason)}")
     out(explanation.summary)
     if explanation.advice:
         out(f"What to do: {explanation.advice}")
@@ -80,6 +103,12 @@ def show_dry_run(outlook: DryRun) -> None:
     """Print the expected outcome on each channel, with every decision."""
     code = f" ({outlook.code})" if outlook.code else ""
     out(f"{_outlook(outlook)}{code}")
+    if outlook.recipients is not None:
+        out(
+            counted(outlook.recipients, "recipient")
+            + ". The channels are those of the first" * (outlook.recipients > 1)
+        )
+    _show_left_out(outlook.left_out, outlook.left_out_count)
     _show_decisions(outlook.steps)
     for one in outlook.channels:
         fallback = ", as fallback" if one.fallback else ""
@@ -88,12 +117,35 @@ def show_dry_run(outlook: DryRun) -> None:
     show_warnings(outlook.warnings)
 
 
+def _state(status: Status, reason: Reason | None) -> str:
+    if reason is Reason.DIGESTED:  # it is stored as `suppressed`, but the person gets it
+        return reason
+    return f"{status} ({reason})" if reason else status
+
+
+def _row(one: Notification) -> tuple[str, ...]:
+    to = (one.recipient and (one.recipient.external_id or one.recipient.address)) or one.user_id or "-"
+    outcome = _state(one.status, one.reason) + (f" in {one.digest_id}" if one.digest_id else "")
+    return (str(one.id), moment(one.accepted_at), one.channel, to, one.template_id, one.topic or "-", outcome)
+
+
+def _show_left_out(people: Sequence[LeftOut], count: int) -> None:
+    shown = people[:MOST_LEFT_OUT]
+    for one in shown:
+        place = None if one.index is None else f"recipient {one.index + 1}"
+        who = f"{place} ({one.user_id})" if place and one.user_id else place or one.user_id
+        click.echo(f"Left out: {who} {_LEFT_OUT[one.reason]}", err=True)
+    if count > len(shown):
+        click.echo(f"Left out: {count - len(shown):,} more. --json lists up to 1,000", err=True)
+
+
 def _event(event: TimelineEvent) -> tuple[str, ...]:
     attempt = f"attempt {event.attempt}" if event.attempt else ""
     until = f"until {moment(event.next_attempt_at)}" if event.next_attempt_at else None
-    parts = (event.target, event.provider, event.reason, event.detail, until)
+    status, reason = (event.reason, None) if event.reason is Reason.DIGESTED else (event.status, event.reason)
+    parts = (event.target, event.provider, reason, event.detail, until)
     details = " ".join(str(part) for part in parts if part)
-    return (f"  {moment(event.at, exact=True)}", event.status, attempt, details)
+    return (f"  {moment(event.at, exact=True)}", status, attempt, details)
 
 
 def _show_decisions(steps: Sequence[ExplainedStep]) -> None:

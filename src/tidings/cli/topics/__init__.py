@@ -1,0 +1,1 @@
+"""`tidings topics`: followers and mutes."""
