@@ -30,9 +30,11 @@ async def test_message_arrives_once(inboxes, user_id, person):
     assert item == {
         "id": str(message.notification_id),
         "category": "orders",
+        "topic": None,
         "title": "Shipped",
         "body": "<b>Friday</b>",
         "link": "/orders/17",
+        "icon": None,
         "actions": [],
         "data": {"order": "17\0"},
         "expires_at": None,

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Annotated, Any, ClassVar, Final, Self
 
 import msgspec
-from msgspec import Meta, structs
+from msgspec import UNSET, Meta, UnsetType, structs
 
 from tidings.contracts.base import Incoming, Line, Outgoing, RenderedMessage, Slug, UnfitText
 from tidings.contracts.codes import Channel
@@ -13,6 +13,7 @@ from tidings.contracts.definitions import ChannelDefinition
 
 MAX_BYTES = 65_536
 """The maximum size of an inbox message, as JSON. A page of the list contains up to 100 of them."""
+_LONGEST_ICON = 2_000
 _DATA = "data."
 _LINK = re.compile(
     r"(?:https?://[^/?#\s\x00-\x1f\x7f\\]+(?:[/?#]| *$)|(?! *//)[^:/?#\x00-\x1f\x7f\\]*(?:[/?#]|$))"
@@ -26,6 +27,7 @@ _HOST = re.compile(
 )
 """An address without `https://`, which browsers would read as a path. `index.php/orders` is a path."""
 _NOT_A_LINK = "is not an `https:` or `http:` link, or a path on your own site"
+_NOT_AN_ICON = "is not an `https:` address"
 _MARKS = ("{{", "{%")
 
 
@@ -40,12 +42,14 @@ class InboxAction(Incoming, frozen=True, kw_only=True):
 class InboxContent(Incoming, frozen=True, kw_only=True):
     """The source of an inbox message, with minijinja in each field. All texts are shown as plain text.
 
-    Links begin with `https:` or `http:`, or are paths on your own site.
+    Links begin with `https:` or `http:`, or are paths on your own site. `icon` is the address of a small
+    picture, such as an avatar. It is left out unless it is rendered as an `https:` address.
     """
 
     title: Annotated[str, Meta(min_length=1, max_length=2_000)]
     body: Annotated[str, Meta(max_length=10_000)] = ""
     link: Line | None = None
+    icon: Line | UnsetType | None = UNSET  # earlier releases reject the field, even if it is null
     actions: Annotated[list[InboxAction], Meta(max_length=3)] = []
     data: Annotated[dict[str, str], Meta(max_length=100)] = {}
 
@@ -65,6 +69,8 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
         for name, link in _links(self):
             if not any(mark in link for mark in _MARKS) and not is_link(link):
                 yield f".{name}", _NOT_A_LINK
+        if self.icon and not any(mark in self.icon for mark in _MARKS) and not _is_icon(self.icon):
+            yield ".icon", _NOT_AN_ICON
 
     def compiled(self, sources: Mapping[str, str]) -> "InboxForm":
         """The compiled content with these sources, which is rendered for each recipient."""
@@ -87,6 +93,7 @@ class InboxForm(Outgoing, frozen=True, kw_only=True):
     title: str
     body: str = ""
     link: str | None = None
+    icon: str | None = None
     actions: list[StoredInboxAction] = []
     data: dict[str, str] = {}
 
@@ -108,6 +115,9 @@ class InboxForm(Outgoing, frozen=True, kw_only=True):
         for name, link in _links(rendered):
             if not is_link(link):
                 raise UnfitText(name, f"{_NOT_A_LINK}: {link[:50]!r}")
+        # People choose their own avatars, and a wrong one must not stop messages to others.
+        if rendered.icon and not _is_icon(rendered.icon):
+            rendered = structs.replace(rendered, icon=None)
         if rendered.size > MAX_BYTES:
             raise UnfitText("body", _too_large(rendered.size))
         return rendered
@@ -129,6 +139,7 @@ class RenderedInbox(RenderedMessage, frozen=True, kw_only=True):
     title: str
     body: str = ""
     link: str | None = None
+    icon: str | None = None
     actions: list[RenderedInboxAction] = []
     data: dict[str, str] = {}
 
@@ -161,12 +172,14 @@ class KeptInbox(RenderedInbox, frozen=True, kw_only=True):
 class InlineInbox(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """An inbox message that is stored unchanged. All texts are shown as plain text.
 
-    Links begin with `https:` or `http:`, or are paths on your own site.
+    Links begin with `https:` or `http:`, or are paths on your own site. `icon` is the `https:` address of a
+    small picture, such as an avatar.
     """
 
     title: Annotated[str, Meta(min_length=1, max_length=2_000, examples=["Your order is on its way"])]
     body: Annotated[str, Meta(max_length=10_000)] = ""
     link: Line | None = None
+    icon: Line | None = None
     actions: Annotated[list[InboxAction], Meta(max_length=3)] = []
     data: Annotated[dict[str, str], Meta(max_length=100)] = {}
 
@@ -183,6 +196,8 @@ class InlineInbox(Incoming, frozen=True, kw_only=True, omit_defaults=True):
         for name, link in _links(self):
             if not is_link(link):
                 yield f".{name}", _NOT_A_LINK
+        if self.icon and not _is_icon(self.icon):
+            yield ".icon", _NOT_AN_ICON
         if (size := self.rendered().size) > MAX_BYTES:
             yield "", _too_large(size)
 
@@ -194,6 +209,10 @@ class InlineInbox(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 def is_link(text: str) -> bool:
     """Whether a page can link to this address: `https:`, `http:` or a path, never `javascript:`."""
     return _LINK.fullmatch(text) is not None and _HOST.match(text) is None
+
+
+def _is_icon(text: str) -> bool:
+    return len(text) <= _LONGEST_ICON and text.lower().startswith("https://") and is_link(text)
 
 
 def _button_faults(actions: Sequence[InboxAction]) -> Iterator[tuple[str, str]]:
@@ -224,6 +243,7 @@ def _fields(source: InboxContent | InboxForm) -> dict[str, str]:
         "title": source.title,
         "body": source.body,
         "link": source.link,
+        "icon": source.icon or None,
         **{_DATA + key: text for key, text in source.data.items()},
         **{_button(number, "title"): action.title for number, action in enumerate(source.actions)},
         **{_button(number, "link"): action.link for number, action in enumerate(source.actions)},
@@ -241,7 +261,8 @@ def _from_fields(source: InboxContent | InboxForm, texts: Mapping[str, str]) -> 
     ]
     data = {name: texts[_DATA + name] for name in source.data}
     link = texts.get("link", "").strip() or None
-    return {"title": texts["title"], "body": texts["body"], "link": link, "actions": actions, "data": data}
+    fields = {"title": texts["title"], "body": texts["body"], "link": link, "actions": actions, "data": data}
+    return {**fields, "icon": texts["icon"].strip() or None} if "icon" in texts else fields
 
 
 def _button(number: int, part: str) -> str:

@@ -7,6 +7,7 @@ from uuid import UUID
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing, Slug
+from tidings.contracts.topics import TopicOrPrefix
 
 MOST_COUNTED = 100
 """The highest count. Show it as `99+`."""
@@ -31,9 +32,11 @@ class InboxItem(Outgoing, frozen=True, kw_only=True):
 
     id: UUID
     category: str
+    topic: str | None = None
     title: str
     body: str
     link: str | None
+    icon: str | None = None
     actions: list[InboxButton]
     data: dict[str, str]
     created_at: datetime
@@ -119,10 +122,22 @@ class InboxOwner(Incoming, frozen=True, kw_only=True):
     sandbox: bool
 
 
+class InboxPart(InboxOwner, frozen=True, kw_only=True, omit_defaults=True):
+    """The messages of an inbox that are counted: all, or those with a `topic` and a `category`."""
+
+    topic: TopicOrPrefix | None = None
+    category: Slug | None = None
+
+    @property
+    def owner(self) -> InboxOwner:
+        """The owner of the whole inbox."""
+        return InboxOwner(user_id=self.user_id, sandbox=self.sandbox)
+
+
 class InboxOwners(Incoming, frozen=True, kw_only=True):
     """The gateway's request to count the messages of several users."""
 
-    owners: Annotated[list[InboxOwner], Meta(max_length=MOST_OWNERS)]
+    owners: Annotated[list[InboxPart], Meta(max_length=MOST_OWNERS)]
 
 
 class CountedInboxes(Outgoing, frozen=True, kw_only=True):

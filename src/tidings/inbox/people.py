@@ -14,6 +14,14 @@ class Person(NamedTuple):
     sandbox: bool
 
 
+class Part(NamedTuple):
+    """The messages of an inbox with a topic or prefix, and a category. None stands for any."""
+
+    person: Person
+    topic: str | None = None
+    category: str | None = None
+
+
 def people_in(payload: str) -> list[Person]:
     """The people in a notification from PostgreSQL."""
     named = (one.partition("/") for one in payload.split())

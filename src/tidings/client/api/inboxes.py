@@ -20,6 +20,7 @@ class UserInboxesClient:
         user_id: UUID,
         *,
         status: Selection = "all",
+        topic: str | None = None,
         category: str | None = None,
         before: str | None = None,
         limit: int = 20,
@@ -27,14 +28,19 @@ class UserInboxesClient:
     ) -> InboxPage:
         """Messages of a user, latest first, with the counts. Nothing is marked as seen.
 
-        `before` is the `next` of the previous page. `sandbox` selects the messages of test keys.
+        `topic` may be a prefix, and also applies to the counts. `before` is the `next` of the previous page.
+        `sandbox` selects the messages of test keys.
         """
-        params = query(status=status, category=category, before=before, limit=limit, sandbox=sandbox or None)
+        params = query(
+            status=status, topic=topic, category=category, before=before, limit=limit, sandbox=sandbox or None
+        )
         return await self._http.read(InboxPage, f"/v1/users/{user_id}/inbox", params=params)
 
-    async def counts(self, user_id: UUID, *, sandbox: bool = False) -> InboxCounts:
+    async def counts(
+        self, user_id: UUID, *, topic: str | None = None, category: str | None = None, sandbox: bool = False
+    ) -> InboxCounts:
         """The number for the bell."""
-        params = query(sandbox=sandbox or None)
+        params = query(topic=topic, category=category, sandbox=sandbox or None)
         return await self._http.read(InboxCounts, f"/v1/users/{user_id}/inbox/counts", params=params)
 
     async def withdraw(self, user_id: UUID, item_id: UUID) -> None:

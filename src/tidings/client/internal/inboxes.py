@@ -13,6 +13,7 @@ from tidings.contracts.inboxes import (
     InboxOwner,
     InboxOwners,
     InboxPage,
+    InboxPart,
 )
 
 SILENCE_SECONDS = 15.0
@@ -25,10 +26,10 @@ class InboxesClient:
     def __init__(self, http: ServiceHttp) -> None:
         self._http = http
 
-    async def counts(self, owners: Sequence[InboxOwner]) -> list[InboxCounts]:
+    async def counts(self, parts: Sequence[InboxPart]) -> list[InboxCounts]:
         """The counts of several inboxes, in the same order."""
         answer = await self._http.call(
-            "POST", "/inboxes/counts", body=InboxOwners(owners=list(owners)), attempts=3
+            "POST", "/inboxes/counts", body=InboxOwners(owners=list(parts)), attempts=3
         )
         return answer.read(CountedInboxes).counts
 

@@ -3,13 +3,16 @@
 from typing import Any
 
 import aiohttp
+import msgspec
 from litestar import get, route
 from litestar.connection import ASGIConnection
 from litestar.di import NamedDependency
 from litestar.handlers import BaseRouteHandler
+from litestar.params import FromQuery
 from litestar.response import Stream
 from litestar.response.base import ASGIResponse
 
+from tidings.contracts.inboxes import InboxPart
 from tidings.contracts.scopes import RECIPIENT_SCOPE, Scope
 from tidings.gateway.credentials.recipient_tokens import INBOX, PREFERENCES, RecipientChecks
 from tidings.gateway.inbox.browsers import PATH
@@ -18,7 +21,7 @@ from tidings.gateway.inbox.feed import CountFeed
 from tidings.gateway.inbox.streams import stream_of
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.kit.auth import AuthenticatedRequest, Principal, ServiceTokens
-from tidings.kit.errors import Forbidden
+from tidings.kit.errors import Forbidden, Unprocessable
 from tidings.kit.http.collaborators import collaborator
 
 TIMEOUT = aiohttp.ClientTimeout(total=20, sock_connect=2)
@@ -61,9 +64,18 @@ async def follow_counts(
     request: AuthenticatedRequest,
     count_feed: NamedDependency[CountFeed],
     recipients: NamedDependency[RecipientChecks],
+    topic: FromQuery[str | None] = None,
+    category: FromQuery[str | None] = None,
 ) -> Stream:
+    caller = request.user
+    fields = {"user_id": caller.owner, "sandbox": caller.sandbox, "topic": topic, "category": category}
+    try:
+        part = msgspec.convert(fields, InboxPart)
+    except msgspec.ValidationError as error:
+        message = f"The filter is not valid: {error}"
+        raise Unprocessable(message, code="invalid_request") from error
     permission = await recipients.permission(request.headers.get("authorization"))
-    return stream_of(request, count_feed, permission)
+    return stream_of(caller, part, count_feed, permission)
 
 
 @route(

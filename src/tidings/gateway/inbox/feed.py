@@ -12,8 +12,9 @@ from typing import Final
 
 import msgspec
 
+from tidings.client.http import RemoteProblem
 from tidings.client.internal.inboxes import InboxesClient
-from tidings.contracts.inboxes import MOST_OWNERS, InboxOwner
+from tidings.contracts.inboxes import MOST_OWNERS, InboxOwner, InboxPart
 from tidings.gateway.credentials.recipient_tokens import INBOX
 from tidings.gateway.proxy.forwarding import without_service
 from tidings.kit.errors import TooManyRequests
@@ -29,9 +30,10 @@ Permission = Callable[[], Awaitable[bool]]
 class CountStream:
     """The newest counts for one reader. Older ones are worthless, so a slow reader never gets them."""
 
-    __slots__ = ("_newest", "_permission", "_woken", "ended")
+    __slots__ = ("_newest", "_permission", "_woken", "ended", "part")
 
-    def __init__(self, permission: Permission) -> None:
+    def __init__(self, part: InboxPart, permission: Permission) -> None:
+        self.part = part
         self._newest: bytes | None = None
         self._permission = permission
         self._woken = asyncio.Event()
@@ -68,7 +70,7 @@ class CountFeed:
     def __init__(self, inboxes: InboxesClient | None) -> None:
         self._inboxes = inboxes
         self._streams: defaultdict[InboxOwner, set[CountStream]] = defaultdict(set)
-        self._due: set[InboxOwner] = set()
+        self._due: set[InboxPart] = set()
         self._stopped = False
         self.wakeup = Wakeup()
         self.follower = Wakeup()
@@ -92,9 +94,9 @@ class CountFeed:
             )
 
     @contextmanager
-    def subscribed(self, owner: InboxOwner, permission: Permission) -> Iterator[CountStream]:
+    def subscribed(self, part: InboxPart, permission: Permission) -> Iterator[CountStream]:
         """A stream that gets the present counts, and each change until the block ends."""
-        stream = CountStream(permission)
+        owner, stream = part.owner, CountStream(part, permission)
         if self._stopped:
             stream.finish()
         self._streams[owner].add(stream)
@@ -129,23 +131,30 @@ class CountFeed:
         """Send the new counts of some inboxes; returns whether there are more."""
         if self._inboxes is None or not self._due:
             return False
-        owners = [self._due.pop() for _ in range(min(MOST_OWNERS, len(self._due)))]
+        parts = [self._due.pop() for _ in range(min(MOST_OWNERS, len(self._due)))]
         try:
-            found = await self._inboxes.counts(owners)
-        except Exception:
-            self._mark_due(owners)
+            found = await self._inboxes.counts(parts)
+        except Exception as error:
+            if isinstance(error, RemoteProblem):
+                # An earlier release rejects filters, which must not hold up the streams of others.
+                for stream in self._streams_of(part for part in parts if part.topic or part.category):
+                    stream.finish()
+            self._mark_due(part.owner for part in parts)
             raise
-        for owner, counts in zip(owners, found, strict=True):
+        for part, counts in zip(parts, found, strict=True):
             event = b"event: counts\ndata: " + msgspec.json.encode(counts) + b"\n\n"
-            for stream in self._streams.get(owner, ()):
+            for stream in self._streams_of([part]):
                 stream.offer(event)
         return bool(self._due)
 
     def _every_stream(self) -> list[CountStream]:
         return [stream for streams in self._streams.values() for stream in streams]
 
+    def _streams_of(self, parts: Iterable[InboxPart]) -> list[CountStream]:
+        return [one for part in parts for one in self._streams.get(part.owner, ()) if one.part == part]
+
     def _mark_due(self, owners: Iterable[InboxOwner]) -> None:
-        here = [owner for owner in owners if owner in self._streams]
+        here = [one.part for owner in owners for one in self._streams.get(owner, ()) if not one.ended]
         if here:
             self._due.update(here)
             self.wakeup.wake()

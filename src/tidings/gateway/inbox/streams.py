@@ -4,14 +4,11 @@ from collections.abc import AsyncGenerator
 from random import randint
 from time import monotonic
 from typing import Final
-from uuid import UUID
 
-from litestar import Request
-from litestar.datastructures import State
 from litestar.response import Stream
 from prometheus_client import Gauge
 
-from tidings.contracts.inboxes import InboxOwner
+from tidings.contracts.inboxes import InboxPart
 from tidings.gateway.inbox.feed import CountFeed, Permission
 from tidings.kit.auth import Principal
 from tidings.kit.ids import now
@@ -26,23 +23,21 @@ _HEARTBEAT = b": still here\n\n"
 STREAMS = Gauge("tidings_inbox_streams", "Open streams of inbox counts")
 
 
-def stream_of(request: Request[Principal, None, State], feed: CountFeed, permission: Permission) -> Stream:
+def stream_of(caller: Principal, part: InboxPart, feed: CountFeed, permission: Permission) -> Stream:
     """Server-sent events with the counts now and after each change, until the token expires.
 
     Raises:
         Unavailable, TooManyRequests: as for `admit`.
     """
-    caller = request.user
-    owner = InboxOwner(user_id=UUID(caller.owner), sandbox=caller.sandbox)
-    feed.admit(owner)
+    feed.admit(part.owner)
     left = (caller.ends_at - now()).total_seconds() if caller.ends_at else 0.0
-    return Stream(_events(feed, owner, permission, left), media_type=EVENT_STREAM, headers=HEADERS)
+    return Stream(_events(feed, part, permission, left), media_type=EVENT_STREAM, headers=HEADERS)
 
 
 async def _events(
-    feed: CountFeed, owner: InboxOwner, permission: Permission, left: float
+    feed: CountFeed, part: InboxPart, permission: Permission, left: float
 ) -> AsyncGenerator[bytes, None]:
-    with feed.subscribed(owner, permission) as stream, STREAMS.track_inprogress():
+    with feed.subscribed(part, permission) as stream, STREAMS.track_inprogress():
         yield f"retry: {randint(*RETRY_MS)}\n\n".encode()  # noqa: S311 - no secret
         deadline = monotonic() + left
         while not stream.ended and (left := deadline - monotonic()) > 0:

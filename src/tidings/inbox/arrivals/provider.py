@@ -63,6 +63,7 @@ class InboxProvider(Provider[FiledMessage, UUID]):
             # PostgreSQL cannot store U+0000, and msgspec writes it as an escape sequence.
             msgspec.json.encode(kept).decode(),
             message.expires_at,
+            message.topic,
         )
         try:
             await self._batches.submit(arrival)

@@ -21,6 +21,7 @@ class Arrival(NamedTuple):
     category: str
     content: str
     expires_at: datetime | None
+    topic: str | None
 
 
 class Arrived(NamedTuple):
@@ -54,8 +55,9 @@ class ArrivalStore:
 # message from before this statement: marks also increment the revision, so it says nothing about arrivals.
 _ADD = f"""
 with given as (
-    select * from unnest($1::uuid[], $2::uuid[], $3::boolean[], $4::text[], $5::text[], $6::timestamptz[])
-        with ordinality as given (user_id, id, sandbox, category, content, expires_at, place)
+    select * from unnest(
+        $1::uuid[], $2::uuid[], $3::boolean[], $4::text[], $5::text[], $6::timestamptz[], $7::text[]
+    ) with ordinality as given (user_id, id, sandbox, category, content, expires_at, topic, place)
 ), fresh as (
     select *, row_number() over (partition by user_id, sandbox order by place) as step,
         count(*) over (partition by user_id, sandbox) as added
@@ -67,8 +69,8 @@ with given as (
     on conflict (user_id, sandbox) do update set revision = held.revision + excluded.revision
     returning user_id, sandbox, revision
 ), stored as (
-    insert into items (user_id, id, sandbox, arrived, category, content, created_at, expires_at)
-    select user_id, id, sandbox, revision - added + step, category, content, now(), expires_at
+    insert into items (user_id, id, sandbox, arrived, category, content, created_at, expires_at, topic)
+    select user_id, id, sandbox, revision - added + step, category, content, now(), expires_at, topic
     from fresh join owners using (user_id, sandbox)
     on conflict do nothing
 )

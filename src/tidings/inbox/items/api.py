@@ -1,7 +1,7 @@
 """A person's own inbox, for the front end of your application."""
 
 from hashlib import sha256
-from typing import Annotated
+from typing import Annotated, get_args
 
 from litestar import Response
 from litestar.di import NamedDependency
@@ -19,11 +19,13 @@ from tidings.contracts.inboxes import (
     MarkedInbox,
     Selection,
 )
+from tidings.contracts.topics import TopicOrPrefix
 from tidings.inbox.access import OWN_INBOX, owner_of
 from tidings.inbox.engagement.worker import ReportsDue
 from tidings.inbox.items.examples import CHANGED, COUNTS, ITEM, PAGE
 from tidings.inbox.items.rules import marks_in
 from tidings.inbox.items.store import MESSAGE, ItemStore, Version
+from tidings.inbox.people import Part
 from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.entity_tags import IfNoneMatch, is_known, not_modified
@@ -41,6 +43,16 @@ Status = Annotated[
     Selection, QueryParameter(description="Which messages to list. Only `archived` contains archived ones")
 ]
 Category = Annotated[Slug | None, QueryParameter(description="Only messages of this category")]
+Topic = Annotated[
+    str | None,
+    QueryParameter(
+        pattern=get_args(TopicOrPrefix)[1].pattern,
+        description="Only messages of this topic or prefix are listed, counted or marked together",
+    ),
+]
+After = Annotated[
+    int | None, QueryParameter(ge=0, le=10**18, description="Only messages that arrived after this `revision`")
+]
 Before = Annotated[str | None, QueryParameter(description="The `next` of the previous page")]
 Limit = Annotated[int, QueryParameter(ge=1, le=100, description="Maximum number of messages")]
 
@@ -59,8 +71,10 @@ async def read_inbox(
     request: AuthenticatedRequest,
     item_store: Items,
     status: Status = "all",
+    topic: Topic = None,
     category: Category = None,
     before: Before = None,
+    after: After = None,
     limit: Limit = 20,
     if_none_match: IfNoneMatch = None,
 ) -> Response[InboxPage | None]:
@@ -71,7 +85,7 @@ async def read_inbox(
         if is_known(if_none_match, tag):
             return not_modified(tag)
     listed = await item_store.page(
-        person, status, category=category, before=position, limit=limit, with_secrets=True
+        Part(person, topic, category), status, before=position, after=after, limit=limit, with_secrets=True
     )
     return Response(listed.page, headers={"ETag": _tag(request, listed.version), **PRIVATE})
 
@@ -84,14 +98,18 @@ async def read_inbox(
     errors={400: "`malformed_request` or `bad_cursor`"},
 )
 async def count_messages(
-    request: AuthenticatedRequest, item_store: Items, if_none_match: IfNoneMatch = None
+    request: AuthenticatedRequest,
+    item_store: Items,
+    topic: Topic = None,
+    category: Category = None,
+    if_none_match: IfNoneMatch = None,
 ) -> Response[InboxCounts | None]:
     """Returns the number for the bell. With `If-None-Match`, asking often costs little."""
     person = owner_of(request.user)
     tag = _tag(request, await item_store.version(person))
     if is_known(if_none_match, tag):
         return not_modified(tag)
-    [counts] = await item_store.counts([person])
+    [counts] = await item_store.counts([Part(person, topic, category)])
     return Response(counts, headers={"ETag": tag, **PRIVATE})
 
 
@@ -101,15 +119,17 @@ async def count_messages(
     operation_class=example_of(request=InboxChange(read=True), answer=CHANGED),
 )
 async def mark_message(
+    *,
     item_id: FromPath[str],
     data: JSONBody[InboxChange],
     request: AuthenticatedRequest,
     item_store: Items,
     reports_due: Reports,
+    topic: Topic = None,
 ) -> ChangedItem:
     """Marks a message as seen, read or archived, or removes these marks with `false`."""
     marks = marks_in(data)
-    changed = await item_store.change(owner_of(request.user), MESSAGE.id_of(item_id), marks)
+    changed = await item_store.change(Part(owner_of(request.user), topic), MESSAGE.id_of(item_id), marks)
     reports_due.wake()
     return changed
 
@@ -121,15 +141,17 @@ async def mark_message(
     operation_class=example_of(request=InboxClick(action="track"), answer=CHANGED),
 )
 async def click_message(
+    *,
     item_id: FromPath[str],
     request: AuthenticatedRequest,
     item_store: Items,
     reports_due: Reports,
+    topic: Topic = None,
     data: JSONBody[InboxClick | None] = None,
 ) -> ChangedItem:
     """Marks the message as read. The timeline of the notification shows the link and each button once."""
     changed = await item_store.click(
-        owner_of(request.user), MESSAGE.id_of(item_id), data.action if data else None
+        Part(owner_of(request.user), topic), MESSAGE.id_of(item_id), data.action if data else None
     )
     reports_due.wake()
     return changed
@@ -145,14 +167,17 @@ async def click_message(
     errors={404: UNKNOWN},
 )
 async def mark_messages(
-    data: JSONBody[InboxMark], request: AuthenticatedRequest, item_store: Items, reports_due: Reports
+    data: JSONBody[InboxMark],
+    request: AuthenticatedRequest,
+    item_store: Items,
+    reports_due: Reports,
+    topic: Topic = None,
 ) -> MarkedInbox:
     """Marks the messages in `ids`, or all that arrived no later than `up_to`. Later messages never change."""
     if (data.ids is None) == (data.up_to is None):
         raise invalid_field("$.up_to", "Give either `up_to` or `ids`")
-    counts = await item_store.mark(
-        owner_of(request.user), marks_in(data), ids=data.ids, up_to=data.up_to, category=data.category
-    )
+    part = Part(owner_of(request.user), topic, data.category)
+    counts = await item_store.mark(part, marks_in(data), ids=data.ids, up_to=data.up_to)
     reports_due.wake()
     return MarkedInbox(counts=counts)
 

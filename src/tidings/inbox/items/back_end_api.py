@@ -6,10 +6,10 @@ from litestar.di import NamedDependency
 from litestar.params import FromPath, QueryParameter
 
 from tidings.contracts.inboxes import InboxCounts, InboxPage
-from tidings.inbox.items.api import INVALID, UNKNOWN, Before, Category, Limit, Status, position_before
+from tidings.inbox.items.api import INVALID, UNKNOWN, Before, Category, Limit, Status, Topic, position_before
 from tidings.inbox.items.examples import COUNTS, PAGE
 from tidings.inbox.items.store import MESSAGE, ItemStore
-from tidings.inbox.people import Person
+from tidings.inbox.people import Part, Person
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.resources import Resource
@@ -39,6 +39,7 @@ async def read_inbox_of_user(
     request: AuthenticatedRequest,
     item_store: Items,
     status: Status = "all",
+    topic: Topic = None,
     category: Category = None,
     before: Before = None,
     limit: Limit = 20,
@@ -46,16 +47,22 @@ async def read_inbox_of_user(
 ) -> InboxPage:
     """Lists messages as the user sees them, but with dots for secrets. Nothing is marked."""
     person, position = _person(user_id, request, sandbox=sandbox), position_before(before)
-    listed = await item_store.page(person, status, category=category, before=position, limit=limit)
+    listed = await item_store.page(Part(person, topic, category), status, before=position, limit=limit)
     return listed.page
 
 
 @routes.get("/counts", summary="Count a user's messages", operation_class=example_of(answer=COUNTS))
 async def count_messages_of_user(
-    user_id: FromPath[str], request: AuthenticatedRequest, item_store: Items, *, sandbox: Sandbox = False
+    *,
+    user_id: FromPath[str],
+    request: AuthenticatedRequest,
+    item_store: Items,
+    topic: Topic = None,
+    category: Category = None,
+    sandbox: Sandbox = False,
 ) -> InboxCounts:
     """Returns the number for the bell, for pages that your server renders."""
-    [counts] = await item_store.counts([_person(user_id, request, sandbox=sandbox)])
+    [counts] = await item_store.counts([Part(_person(user_id, request, sandbox=sandbox), topic, category)])
     return counts
 
 

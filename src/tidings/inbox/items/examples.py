@@ -9,6 +9,7 @@ ARRIVED = datetime(2026, 11, 20, 9, 30, tzinfo=UTC)
 ITEM = InboxItem(
     id=UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a"),
     category="orders",
+    topic="order:17",
     title="Your order is on its way",
     body="It arrives on Friday.",
     link="https://shop.example/orders/17",

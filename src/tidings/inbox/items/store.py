@@ -22,7 +22,7 @@ from tidings.contracts.inboxes import (
     InboxPage,
     Selection,
 )
-from tidings.inbox.people import HAS_EXPIRED, NOTIFY, Person
+from tidings.inbox.people import HAS_EXPIRED, NOTIFY, Part, Person
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import invalid_field
@@ -66,29 +66,29 @@ class ItemStore:
         [row] = await self._database.fetch(_VERSION, *person)
         return Version(*row)
 
-    async def counts(self, people: Sequence[Person]) -> list[InboxCounts]:
+    async def counts(self, parts: Sequence[Part]) -> list[InboxCounts]:
         """The counts of several inboxes, in the same order."""
         async with self._database.connection() as connection:
-            return await _counts(connection, people)
+            return await _counts(connection, parts)
 
     async def page(
         self,
-        person: Person,
+        part: Part,
         selection: Selection | None,
         *,
-        category: str | None = None,
         before: int | None,
+        after: int | None = None,
         limit: int,
         with_secrets: bool = False,
     ) -> ListedPage:
-        """At most `limit` messages that arrived `before` a position, with the counts of the same moment.
+        """At most `limit` messages that arrived between two revisions, with the counts of the same moment.
 
-        Without a `selection`, archived messages are included. Only the recipient reads `with_secrets`,
-        which include their links to unsubscribe.
+        The counts include all categories. Without a `selection`, archived messages are listed. Only the
+        recipient reads `with_secrets`, which include their links to unsubscribe.
         """
         statement = _PAGE.format(selected="true" if selection is None else _SELECTED[selection])
         rows = await self._database.fetch(
-            statement, [person.user_id], [person.sandbox], category, before, limit + 1
+            statement, *_columns([part._replace(category=None)]), part.category, before, after, limit + 1
         )
         found = [row for row in rows if row["id"] is not None]
         following = str(found[limit - 1]["arrived"]) if len(found) > limit else None
@@ -96,24 +96,26 @@ class ItemStore:
         page = InboxPage(items=items, next=following, counts=_counts_in(rows[0]))
         return ListedPage(page, Version(rows[0]["revision"], rows[0]["expired"]))
 
-    async def change(self, person: Person, item_id: UUID, marks: Marks) -> ChangedItem:
+    async def change(self, part: Part, item_id: UUID, marks: Marks) -> ChangedItem:
         """Set or remove marks of one message.
 
         Raises:
             NotFound: there is no such message in this inbox.
         """
+        person = part.person
         async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             await connection.execute(_CHANGE_ONE, *person, *marks, item_id)
-            return await _changed(connection, person, item_id)
+            return await _changed(connection, part, item_id)
 
-    async def click(self, person: Person, item_id: UUID, action: str | None) -> ChangedItem:
+    async def click(self, part: Part, item_id: UUID, action: str | None) -> ChangedItem:
         """Mark a message as read, and report that its link was opened or that a button was pressed.
 
         Raises:
             NotFound: there is no such message in this inbox.
             Unprocessable: the message has no such button.
         """
+        person = part.person
         async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             await connection.execute(
@@ -121,7 +123,7 @@ class ItemStore:
             )
             if action is not None:
                 await connection.execute(_PRESS, *person, item_id, action)
-            changed = await _changed(connection, person, item_id)
+            changed = await _changed(connection, part, item_id)
             buttons = [one.id for one in changed.item.actions]
             if action is not None and action not in buttons:
                 known = f"Its buttons are {', '.join(buttons)}" if buttons else "Leave `action` out"
@@ -131,27 +133,28 @@ class ItemStore:
 
     async def mark(
         self,
-        person: Person,
+        part: Part,
         marks: Marks,
         *,
         ids: Sequence[UUID] | None,
         up_to: UUID | None,
-        category: str | None,
     ) -> InboxCounts:
         """Set marks of the messages in `ids`, or of all that arrived no later than `up_to`.
 
-        Unknown `ids` are ignored, because a message may have been withdrawn while the person saw it.
+        Unknown `ids` are ignored, because a message may have been withdrawn while the person saw it. The
+        counts include all categories.
 
         Raises:
             NotFound: the message `up_to` is not in this inbox.
         """
+        person = part.person
         async with self._database.transaction(limit=CHANGE_TIMEOUT) as connection:
             await connection.execute(_LOCK, *person)
             last = None if up_to is None else await connection.fetchval(_POSITION, *person, up_to)
             if up_to is not None:
                 MESSAGE.found(last, up_to)
-            await connection.execute(_CHANGE_MANY, *person, *marks, last, ids, category)
-            [counts] = await _counts(connection, [person])
+            await connection.execute(_CHANGE_MANY, *person, *marks, last, ids, part.category, part.topic)
+            [counts] = await _counts(connection, [part._replace(category=None)])
             return counts
 
     async def withdraw(self, user_id: UUID, item_id: UUID, *, only_tests: bool, actor: str) -> None:
@@ -170,16 +173,18 @@ class ItemStore:
             await record(connection, actor, "inbox_message.withdrawn", str(item_id))
 
 
-async def _counts(connection: Connection, people: Sequence[Person]) -> list[InboxCounts]:
-    rows = await connection.fetch(
-        _COUNTS, [person.user_id for person in people], [person.sandbox for person in people]
-    )
-    return [_counts_in(row) for row in rows]
+async def _counts(connection: Connection, parts: Sequence[Part]) -> list[InboxCounts]:
+    return [_counts_in(row) for row in await connection.fetch(_COUNTS, *_columns(parts))]
 
 
-async def _changed(connection: Connection, person: Person, item_id: UUID) -> ChangedItem:
-    row = MESSAGE.found(await connection.fetchrow(_ITEM, *person, item_id), item_id)
-    [counts] = await _counts(connection, [person])
+def _columns(parts: Sequence[Part]) -> list[list[object]]:
+    rows = [(*part.person, part.topic, part.category) for part in parts]
+    return [[row[column] for row in rows] for column in range(4)]
+
+
+async def _changed(connection: Connection, part: Part, item_id: UUID) -> ChangedItem:
+    row = MESSAGE.found(await connection.fetchrow(_ITEM, *part.person, item_id), item_id)
+    [counts] = await _counts(connection, [part])
     return ChangedItem(item=_item(row, with_secrets=True), counts=counts)
 
 
@@ -194,9 +199,11 @@ def _item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
     return InboxItem(
         id=row["id"],
         category=row["category"],
+        topic=row["topic"],
         title=content.title,
         body=content.body,
         link=content.link,
+        icon=content.icon,
         actions=[
             InboxButton(id=one.id, title=one.title, link=one.link, pressed=one.id in row["pressed"])
             for one in content.actions
@@ -206,6 +213,15 @@ def _item(row: asyncpg.Record, *, with_secrets: bool) -> InboxItem:
     )
 
 
+def _within(topic: str, category: str) -> str:
+    """The condition for the messages of a `Part`, from two expressions."""
+    return f"""
+    ({topic} is null or items.topic = {topic} or right({topic}, 1) = '/' and items.topic ^@ {topic})
+    and ({category} is null or items.category = {category})
+    """
+
+
+_ASKED = f"user_id = asked.user_id and sandbox = asked.sandbox and {_within('asked.topic', 'asked.category')}"
 _VISIBLE = "not hidden and (expires_at is null or expires_at > now())"
 _UNREAD = "read_at is null and archived_at is null"
 _UNSEEN = "seen_at is null and archived_at is null"
@@ -226,7 +242,7 @@ _COUNT = f"""
 (
     select count(*) from (
         select from items
-        where user_id = asked.user_id and sandbox = asked.sandbox and {{counted}} and {_VISIBLE}
+        where {_ASKED} and {{counted}} and {_VISIBLE}
         limit {MOST_COUNTED}
     ) as counted
 )
@@ -237,11 +253,12 @@ select coalesce(revision, 0) as revision,
     {_COUNT.format(counted=_UNREAD)} as unread,
     (
         select id from items
-        where user_id = asked.user_id and sandbox = asked.sandbox and archived_at is null and {_VISIBLE}
+        where {_ASKED} and archived_at is null and {_VISIBLE}
         order by arrived desc limit 1
     ) as newest,
     {_EXPIRED.format(user_id="asked.user_id", sandbox="asked.sandbox")} as expired
-from unnest($1::uuid[], $2::boolean[]) with ordinality as asked (user_id, sandbox, place)
+from unnest($1::uuid[], $2::boolean[], $3::text[], $4::text[])
+    with ordinality as asked (user_id, sandbox, topic, category, place)
 left join inboxes using (user_id, sandbox)
 order by place
 """  # noqa: S608 - constants of ours
@@ -249,11 +266,13 @@ _PRESSED = "array(select action from presses where user_id = items.user_id and i
 # One statement, so that the page and the counts show the same moment.
 _PAGE = f"""
 select * from ({_COUNTS}) as counts left join (
-    select id, arrived, category, content, created_at, expires_at, seen_at, read_at, archived_at, {_PRESSED}
+    select id, arrived, category, topic, content, created_at, expires_at, seen_at, read_at, archived_at,
+        {_PRESSED}
     from items
     where user_id = ($1::uuid[])[1] and sandbox = ($2::boolean[])[1] and {{selected}} and {_VISIBLE}
-        and ($3::text is null or category = $3) and ($4::bigint is null or arrived < $4)
-    order by arrived desc limit $5
+        and {_within("($3::text[])[1]", "$5::text")}
+        and ($6::bigint is null or arrived < $6) and ($7::bigint is null or arrived > $7)
+    order by arrived desc limit $8
 ) as listed on true
 order by arrived desc
 """  # noqa: S608 - constants of ours
@@ -289,7 +308,7 @@ select {NOTIFY} from moved having count(*) > 0
 _CHANGE_ONE = _CHANGE.format(chosen="id = $6")
 _CHANGE_MANY = _CHANGE.format(
     chosen="($6::bigint is null or arrived <= $6) and ($7::uuid[] is null or id = any($7)) "
-    "and ($8::text is null or category = $8)"
+    f"and {_within('$9::text', '$8::text')}"
 )
 _PRESS = f"""
 with pressed as (

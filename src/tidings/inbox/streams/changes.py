@@ -16,7 +16,7 @@ from litestar.response import Stream
 
 from tidings.contracts.inboxes import ChangedInboxes, CountedInboxes, InboxOwner, InboxOwners, InboxPage
 from tidings.inbox.items.store import ItemStore
-from tidings.inbox.people import Person, people_in
+from tidings.inbox.people import Part, Person, people_in
 from tidings.kit.auth import only_services, requires
 from tidings.kit.http.routes import Routes
 
@@ -109,8 +109,8 @@ async def count_inboxes(
     data: JSONBody[InboxOwners], item_store: NamedDependency[ItemStore]
 ) -> CountedInboxes:
     """For gateways: the counts of several users."""
-    people = [Person(one.user_id, one.sandbox) for one in data.owners]
-    return CountedInboxes(counts=await item_store.counts(people))
+    parts = [Part(Person(one.user_id, one.sandbox), one.topic, one.category) for one in data.owners]
+    return CountedInboxes(counts=await item_store.counts(parts))
 
 
 @routes.get("/{user_id:uuid}/messages")
@@ -122,7 +122,7 @@ async def export_messages(
     before: Position = None,
 ) -> InboxPage:
     """For the export of a user's data: a page of all messages."""
-    listed = await item_store.page(Person(user_id, sandbox), None, before=before, limit=EXPORTED)
+    listed = await item_store.page(Part(Person(user_id, sandbox)), None, before=before, limit=EXPORTED)
     return listed.page
 
 
