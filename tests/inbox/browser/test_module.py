@@ -3,10 +3,12 @@
 import json
 import re
 import subprocess
+from pathlib import Path
 
 from playwright.async_api import expect
 
 from inbox.browser.conftest import NODE, PACKAGE, Site
+from tidings.inbox.component import MODULE, joined_module
 
 LIST = """async () => {
   const { Inbox } = await import("/inbox/tidings-inbox.js");
@@ -28,12 +30,14 @@ async def test_class_without_looks(site: Site) -> None:
     await expect(page.get_by_role("dialog")).to_be_hidden()
 
 
-def test_package_has_no_dependencies() -> None:
-    """The package is one module, which servers that render pages can import, too."""
+def test_package_has_no_dependencies(tmp_path: Path) -> None:
+    """Servers that render pages can import the package. Browsers get one file with the same exports."""
     package = json.loads((PACKAGE / "package.json").read_text())
     assert not {"dependencies", "peerDependencies", "scripts"} & set(package)
-    module = (PACKAGE / package["exports"]["."]["default"]).read_text("utf-8")
-    assert re.findall(r"^import\b", module, re.MULTILINE) == []
+    assert re.findall(rb"^import\b", joined_module(), re.MULTILINE) == []
+    (tmp_path / MODULE).write_bytes(joined_module())
+    (tmp_path / "package.json").write_text(json.dumps(package))
     command = 'import("./tidings-inbox.js").then((module) => console.log(Object.keys(module).join()))'
-    done = subprocess.run([NODE, "-e", command], cwd=PACKAGE, capture_output=True, text=True, check=True)
-    assert done.stdout.split() == ["Inbox,InboxError,TidingsInbox"]
+    for folder in (PACKAGE, tmp_path):
+        done = subprocess.run([NODE, "-e", command], cwd=folder, capture_output=True, text=True, check=True)
+        assert done.stdout.split() == ["Inbox,InboxError,TidingsInbox"]

@@ -1,0 +1,427 @@
+// The element <tidings-inbox>.
+
+import { tokenFrom } from "./connection.js";
+import { button, icon, make } from "./dom.js";
+import { Inbox } from "./inbox.js";
+import { Row } from "./row.js";
+import { NARROW, styleSheet } from "./style.js";
+import { languageOf } from "./texts.js";
+
+const MANY = 100; // the server counts no further
+const SWING = [0, 14, -12, 9, -6, 3, 0].map((degrees) => ({ rotate: `${degrees}deg` }));
+const MINUTE_MS = 60_000;
+/** The room that the list needs below the bell. With less, it opens above, if there is more. */
+const ENOUGH_PX = 400;
+
+/**
+ * The bell, and the list that it opens.
+ *
+ * Events: `tidings-click` with `{ item, action, link, path }`, before a link is followed. If it is cancelled, the page
+ * follows the link itself. `tidings-counts` with `{ unseen, unread }`, whenever they change.
+ */
+// A server that renders pages has no HTMLElement, but imports the module.
+export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
+  static observedAttributes = ["badge", "lang", "texts", "token-url", "url"];
+
+  #getToken = null;
+  #inbox = null;
+  #unsubscribe = null;
+  #isInPage = false;
+  #ownTexts = null;
+  #language = null;
+  #pageWatcher = null;
+  #parts = {};
+  #rows = new Map();
+  #counts = null;
+  #reported = null;
+  #watcher = null;
+  #sizes = null;
+  #opened = null;
+
+  /** The inbox without its design; null until the element is in the page and knows where to get tokens. */
+  get inbox() {
+    return this.#inbox;
+  }
+
+  /** An async function that returns a token. It replaces the attribute `token-url`. */
+  get getToken() {
+    return this.#getToken;
+  }
+
+  // Frameworks set a new function with each render, which may or may not belong to another person.
+  set getToken(getToken) {
+    const before = this.#getToken;
+    this.#getToken = getToken ?? null;
+    if (this.#getToken === before) return;
+    if (this.#inbox && getToken) this.#inbox.refresh();
+    else this.#restart();
+  }
+
+  /** Own texts by name, as an object or as JSON. They replace the attribute `texts`. */
+  get texts() {
+    return this.#ownTexts;
+  }
+
+  set texts(texts) {
+    this.#ownTexts = texts ?? null;
+    this.#translate();
+  }
+
+  /** Forget the person in all tabs, and request a new token. Call it after a sign-out or a sign-in. */
+  reset() {
+    this.#close();
+    this.#inbox?.reset();
+  }
+
+  connectedCallback() {
+    // Frameworks may set a property before the element is defined. It then hides the setter.
+    for (const name of ["getToken", "texts"].filter((one) => Object.hasOwn(this, one))) {
+      const early = this[name];
+      delete this[name];
+      this[name] = early;
+    }
+    this.#isInPage = true;
+    this.#restart();
+  }
+
+  disconnectedCallback() {
+    this.#isInPage = false;
+    this.#stop();
+  }
+
+  attributeChangedCallback(name, before, value) {
+    if (name === "lang" || name === "texts") this.#translate();
+    else if (name === "badge") this.#showBadge();
+    else if (before === value) this.#inbox?.refresh();
+    else this.#restart();
+  }
+
+  #restart() {
+    const wasCounted = this.#counts?.revision >= 0;
+    this.#stop();
+    if (!this.#isInPage) return;
+    const url = this.getAttribute("token-url");
+    if (this.#getToken || url) this.#start(() => (this.#getToken ? this.#getToken() : tokenFrom(url)));
+    if (wasCounted) this.#tell("tidings-counts", { unseen: 0, unread: 0 });
+  }
+
+  #start(getToken) {
+    const inbox = (this.#inbox = new Inbox({ getToken, url: this.getAttribute("url") ?? undefined }));
+    this.#translate();
+    this.#pageWatcher = new MutationObserver(() => this.#translate());
+    this.#pageWatcher.observe(document, { subtree: true, attributeFilter: ["lang"] });
+    this.#unsubscribe = inbox.subscribe((state) => this.#show(state));
+  }
+
+  #stop() {
+    this.#clear();
+    this.#unsubscribe?.();
+    this.#pageWatcher?.disconnect();
+    this.#inbox = this.#unsubscribe = this.#counts = this.#language = null;
+  }
+
+  /** Remove the bell and the list. */
+  #clear() {
+    this.#close();
+    this.#watcher?.disconnect();
+    this.#sizes?.disconnect();
+    this.#rows.clear();
+    this.shadowRoot?.replaceChildren();
+  }
+
+  /** Build the bell and the list, unless they already have the right texts. */
+  #translate() {
+    if (!this.#inbox) return;
+    const tag = this.lang || this.closest("[lang]")?.lang || document.documentElement.lang || navigator.language;
+    const language = languageOf(tag, this.#ownTexts ?? this.getAttribute("texts"));
+    if (JSON.stringify(language) === JSON.stringify(this.#language)) return;
+    this.#clear();
+    this.#language = language;
+    this.#build();
+    this.#show(this.#inbox.getState());
+  }
+
+  #build() {
+    const { texts } = this.#language;
+    const badge = make("span", { part: "badge", dir: "ltr", hidden: "" });
+    const bell = make(
+      "button",
+      { part: "bell", type: "button", popovertarget: "panel", "aria-haspopup": "dialog" },
+      make("slot", {}, icon("bell")),
+      badge,
+    );
+    const status = make("p", { class: "spoken", role: "status" });
+    const problem = make("p", { part: "problem", "aria-live": "assertive" });
+    const readAll = button("read-all", texts.readAll, () => this.#try(this.#inbox.markAllRead()));
+    const filters = ["all", "unread", "archived"].map((name) => {
+      const filter = button("filter", texts[name], () => this.#open(name));
+      filter.name = name;
+      return filter;
+    });
+    const list = make("ul", { part: "list", "aria-labelledby": "heading" });
+    list.addEventListener("keydown", (event) => this.#move(event));
+    const notice = make("div", { part: "notice", hidden: "" });
+    const more = button("more", texts.more, () => this.#inbox.loadMore());
+    const scroller = make("div", { part: "scroller" }, notice, list, more);
+    const panel = this.#panel(readAll, filters, problem, scroller);
+    const root = this.shadowRoot ?? this.attachShadow({ mode: "open" });
+    root.adoptedStyleSheets = [styleSheet()];
+    root.replaceChildren(bell, status, panel);
+    this.#parts = { bell, badge, status, problem, panel, readAll, filters, list, notice, more };
+    this.#watcher = new IntersectionObserver((entries) => this.#see(entries), { root: scroller, threshold: 0.5 });
+    this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.#rows.forEach((row) => row.measure())));
+    this.#sizes.observe(list);
+  }
+
+  #panel(readAll, filters, problem, scroller) {
+    const { texts: { title, close }, locale, isRtl } = this.#language;
+    const panel = make(
+      "div",
+      { part: "panel", id: "panel", popover: "", role: "dialog", "aria-labelledby": "heading" },
+      make(
+        "div",
+        { part: "header" },
+        make("p", { part: "heading", id: "heading" }, title),
+        readAll,
+        make("button", { part: "close", type: "button", popovertarget: "panel", "aria-label": close }, icon("close")),
+      ),
+      make("div", { part: "filters", role: "group", "aria-labelledby": "heading" }, ...filters),
+      problem,
+      scroller,
+    );
+    panel.lang = locale;
+    if (isRtl) panel.dir = "rtl";
+    panel.tabIndex = -1;
+    panel.autofocus = true;
+    panel.addEventListener("beforetoggle", (event) => this.#toggle(event.newState === "open"));
+    panel.addEventListener("keydown", (event) => this.#keepFocus(event));
+    return panel;
+  }
+
+  #toggle(isOpen) {
+    if (!isOpen) {
+      this.#leave();
+      // Browsers do this only outside a shadow tree.
+      if (this.#parts.panel.contains(this.shadowRoot.activeElement)) this.#parts.bell.focus();
+      return;
+    }
+    const { signal } = (this.#opened = new AbortController());
+    const clock = setInterval(() => this.#rows.forEach((row) => row.showTime()), MINUTE_MS);
+    signal.addEventListener("abort", () => clearInterval(clock));
+    for (const name of ["scroll", "resize"]) {
+      globalThis.addEventListener(name, () => this.#place(), { signal, capture: true, passive: true });
+    }
+    globalThis.addEventListener("popstate", () => this.#close(), { signal });
+    this.#place();
+    this.#open(this.#inbox.getState().status);
+  }
+
+  #open(status) {
+    this.#rows.forEach((row) => row.fold());
+    this.#inbox.open({ status });
+  }
+
+  #close() {
+    if (this.#opened && this.#parts.panel.matches(":popover-open")) this.#parts.panel.hidePopover();
+    this.#leave();
+  }
+
+  /** End what only runs while the list is open. */
+  #leave() {
+    if (!this.#opened) return;
+    this.#opened.abort();
+    this.#opened = null;
+    this.#rows.forEach((row) => row.fold());
+    this.#parts.problem.textContent = "";
+    this.#inbox.close();
+  }
+
+  /** If the list covers the page, Tab stays in the list. */
+  #keepFocus(event) {
+    if (event.key !== "Tab" || !matchMedia(NARROW).matches) return;
+    const { panel } = this.#parts;
+    const stops = [...panel.querySelectorAll("a, button")].filter((one) => one.checkVisibility());
+    const [from, to] = event.shiftKey ? [[panel, stops[0]], stops.at(-1)] : [[stops.at(-1)], stops[0]];
+    if (!from.includes(event.target)) return;
+    event.preventDefault();
+    to.focus();
+  }
+
+  /** Put the list below the bell, or above if there is more room. The style sheet keeps it on the screen. */
+  #place() {
+    const { bell, panel } = this.#parts;
+    const { left, right, top, bottom } = bell.getBoundingClientRect();
+    const [below, above] = [innerHeight - bottom - 16, top - 16];
+    const isBelow = below >= Math.min(ENOUGH_PX, above);
+    const isRtl = getComputedStyle(this).direction === "rtl";
+    const position = {
+      "--x": isRtl ? `${left}px` : `calc(${right}px - var(--width))`,
+      "--top": isBelow ? `${bottom + 8}px` : "auto",
+      "--bottom": isBelow ? "auto" : `${innerHeight - top + 8}px`,
+      "--space": `${isBelow ? below : above}px`,
+    };
+    for (const [name, value] of Object.entries(position)) panel.style.setProperty(name, value);
+  }
+
+  #show(state) {
+    this.#report(state.error);
+    const focused = this.shadowRoot.activeElement;
+    const rows = [...this.#parts.list.children];
+    this.#showBadge();
+    this.#showFrame(state);
+    this.#showItems(state.items ?? []);
+    if (focused && !focused.checkVisibility()) {
+      this.#focusAfter(focused, rows.findIndex((row) => row.contains(focused)));
+    }
+    this.#announce(state.counts);
+  }
+
+  /** Tell the developer of the page what to correct. The browser reports only responses that are errors. */
+  #report(error) {
+    if (!["token_failed", "wrong_url"].includes(error?.code) || error.message === this.#reported) return;
+    this.#reported = error.message;
+    console.warn(error.message);
+  }
+
+  #showBadge() {
+    if (!this.#inbox) return;
+    const { counts } = this.#inbox.getState();
+    const { bell, badge } = this.#parts;
+    const { title, unread } = this.#language.texts;
+    const [shown, spoken] = [counts[this.getAttribute("badge")] ?? counts.unread, counts.unread].map(numberOf);
+    badge.textContent = shown;
+    badge.hidden = shown === "0";
+    bell.ariaLabel = spoken === "0" ? title : `${title}. ${unread}: ${spoken}`;
+  }
+
+  /** Report new counts to the page, and a new message to the person. Counts that are not known yet are no news. */
+  #announce(counts) {
+    const before = this.#counts;
+    this.#counts = counts;
+    if (before === counts || (!before && counts.revision < 0)) return;
+    const { bell, status } = this.#parts;
+    const { unread, arrived } = this.#language.texts;
+    if (counts.revision < 0) status.textContent = "";
+    this.#tell("tidings-counts", { unseen: counts.unseen, unread: counts.unread });
+    const hasArrived = before?.revision >= 0 && counts.newest !== before.newest;
+    if (!hasArrived || counts.unseen < Math.min(before.unseen + 1, MANY)) return;
+    status.textContent = `${arrived}. ${unread}: ${numberOf(counts.unread)}`;
+    if (matchMedia("(prefers-reduced-motion: reduce)").matches) return;
+    bell.querySelector("slot").assignedElements({ flatten: true })[0]?.animate(SWING, 900);
+  }
+
+  /** Everything around the items. */
+  #showFrame({ counts, items, hasMore, status, error }) {
+    const { list, notice, more, readAll, filters } = this.#parts;
+    for (const filter of filters) filter.ariaPressed = String(filter.name === status);
+    readAll.hidden = status === "archived" || counts.unread === 0;
+    more.hidden = !hasMore;
+    list.ariaBusy = String(!items && !error);
+    const kind = error ? "failed" : items?.length === 0 ? status : "";
+    if (notice.dataset.kind !== kind) notice.replaceChildren(...this.#notice(kind));
+    notice.dataset.kind = kind;
+    notice.hidden = kind === "";
+  }
+
+  #notice(kind) {
+    const { failed, retry, empty, allRead, emptyArchive } = this.#language.texts;
+    if (kind === "") return [];
+    if (kind !== "failed") {
+      const text = { all: empty, unread: allRead, archived: emptyArchive }[kind];
+      return [icon(kind === "archived" ? "archive" : "bell"), make("p", {}, text)];
+    }
+    return [make("p", {}, failed), button("retry", retry, () => this.#inbox.retry())];
+  }
+
+  #showItems(items) {
+    const { list } = this.#parts;
+    const gone = new Map(this.#rows);
+    items.forEach((item, index) => {
+      const row = this.#rows.get(item.id) ?? this.#add(item);
+      gone.delete(item.id);
+      row.show(item);
+      // An element that is moved loses the focus.
+      if (list.children[index] !== row.element) list.insertBefore(row.element, list.children[index] ?? null);
+    });
+    for (const [id, { element }] of gone) {
+      this.#watcher.unobserve(element);
+      this.#rows.delete(id);
+      element.remove();
+    }
+    if (this.#opened) this.#rows.forEach((row) => row.measure());
+  }
+
+  #add(item) {
+    const row = new Row(item, this.#language, {
+      isFiltered: () => this.#inbox.getState().status === "unread",
+      change: (changes) => this.#try(this.#inbox.change(item.id, changes)),
+      follow: (event, action) => this.#follow(event, item, action),
+    });
+    this.#rows.set(item.id, row);
+    this.#watcher.observe(row.element);
+    return row;
+  }
+
+  /** After an item was archived with the keyboard, the same button of the next one gets the focus. */
+  #focusAfter(focused, place) {
+    const { list, panel } = this.#parts;
+    const next = place < 0 ? null : list.children[Math.min(place, list.children.length - 1)];
+    (next?.querySelector(`[name="${focused.name}"]`) ?? panel).focus();
+  }
+
+  /** The arrow keys lead from item to item, past the buttons in between. */
+  #move(event) {
+    const rows = [...this.#parts.list.children];
+    const current = rows.findIndex((row) => row.contains(event.target));
+    const index = { ArrowDown: current + 1, ArrowUp: current - 1, Home: 0, End: rows.length - 1 }[event.key];
+    if (index === undefined || !rows[index]) return;
+    event.preventDefault();
+    rows[index].querySelector('[part~="link"]').focus();
+  }
+
+  /** Items count as seen once half of them has been on the screen. */
+  #see(entries) {
+    const items = new Map(this.#inbox?.getState().items?.map((item) => [item.id, item]));
+    const seen = entries
+      .filter(({ isIntersecting, target }) => isIntersecting && items.get(target.id)?.seen_at === null)
+      .map(({ target }) => target.id);
+    if (seen.length > 0) this.#inbox.markSeen(seen).catch(() => {}); // they are seen again when the list opens
+  }
+
+  #follow(event, item, action) {
+    const link = event.currentTarget.href ?? null;
+    const isPlain = event.button === 0 && !(event.ctrlKey || event.metaKey || event.shiftKey || event.altKey);
+    const path = link && isPlain ? pathOf(link) : null;
+    // The click is reported first, because a router may remove the element.
+    this.#try(this.#inbox.click(item.id, action?.id));
+    if (!this.#tell("tidings-click", { item, action: action ?? null, link, path })) event.preventDefault();
+    // The link may lead to a place on this page, which the list would cover.
+    if (event.defaultPrevented || (link && isPlain)) this.#close();
+  }
+
+  /** Returns false if the page has cancelled the event. */
+  #tell(name, detail) {
+    return this.dispatchEvent(new CustomEvent(name, { detail, bubbles: true, composed: true, cancelable: true }));
+  }
+
+  async #try(change) {
+    const [{ problem }, { texts }] = [this.#parts, this.#language];
+    problem.textContent = "";
+    try {
+      await change;
+    } catch {
+      problem.textContent = texts.notSaved;
+      if (!this.#opened) this.#parts.status.textContent = texts.notSaved;
+    }
+  }
+}
+
+/** The part of an address that a router needs; null for another site. Routers read `//` as the start of a host. */
+function pathOf(link) {
+  const { origin, pathname, search, hash } = new URL(link);
+  return origin === location.origin && !pathname.startsWith("//") ? pathname + search + hash : null;
+}
+
+function numberOf(count) {
+  return count >= MANY ? `${MANY - 1}+` : String(count);
+}
