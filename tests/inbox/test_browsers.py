@@ -16,6 +16,9 @@ OWN_ROUTES = (
     ("GET", "/v1/inbox/stream"),
     ("GET", "/v1/inbox/preferences"),
     ("PATCH", "/v1/inbox/preferences"),
+    ("GET", "/v1/inbox/choices"),
+    ("GET", "/v1/inbox/mutes"),
+    ("POST", "/v1/inbox/mutes"),
     ("PATCH", "/v1/inbox/01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a"),
     ("POST", "/v1/inbox/01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a/click"),
     ("POST", "/v1/inbox/mark"),
@@ -93,8 +96,9 @@ async def test_credentials_that_open_no_inbox(installation):
             assert (await browser.get(path)).status_code in {401, 405}, path
         assert (await browser.post("/v1/tokens", json={})).status_code == httpx.codes.UNAUTHORIZED
         # Without `preferences`, the token opens the inbox alone.
-        denied = await browser.get("/v1/inbox/preferences")
-        assert (denied.status_code, denied.json()["code"]) == (403, "missing_scope")
+        for part in ("preferences", "choices", "mutes"):
+            denied = await browser.get(f"/v1/inbox/{part}")
+            assert (denied.status_code, denied.json()["code"]) == (403, "missing_scope")
 
 
 async def test_expired_token(installation):
@@ -145,6 +149,9 @@ async def test_token_of_a_test_key_changes_no_preferences(installation):
         refused = await browser.patch("/v1/inbox/preferences", json={"email": False})
         assert (refused.status_code, refused.json()["code"]) == (403, "live_key_required")
         assert (await browser.get("/v1/inbox/preferences")).json()["email"] is True
+        refused = await browser.post("/v1/inbox/mutes", json={"add": [{"topic": "issue:17"}]})
+        assert (refused.status_code, refused.json()["code"]) == (403, "live_key_required")
+        assert (await browser.get("/v1/inbox/mutes")).json()["mutes"] == []
 
 
 @pytest.mark.parametrize(("method", "path"), [("POST", "mark"), ("PATCH", "preferences")])

@@ -103,8 +103,8 @@ async def test_icon_is_https_or_left_out(installation):
     async with installation.browser(await installation.token_for(name)) as browser:
 
         async def arrived():
-            items = (await browser.get("/v1/inbox")).json()["items"]
-            return len(items) == len(icons) and items
+            return (await browser.get("/v1/inbox/counts")).json()["unread"] == len(icons)
 
-        items = await eventually(arrived)
+        await eventually(arrived)
+        items = (await browser.get("/v1/inbox")).json()["items"]
     assert {one["title"].removeprefix("From").strip(): one["icon"] for one in items} == icons

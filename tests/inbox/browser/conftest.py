@@ -28,8 +28,8 @@ PAGE = """<!doctype html>
 <main><h1>Shop</h1><tidings-inbox token-url="/inbox-token"></tidings-inbox></main>
 </html>"""
 STYLE = ":root { color-scheme: light dark }"
-# The strictest policy that a site with scripts can have.
-POLICY = "default-src 'self'; require-trusted-types-for 'script'"
+# The strictest policy that a site with scripts and avatars can have.
+POLICY = "default-src 'self'; img-src 'self' https://cdn.example; require-trusted-types-for 'script'"
 
 
 @dataclass
@@ -42,6 +42,8 @@ class Site:
     errors: list[str] = field(default_factory=list)
     tokens: list[str] = field(default_factory=list)
     """Tokens that the back end returns before new ones."""
+    preferences: bool = False
+    """Whether new tokens open the preferences."""
 
     async def open(self, path: str = "/") -> Page:
         """Open a page in a new tab."""
@@ -64,8 +66,7 @@ class Site:
         if path.startswith(("/inbox/", "/v1/")):
             await route.continue_(url=self.forwarded(route))
         elif path == "/inbox-token":
-            token = self.tokens.pop(0) if self.tokens else await self.installation.token_for(self.person)
-            await route.fulfill(json=token)
+            await route.fulfill(json=self.tokens.pop(0) if self.tokens else await self._new_token())
         elif path == "/style.css":
             await route.fulfill(body=STYLE, content_type="text/css")
         else:
@@ -75,6 +76,9 @@ class Site:
     def forwarded(self, route: Route) -> str:
         """The address of a request at the gateway."""
         return route.request.url.replace(SITE, self.installation.url)
+
+    async def _new_token(self) -> str:
+        return await self.installation.token_for(self.person, preferences=self.preferences)
 
     def _read(self, message: Any) -> None:
         # The browser also reports each response that is an error, which some tests cause.

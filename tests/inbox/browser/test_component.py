@@ -17,7 +17,7 @@ TITLES = {
     "pt-BR": "Notificações",
     "ja": "Notifications",
 }
-LIST = re.compile(r"/v1/inbox\?")
+LIST = re.compile(r"/v1/inbox\?status=")
 CONNECTED = "document.querySelector('tidings-inbox').inbox.getState().counts.revision >= 0"
 LONG = "All work and no play makes Jack a dull boy. " * 227
 

@@ -63,7 +63,7 @@ async def test_reset_drops_late_responses(site: Site) -> None:
     async def hold(route: Route) -> None:
         held.append((route, await route.fetch(url=site.forwarded(route))))
 
-    await site.context.route(re.compile(r"/v1/inbox\?"), hold, times=1)
+    await site.context.route(re.compile(r"/v1/inbox\?status="), hold, times=1)
     await page.get_by_role("button", name="Unread", exact=True).click()
     await eventually(lambda: len(held) == 1)
     await bob_signs_in(site)

@@ -26,7 +26,7 @@ from tidings.kit.http.collaborators import collaborator
 
 TIMEOUT = aiohttp.ClientTimeout(total=20, sock_connect=2)
 MAX_BODY_BYTES = 64 * 1024
-REQUEST_HEADERS = ("if-match", "if-none-match", "accept")
+REQUEST_HEADERS = ("if-match", "if-none-match", "accept", "accept-language")
 RESPONSE_HEADERS = ("content-type", "retry-after", "etag", "cache-control", "vary")
 
 
@@ -54,7 +54,7 @@ async def forward_inbox(
     forwarder: NamedDependency[Forwarder],
     tokens: NamedDependency[ServiceTokens],
 ) -> ASGIResponse:
-    path = request.scope["raw_path"].decode("ascii").removeprefix("/v1")
+    path = request.scope["raw_path"].decode("ascii").removeprefix("/v1") + query_of(request)
     token = token_of(request.user, tokens)
     return await forwarder.forward(request, _policy(request, INBOX, path, token))
 
@@ -93,13 +93,45 @@ async def forward_preferences(
 ) -> ASGIResponse:
     # As in the preference centre, only these changes can end an opt-out.
     query = "?by=recipient" if request.method == "PATCH" else ""
-    scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
-    token = tokens.sign("users", scopes, on_behalf_of="recipient", sandbox=request.user.sandbox)
-    path = f"/users/{request.user.owner}/preferences{query}"
-    return await forwarder.forward(request, _policy(request, "users", path, token))
+    return await forwarder.forward(request, _to_users(request, f"preferences{query}", tokens))
 
 
-INBOX_ROUTES = [forward_module, follow_counts, forward_preferences, forward_inbox]
+@get(f"{PATH}/choices", guards=[is_recipient, may_change_preferences], include_in_schema=False)
+async def forward_choices(
+    request: AuthenticatedRequest,
+    forwarder: NamedDependency[Forwarder],
+    tokens: NamedDependency[ServiceTokens],
+) -> ASGIResponse:
+    return await forwarder.forward(request, _to_users(request, f"choices{query_of(request)}", tokens))
+
+
+@route(
+    f"{PATH}/mutes",
+    http_method=["GET", "POST"],
+    guards=[is_recipient, may_change_preferences],
+    status_code=200,
+    include_in_schema=False,
+    request_max_body_size=MAX_BODY_BYTES,
+)
+async def forward_mutes(
+    request: AuthenticatedRequest,
+    forwarder: NamedDependency[Forwarder],
+    tokens: NamedDependency[ServiceTokens],
+) -> ASGIResponse:
+    if request.method == "POST" and request.user.sandbox:
+        message = "The token of a test key cannot change mutes, because they also apply to live notifications"
+        raise Forbidden(message, code="live_key_required")
+    return await forwarder.forward(request, _to_users(request, f"mutes{query_of(request)}", tokens))
+
+
+INBOX_ROUTES = [
+    forward_module,
+    follow_counts,
+    forward_preferences,
+    forward_choices,
+    forward_mutes,
+    forward_inbox,
+]
 
 
 def token_of(caller: Principal, tokens: ServiceTokens) -> str:
@@ -107,11 +139,17 @@ def token_of(caller: Principal, tokens: ServiceTokens) -> str:
     return tokens.sign(INBOX, [RECIPIENT_SCOPE], on_behalf_of=caller.owner, sandbox=caller.sandbox)
 
 
+def _to_users(request: AuthenticatedRequest, part: str, tokens: ServiceTokens) -> ForwardingPolicy:
+    scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
+    token = tokens.sign("users", scopes, on_behalf_of="recipient", sandbox=request.user.sandbox)
+    return _policy(request, "users", f"/users/{request.user.owner}/{part}", token)
+
+
 def _policy(request: AuthenticatedRequest, service: str, path: str, token: str) -> ForwardingPolicy:
     headers = {name: request.headers[name] for name in REQUEST_HEADERS if name in request.headers}
     return ForwardingPolicy(
         service=service,
-        path=path + (query_of(request) if service == INBOX else ""),
+        path=path,
         headers={**headers, "Authorization": f"Bearer {token}"},
         response_headers=RESPONSE_HEADERS,
         timeout=TIMEOUT,

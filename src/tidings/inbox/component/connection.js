@@ -29,12 +29,20 @@ export class Connection {
   #identity = null;
   #renewAt = Infinity;
   #person = null;
+  #topic;
+  /** Whether the newest token opens the person's preferences. */
+  hasPreferences = false;
 
   /** `onPerson` gets the person's id whenever a token belongs to another person, and null if there is no token. */
-  constructor(url, getToken, onPerson) {
+  constructor({ url, getToken, topic }, onPerson) {
+    this.#topic = topic;
     this.#url = `${String(url).replace(/\/+$/, "")}/v1/inbox`;
     this.#getToken = getToken;
     this.#onPerson = onPerson;
+  }
+
+  get person() {
+    return this.#person;
   }
 
   /** Use a new token for the next request. */
@@ -48,11 +56,14 @@ export class Connection {
     await this.#identify().catch(() => {}); // the request that needs the token reports the error
   }
 
-  async send(path, { method = "GET", body, headers = {}, signal = AbortSignal.timeout(REQUEST_MS) } = {}) {
+  /** Requests about messages get the `topic`. The others name the person whom they are `about`, and no other gets them. */
+  async send(path, { method = "GET", body, headers = {}, signal = AbortSignal.timeout(REQUEST_MS), about } = {}) {
+    const filter = this.#topic && !about ? `${path.includes("?") ? "&" : "?"}topic=${encodeURIComponent(this.#topic)}` : "";
     for (let isRepeated = false; ; isRepeated = true) {
       const pending = this.#identify();
       const { token, person } = await pending;
-      const response = await this.#fetch(path, {
+      if (about && about !== person) throw new InboxError("token_failed", "Another person has signed in");
+      const response = await this.#fetch(path + filter, {
         method,
         signal,
         headers: { ...headers, ...(body && { "Content-Type": "application/json" }), Authorization: `Bearer ${token}` },
@@ -87,12 +98,14 @@ export class Connection {
         if (this.#identity !== pending) return this.#identify();
         // The computer's clock may be wrong, but it knows how long the token lasts.
         this.#renewAt = Date.now() + Math.max(identity.lifetime - RENEW_MS, identity.lifetime / 2);
+        this.hasPreferences = identity.hasPreferences;
         this.#become(identity.person);
         return identity;
       },
       (error) => {
         if (this.#identity !== pending) return this.#identify();
         this.#identity = null;
+        this.hasPreferences = false;
         this.#become(null);
         throw new InboxError("token_failed", `Could not get a token for the inbox: ${error}`, { cause: error });
       },
@@ -111,8 +124,9 @@ export class Connection {
 function identityOf(given) {
   const token = given?.access_token ?? given;
   if (typeof token !== "string") throw new Error("the response contains no `access_token`");
-  const { sub, iat, exp } = JSON.parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
-  return { token, person: sub, lifetime: (exp - iat) * 1_000 };
+  const { sub, iat, exp, scope } = JSON.parse(atob(token.split(".")[1].replaceAll("-", "+").replaceAll("_", "/")));
+  const hasPreferences = String(scope).split(" ").includes("preferences");
+  return { token, person: sub, lifetime: (exp - iat) * 1_000, hasPreferences };
 }
 
 /** Whether another server has responded. Many applications return their start page for unknown paths. */

@@ -1,11 +1,13 @@
 // The element <tidings-inbox>.
 
 import { tokenFrom } from "./connection.js";
-import { button, icon, make } from "./dom.js";
+import { button, icon, iconButton, make } from "./dom.js";
 import { Inbox } from "./inbox.js";
+import { Mutes } from "./mutes.js";
+import { Preferences } from "./preferences.js";
 import { Row } from "./row.js";
 import { NARROW, styleSheet } from "./style.js";
-import { languageOf } from "./texts.js";
+import { languageOf, tabsIn } from "./texts.js";
 
 const MANY = 100; // the server counts no further
 const SWING = [0, 14, -12, 9, -6, 3, 0].map((degrees) => ({ rotate: `${degrees}deg` }));
@@ -17,11 +19,12 @@ const ENOUGH_PX = 400;
  * The bell, and the list that it opens.
  *
  * Events: `tidings-click` with `{ item, action, link, path }`, before a link is followed. If it is cancelled, the page
- * follows the link itself. `tidings-counts` with `{ unseen, unread }`, whenever they change.
+ * follows the link itself. `tidings-counts` with `{ unseen, unread }`, whenever they change. `tidings-message` with
+ * `{ item }`, for each new message.
  */
 // A server that renders pages has no HTMLElement, but imports the module.
 export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
-  static observedAttributes = ["badge", "lang", "texts", "token-url", "url"];
+  static observedAttributes = ["badge", "lang", "tabs", "texts", "token-url", "topic", "url"];
 
   #getToken = null;
   #inbox = null;
@@ -37,6 +40,8 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   #watcher = null;
   #sizes = null;
   #opened = null;
+  #mutes = null;
+  #preferences = null;
 
   /** The inbox without its design; null until the element is in the page and knows where to get tokens. */
   get inbox() {
@@ -90,7 +95,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   }
 
   attributeChangedCallback(name, before, value) {
-    if (name === "lang" || name === "texts") this.#translate();
+    if (name === "lang" || name === "texts" || name === "tabs") this.#translate();
     else if (name === "badge") this.#showBadge();
     else if (before === value) this.#inbox?.refresh();
     else this.#restart();
@@ -106,7 +111,9 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   }
 
   #start(getToken) {
-    const inbox = (this.#inbox = new Inbox({ getToken, url: this.getAttribute("url") ?? undefined }));
+    const [url, topic] = [this.getAttribute("url") ?? undefined, this.getAttribute("topic")];
+    const inbox = (this.#inbox = new Inbox({ getToken, url, topic }));
+    inbox.onMessage((item) => this.#tell("tidings-message", { item }));
     this.#translate();
     this.#pageWatcher = new MutationObserver(() => this.#translate());
     this.#pageWatcher.observe(document, { subtree: true, attributeFilter: ["lang"] });
@@ -129,11 +136,12 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.shadowRoot?.replaceChildren();
   }
 
-  /** Build the bell and the list, unless they already have the right texts. */
+  /** Build the bell and the list, unless they already have the right texts and tabs. */
   #translate() {
     if (!this.#inbox) return;
     const tag = this.lang || this.closest("[lang]")?.lang || document.documentElement.lang || navigator.language;
-    const language = languageOf(tag, this.#ownTexts ?? this.getAttribute("texts"));
+    const tabs = tabsIn(this.getAttribute("tabs"));
+    const language = { ...languageOf(tag, this.#ownTexts ?? this.getAttribute("texts")), tabs };
     if (JSON.stringify(language) === JSON.stringify(this.#language)) return;
     this.#clear();
     this.#language = language;
@@ -154,40 +162,49 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     const problem = make("p", { part: "problem", "aria-live": "assertive" });
     const readAll = button("read-all", texts.readAll, () => this.#try(this.#inbox.markAllRead()));
     const filters = ["all", "unread", "archived"].map((name) => {
-      const filter = button("filter", texts[name], () => this.#open(name));
+      const filter = button("filter", texts[name], () => this.#open({ status: name }));
       filter.name = name;
       return filter;
+    });
+    const tabs = [["", texts.allCategories], ...this.#language.tabs].map(([category, name]) => {
+      const tab = button("tab", make("bdi", {}, name), () => this.#open({ category: category || null }));
+      tab.value = category;
+      return tab;
     });
     const list = make("ul", { part: "list", "aria-labelledby": "heading" });
     list.addEventListener("keydown", (event) => this.#move(event));
     const notice = make("div", { part: "notice", hidden: "" });
     const more = button("more", texts.more, () => this.#inbox.loadMore());
     const scroller = make("div", { part: "scroller" }, notice, list, more);
-    const panel = this.#panel(readAll, filters, problem, scroller);
+    const group = (part, buttons) => make("div", { part, role: "group", "aria-labelledby": "heading" }, ...buttons);
+    const menus = make("div", {}, ...(tabs.length > 1 ? [group("tabs", tabs)] : []), group("filters", filters));
+    const heading = make("p", { part: "heading", id: "heading" }, texts.title);
+    const back = iconButton("back", "back", texts.back, () => this.#showPreferences(false));
+    const settings = iconButton("settings", "preferences", texts.preferences, () => this.#showPreferences(true));
+    back.hidden = true;
+    const panel = this.#panel([back, heading, readAll, settings], menus, problem, scroller);
     const root = this.shadowRoot ?? this.attachShadow({ mode: "open" });
     root.adoptedStyleSheets = [styleSheet()];
     root.replaceChildren(bell, status, panel);
-    this.#parts = { bell, badge, status, problem, panel, readAll, filters, list, notice, more };
+    const frame = { heading, back, settings, readAll, menus, tabs, filters, scroller };
+    this.#parts = { bell, badge, status, problem, panel, list, notice, more, ...frame };
     this.#watcher = new IntersectionObserver((entries) => this.#see(entries), { root: scroller, threshold: 0.5 });
     this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.#rows.forEach((row) => row.measure())));
     this.#sizes.observe(list);
   }
 
-  #panel(readAll, filters, problem, scroller) {
-    const { texts: { title, close }, locale, isRtl } = this.#language;
+  #panel(header, ...content) {
+    const { texts: { close }, locale, isRtl } = this.#language;
     const panel = make(
       "div",
       { part: "panel", id: "panel", popover: "", role: "dialog", "aria-labelledby": "heading" },
       make(
         "div",
         { part: "header" },
-        make("p", { part: "heading", id: "heading" }, title),
-        readAll,
+        ...header,
         make("button", { part: "close", type: "button", popovertarget: "panel", "aria-label": close }, icon("close")),
       ),
-      make("div", { part: "filters", role: "group", "aria-labelledby": "heading" }, ...filters),
-      problem,
-      scroller,
+      ...content,
     );
     panel.lang = locale;
     if (isRtl) panel.dir = "rtl";
@@ -200,9 +217,10 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
 
   #toggle(isOpen) {
     if (!isOpen) {
-      this.#leave();
       // Browsers do this only outside a shadow tree.
-      if (this.#parts.panel.contains(this.shadowRoot.activeElement)) this.#parts.bell.focus();
+      const hadFocus = this.#parts.panel.contains(this.shadowRoot.activeElement);
+      this.#leave();
+      if (hadFocus) this.#parts.bell.focus();
       return;
     }
     const { signal } = (this.#opened = new AbortController());
@@ -213,12 +231,46 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     }
     globalThis.addEventListener("popstate", () => this.#close(), { signal });
     this.#place();
-    this.#open(this.#inbox.getState().status);
+    this.#open({});
   }
 
-  #open(status) {
+  /** Load the list with a change to its filter. A category that has lost its tab no longer applies. */
+  #open(change) {
+    const { status, category } = this.#inbox.getState();
+    const hasTab = this.#language.tabs.some(([one]) => one === category);
     this.#rows.forEach((row) => row.fold());
-    this.#inbox.open({ status });
+    this.#inbox.open({ status, category: hasTab ? category : null, ...change });
+  }
+
+  /** Show the preferences in the place of the list, or the list again. */
+  #showPreferences(isShown) {
+    const { panel, back, settings, problem } = this.#parts;
+    this.#preferences?.element.remove();
+    const options = { topic: this.getAttribute("topic"), language: this.#language, attempt: (one) => this.#try(one) };
+    this.#preferences = isShown ? new Preferences(this.#inbox, this.#ownMutes(), options) : null;
+    if (isShown) panel.append(this.#preferences.element);
+    problem.textContent = "";
+    this.#showFrame(this.#inbox.getState());
+    (isShown ? back : settings).focus();
+  }
+
+  #ownMutes() {
+    return (this.#mutes ??= new Mutes(this.#inbox, () => {
+      this.#rows.forEach((row) => row.showMute());
+      this.#preferences?.update();
+    }));
+  }
+
+  /** Preferences are loaded again for each opening, and for each person. */
+  #forgetPreferences() {
+    this.#preferences?.element.remove();
+    this.#preferences = this.#mutes = null;
+  }
+
+  async #mute(topic, isMuted) {
+    const [{ status }, { texts }] = [this.#parts, this.#language];
+    await this.#ownMutes().set({ topic }, isMuted);
+    status.textContent = isMuted ? texts.muted : "";
   }
 
   #close() {
@@ -233,6 +285,8 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.#opened = null;
     this.#rows.forEach((row) => row.fold());
     this.#parts.problem.textContent = "";
+    this.#forgetPreferences();
+    this.#showFrame(this.#inbox.getState());
     this.#inbox.close();
   }
 
@@ -240,7 +294,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   #keepFocus(event) {
     if (event.key !== "Tab" || !matchMedia(NARROW).matches) return;
     const { panel } = this.#parts;
-    const stops = [...panel.querySelectorAll("a, button")].filter((one) => one.checkVisibility());
+    const stops = [...panel.querySelectorAll("a, :is(button, input, select):enabled")].filter((one) => one.checkVisibility());
     const [from, to] = event.shiftKey ? [[panel, stops[0]], stops.at(-1)] : [[stops.at(-1)], stops[0]];
     if (!from.includes(event.target)) return;
     event.preventDefault();
@@ -267,6 +321,10 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.#report(state.error);
     const focused = this.shadowRoot.activeElement;
     const rows = [...this.#parts.list.children];
+    if (state.counts.revision < 0 && this.#counts?.revision >= 0) this.#forgetPreferences();
+    if (this.#opened && !this.#mutes && state.hasPreferences && state.items?.some((item) => item.topic)) {
+      this.#ownMutes().load().catch(() => {}); // muting tries again, and shows the error
+    }
     this.#showBadge();
     this.#showFrame(state);
     this.#showItems(state.items ?? []);
@@ -311,10 +369,16 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   }
 
   /** Everything around the items. */
-  #showFrame({ counts, items, hasMore, status, error }) {
-    const { list, notice, more, readAll, filters } = this.#parts;
+  #showFrame({ counts, items, hasMore, status, category, error, hasPreferences }) {
+    const { list, notice, more, readAll, filters, tabs, heading, back, settings, menus, scroller } = this.#parts;
+    const isList = !this.#preferences;
+    heading.textContent = this.#language.texts[isList ? "title" : "preferences"];
+    back.hidden = isList;
+    menus.hidden = scroller.hidden = !isList;
+    settings.hidden = !isList || !hasPreferences || counts.revision < 0;
+    for (const tab of tabs) tab.ariaPressed = String(tab.value === (category ?? ""));
     for (const filter of filters) filter.ariaPressed = String(filter.name === status);
-    readAll.hidden = status === "archived" || counts.unread === 0;
+    readAll.hidden = !isList || status === "archived" || counts.unread === 0;
     more.hidden = !hasMore;
     list.ariaBusy = String(!items && !error);
     const kind = error ? "failed" : items?.length === 0 ? status : "";
@@ -355,6 +419,9 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     const row = new Row(item, this.#language, {
       isFiltered: () => this.#inbox.getState().status === "unread",
       change: (changes) => this.#try(this.#inbox.change(item.id, changes)),
+      canMute: () => Boolean(item.topic && this.#inbox.getState().hasPreferences),
+      isMuted: () => Boolean(this.#mutes?.has({ topic: item.topic })),
+      mute: (isMuted) => this.#try(this.#mute(item.topic, isMuted)),
       follow: (event, action) => this.#follow(event, item, action),
     });
     this.#rows.set(item.id, row);
@@ -366,7 +433,8 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   #focusAfter(focused, place) {
     const { list, panel } = this.#parts;
     const next = place < 0 ? null : list.children[Math.min(place, list.children.length - 1)];
-    (next?.querySelector(`[name="${focused.name}"]`) ?? panel).focus();
+    const same = next?.querySelector(`[name="${focused.name}"]:not([hidden])`);
+    (same ?? panel).focus();
   }
 
   /** The arrow keys lead from item to item, past the buttons in between. */

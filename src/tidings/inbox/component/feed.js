@@ -52,14 +52,15 @@ export class Feed {
     this.leave();
   }
 
-  /** Share the counts with the tabs of the same person. */
-  join(name) {
+  /** Share the counts with the tabs of the same person and topic. */
+  join({ person, topic }) {
     this.leave();
+    const name = topic ? `${person} ${topic}` : person;
     this.#name = name;
     this.#channel = new BroadcastChannel(name);
     this.#channel.onmessage = ({ data }) => this.#hear(data);
     // Resets have their own channel, because tabs with an older module take every message for counts.
-    this.#resets = new BroadcastChannel(`reset ${name}`);
+    this.#resets = new BroadcastChannel(`reset ${person}`);
     this.#resets.onmessage = () => this.#onReset();
     this.#queueUp();
   }

@@ -1,10 +1,12 @@
 // The class `Inbox`: the state of an inbox, without a design.
 
+import { Arrivals } from "./arrivals.js";
 import { Connection, defaultUrl, pause, save } from "./connection.js";
 import { Feed, TICK_MS } from "./feed.js";
 
 const PAGE = 20;
 const MOST_IN_PAGE = 100;
+const MOST_MUTES = 200; // in a page
 const REFRESH_MS = 1_000; // the least time between two checks of who is signed in
 
 const EMPTY = Object.freeze({
@@ -14,6 +16,7 @@ const EMPTY = Object.freeze({
   status: "all",
   category: null,
   error: null,
+  hasPreferences: false,
 });
 
 /**
@@ -26,6 +29,10 @@ export class Inbox {
   #connection;
   #getToken;
   #url;
+  #topic;
+  #arrivals = null;
+  #messageListeners = new Set();
+  #choosing = Promise.resolve();
   #visit = 0; // increases when a person is forgotten, so that late responses are dropped
   #refreshing = null;
   #feed = null;
@@ -44,8 +51,10 @@ export class Inbox {
    * @param {object} options
    * @param {() => Promise<string | {access_token: string}>} options.getToken  a new token from the site's own backend
    * @param {string} [options.url]  the address of Tidings; by default where this module came from
+   * @param {string} [options.topic]  a topic or prefix, to which the list and the counts are limited
    */
-  constructor({ getToken, url = defaultUrl() }) {
+  constructor({ getToken, url = defaultUrl(), topic = null }) {
+    this.#topic = topic || null;
     this.#url = String(url);
     this.#getToken = getToken;
     this.#connect();
@@ -73,6 +82,12 @@ export class Inbox {
       queueMicrotask(() => this.#feed || this.#forget());
     };
   };
+
+  /** Call `listener` with each item that arrives while there are subscribers. Returns a function that ends this. */
+  onMessage(listener) {
+    this.#messageListeners.add(listener);
+    return () => void this.#messageListeners.delete(listener);
+  }
 
   /** Forget the person and their token in all tabs, after a sign-out or a sign-in. Subscribers stay connected. */
   reset() {
@@ -154,9 +169,47 @@ export class Inbox {
     );
   }
 
+  /** The person's preferences, with the channels and categories, named in the language of `locale`. */
+  choices(locale) {
+    return this.#ask(`/choices?${new URLSearchParams(locale && { locale })}`);
+  }
+
+  /** Change preferences with a merge patch, such as `{ categories: { comments: { every: "day" } } }`. */
+  changePreferences(patch) {
+    return this.#ask("/preferences", { method: "PATCH", body: patch });
+  }
+
+  /** All mutes of the person. */
+  async mutes() {
+    const mutes = [];
+    let cursor = null;
+    do {
+      const page = await this.#ask(`/mutes?${new URLSearchParams({ limit: MOST_MUTES, ...(cursor && { cursor }) })}`);
+      mutes.push(...page.mutes);
+      cursor = page.next_cursor;
+    } while (cursor);
+    return mutes;
+  }
+
+  /** Add and remove mutes: `{ add: [{ topic }], remove: [] }`. */
+  changeMutes(changes) {
+    return this.#ask("/mutes", { method: "POST", body: changes });
+  }
+
+  /** Send a request about preferences after those before it, for the person who is signed in now. */
+  #ask(path, options) {
+    const connection = this.#connection;
+    const person = connection.person ?? connection.check().then(() => connection.person);
+    const asked = this.#choosing.then(async () => {
+      return (await connection.send(path, { ...options, about: await person })).json();
+    });
+    this.#choosing = asked.catch(() => {});
+    return asked;
+  }
+
   /** Changes that are on their way keep the previous connection, with its token. */
   #connect() {
-    const connection = new Connection(this.#url, this.#getToken, (person) => {
+    const connection = new Connection({ url: this.#url, getToken: this.#getToken, topic: this.#topic }, (person) => {
       if (connection === this.#connection) this.#meet(person);
     });
     this.#connection = connection;
@@ -196,7 +249,9 @@ export class Inbox {
     this.#checking = null;
     this.#listed = -1;
     if (this.#view) this.#view.wanted = PAGE;
-    this.#channel = person && `tidings-inbox ${this.#url} ${person}`;
+    this.#channel = person && { person: `tidings-inbox ${this.#url} ${person}`, topic: this.#topic };
+    this.#arrivals?.end();
+    this.#arrivals = person && new Arrivals(this.#connection, this.#messageListeners);
     if (person) this.#feed?.join(this.#channel);
     else this.#feed?.leave();
     this.#set({ ...EMPTY, status: this.#state.status, category: this.#state.category });
@@ -206,6 +261,7 @@ export class Inbox {
     const known = this.#state.counts;
     // An older response may arrive after a newer one.
     if (counts.revision < known.revision) return;
+    this.#arrivals?.note(counts);
     const isNew = Object.keys(known).some((name) => counts[name] !== known[name]);
     if (isNew || this.#state.error) this.#set({ counts: isNew ? Object.freeze(counts) : known, error: null });
     this.#load();
@@ -279,7 +335,7 @@ export class Inbox {
   }
 
   #set(changes) {
-    this.#state = Object.freeze({ ...this.#state, ...changes });
+    this.#state = Object.freeze({ ...this.#state, ...changes, hasPreferences: this.#connection.hasPreferences });
     this.#shown = this.#checking ? Object.freeze({ ...this.#state, items: null, hasMore: false }) : this.#state;
     for (const listener of this.#listeners) listener(this.#shown);
   }

@@ -18,6 +18,7 @@ export class Row {
   #body;
   #unfold;
   #actions;
+  #muted;
   #isUnfolded = false;
   #isReadLater = false;
 
@@ -27,7 +28,9 @@ export class Row {
     this.#locale = locale;
     this.#unread = make("span", { class: "spoken" }, `${texts.unread}: `);
     this.#time = make("time", { part: "time", datetime: item.created_at });
+    this.#muted = make("span", { part: "muted" }, texts.muted);
     this.#tools = {
+      mute: button("tool", "", () => act.mute(!act.isMuted())),
       read: button("tool", "", () => act.change({ read: !this.#item.read_at })),
       archive: button("tool", "", () => act.change({ archived: !this.#item.archived_at })),
     };
@@ -40,6 +43,7 @@ export class Row {
     this.element = make(
       "li",
       { id: item.id },
+      ...pictureOf(item),
       make(
         "div",
         { part: "text" },
@@ -50,13 +54,14 @@ export class Row {
           "div",
           { part: "details" },
           this.#time,
-          make("div", { part: "tools" }, this.#tools.read, this.#tools.archive),
+          this.#muted,
+          make("div", { part: "tools" }, ...Object.values(this.#tools)),
         ),
       ),
     );
   }
 
-  /** Show what can change: the marks, the pressed buttons and the age. */
+  /** Show what can change: the marks, the pressed buttons, the mute and the age. */
   show(item) {
     this.#item = item;
     const { read, unreadAgain, archive, restore } = this.#texts;
@@ -66,7 +71,15 @@ export class Row {
     describe(this.#tools.read, isUnread ? "read" : "unread", isUnread ? read : unreadAgain);
     describe(this.#tools.archive, item.archived_at ? "restore" : "archive", item.archived_at ? restore : archive);
     this.#actions.forEach((one, index) => one.part.toggle("pressed", Boolean(item.actions[index]?.pressed)));
+    this.showMute();
     this.showTime();
+  }
+
+  showMute() {
+    const isMuted = this.#act.isMuted();
+    this.#muted.hidden = !isMuted;
+    this.#tools.mute.hidden = !this.#act.canMute();
+    describe(this.#tools.mute, isMuted ? "bell" : "mute", this.#texts[isMuted ? "unmute" : "mute"]);
   }
 
   showTime() {
@@ -108,6 +121,14 @@ export class Row {
     this.#unfold.textContent = isUnfolded ? this.#texts.fold : this.#texts.unfold;
     if (!this.#link.href) this.#link.ariaExpanded = String(isUnfolded);
   }
+}
+
+/** The icon, if there is one. Its server does not learn which page shows it. */
+function pictureOf({ icon: src }) {
+  if (!/^https:\/\//i.test(src)) return [];
+  const picture = make("img", { part: "icon", alt: "", loading: "lazy", referrerpolicy: "no-referrer", src });
+  picture.addEventListener("error", () => picture.remove());
+  return [picture];
 }
 
 /** Buttons below the text. A button without a link opens the link of the item. */

@@ -57,9 +57,21 @@ svg {
 }
 [part~="panel"]:popover-open { display: flex; }
 [part~="header"] { display: flex; align-items: center; gap: 8px; padding-block: 14px 6px; padding-inline: 16px 12px; }
-[part~="heading"] { flex: 1; font-size: 16px; font-weight: 600; }
-[part~="read-all"] { padding: 4px; color: var(--accent); font-size: 13px; }
+[part~="heading"] { flex: 1 1 auto; overflow: hidden; text-overflow: ellipsis; font-size: 16px; font-weight: 600; }
+[part~="read-all"] { flex-shrink: 100; padding: 4px; color: var(--accent); font-size: 13px; line-height: 1.2; }
 [part~="close"] { display: none; padding: 8px; }
+[part~="settings"], [part~="back"] { padding: 6px; color: var(--quiet); }
+[part~="back"] { margin-inline-start: -6px; }
+[part~="back"]:dir(rtl) svg { scale: -1 1; }
+[part~="tabs"] {
+  display: flex; gap: 16px; margin-block-end: 4px; padding-inline: 16px; overflow-x: auto; scrollbar-width: thin;
+  box-shadow: inset 0 -1px var(--line);
+}
+[part~="tab"] {
+  padding-block: 6px; border-block-end: 2px solid transparent; border-radius: 0; outline-offset: -2px;
+  color: var(--quiet); white-space: nowrap;
+}
+[part~="tab"][aria-pressed="true"] { border-color: var(--accent); color: var(--text); font-weight: 600; }
 [part~="filters"] { display: flex; gap: 4px; padding: 4px 6px 10px; border-block-end: 1px solid var(--line); }
 [part~="filter"] { padding: 3px 10px; border-radius: 14px; color: var(--quiet); font-size: 13px; }
 [part~="filter"][aria-pressed="true"] { background: var(--hover); color: var(--text); font-weight: 600; }
@@ -67,8 +79,8 @@ svg {
 [part~="problem"] { padding: 8px 16px; background: var(--badge); color: var(--badge-text); font-size: 13px; }
 [part~="problem"]:empty { padding: 0; }
 
-[part~="scroller"] { flex: 1; overflow-y: auto; overscroll-behavior: contain; }
-[part~="list"][aria-busy="true"] { height: 160px; }
+[part~="scroller"], [part~="preferences"] { flex: 1; overflow-y: auto; overscroll-behavior: contain; }
+[aria-busy="true"] { min-height: 160px; }
 [part~="item"] {
   position: relative; display: flex; gap: 12px; padding-block: 12px 8px; padding-inline: 32px 12px;
   overflow-wrap: anywhere;
@@ -78,6 +90,7 @@ svg {
   content: ""; position: absolute; inset-block-start: 18px; inset-inline-start: 16px; width: 8px; height: 8px;
   border-radius: 50%; background: var(--accent);
 }
+[part~="icon"] { flex: none; width: 36px; height: 36px; border-radius: 50%; object-fit: cover; }
 [part~="text"] { flex: 1; min-width: 0; }
 [part~="unread"] [part~="title"] { font-weight: 600; }
 [part~="link"]::after { content: ""; position: absolute; inset: 0; }
@@ -99,6 +112,27 @@ svg {
 [part~="details"] { display: flex; align-items: center; min-height: 28px; color: var(--quiet); font-size: 12px; }
 [part~="tools"] { position: relative; display: flex; gap: 4px; margin-inline-start: auto; }
 [part~="tool"] { padding: 5px; }
+[part~="time"] { flex: none; }
+[part~="muted"] { overflow: hidden; text-overflow: ellipsis; white-space: nowrap; }
+[part~="muted"]::before { content: "·" / ""; margin-inline: 6px; }
+
+[part~="preferences"] { outline: none; }
+[part~="section"] { min-width: 0; margin: 0; padding: 12px 16px; border: 0; overflow-wrap: anywhere; }
+[part~="section"] + [part~="section"] { border-block-start: 1px solid var(--line); }
+[part~="legend"] { float: inline-start; width: 100%; padding: 0; font-weight: 600; }
+[part~="legend"] + * { clear: both; }
+[part~="hint"], [part~="always"] { color: var(--quiet); font-size: 13px; }
+[part~="always"] { padding-block-start: 4px; font-style: italic; }
+[part~="switches"] { display: flex; flex-wrap: wrap; column-gap: 16px; }
+[part~="switch"], [part~="frequency"], [part~="mute"] { display: flex; align-items: center; gap: 6px; min-height: 32px; }
+[part~="switch"] input { width: 16px; height: 16px; margin: 0; accent-color: var(--accent); }
+[part~="switch"]:has(:disabled) { color: var(--quiet); }
+[part~="frequency"], [part~="mute"] { justify-content: space-between; gap: 12px; }
+select {
+  padding: 4px 8px; border: 1px solid var(--line); border-radius: 6px; background: var(--background); color: inherit;
+  font: inherit;
+}
+[part~="unmute"] { flex: none; padding: 4px; color: var(--accent); font-size: 13px; }
 
 [part~="notice"] {
   display: grid; justify-items: center; gap: 12px; padding: 48px 24px; color: var(--quiet); text-align: center;
@@ -112,14 +146,16 @@ svg {
 @media (hover: hover) {
   [part~="bell"]:hover { background: color-mix(in srgb, currentColor 10%, transparent); }
   [part~="read-all"]:hover { text-decoration: underline; }
-  [part~="filter"]:hover, [part~="tool"]:hover { color: var(--text); }
+  button:is([part~="tab"], [part~="filter"], [part~="tool"], [part~="settings"], [part~="back"]):hover { color: var(--text); }
   [part~="action"]:hover, [part~="more"]:hover, [part~="retry"]:hover { border-color: var(--quiet); }
   [part~="item"]:is(:hover, :focus-within) { background: var(--hover); }
   [part~="item"]:not(:hover, :focus-within) [part~="tools"] { opacity: 0; }
 }
 @media ${NARROW} {
   [part~="panel"] { inset: 0; width: 100%; height: 100%; max-height: none; border: 0; border-radius: 0; }
+  [part~="header"] { gap: 2px; }
   [part~="close"] { display: block; }
+  [part~="switch"], [part~="frequency"], [part~="mute"] { min-height: 40px; }
 }
 `;
 

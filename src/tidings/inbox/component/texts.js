@@ -8,6 +8,12 @@ const TEXTS = {
     emptyArchive: "The archive is empty", failed: "Could not load your notifications", retry: "Try again",
     notSaved: "Could not save the change", arrived: "New notification",
     unfold: "Read more", fold: "Show less",
+    allCategories: "All categories", mute: "Mute this topic", unmute: "Unmute", muted: "Topic muted",
+    mutes: "Muted topics", undo: "Undo", preferences: "Preferences", back: "Back",
+    preferencesFailed: "Could not load your preferences", channels: "How we can contact you", always: "Always on",
+    everywhere: "Everywhere", here: "Only here",
+    hereExplained: "Anything that you turned off everywhere is also off here.", frequency: "How often",
+    usual: "Default", now: "Immediately", hour: "Hourly", day: "Daily", week: "Weekly",
   },
   de: {
     title: "Benachrichtigungen", unread: "Ungelesen", all: "Alle", archived: "Archiv",
@@ -18,6 +24,12 @@ const TEXTS = {
     retry: "Erneut versuchen", notSaved: "Die Änderung konnte nicht gespeichert werden",
     arrived: "Neue Benachrichtigung",
     unfold: "Weiterlesen", fold: "Weniger anzeigen",
+    allCategories: "Alle Kategorien", mute: "Thema stummschalten", unmute: "Wieder einschalten",
+    muted: "Stummgeschaltet", mutes: "Stummgeschaltete Themen", undo: "Rückgängig",
+    preferences: "Einstellungen", back: "Zurück", preferencesFailed: "Die Einstellungen konnten nicht geladen werden",
+    channels: "Kontaktwege", always: "Immer an", everywhere: "Überall", here: "Nur hier",
+    hereExplained: "Was überall ausgeschaltet ist, bleibt auch hier aus.", frequency: "Wie oft", usual: "Standard",
+    now: "Sofort", hour: "Stündlich", day: "Täglich", week: "Wöchentlich",
   },
   es: {
     title: "Notificaciones", unread: "No leídas", all: "Todas", archived: "Archivo",
@@ -27,6 +39,12 @@ const TEXTS = {
     emptyArchive: "El archivo está vacío", failed: "No se pudieron cargar las notificaciones",
     retry: "Reintentar", notSaved: "No se pudo guardar el cambio", arrived: "Nueva notificación",
     unfold: "Leer más", fold: "Mostrar menos",
+    allCategories: "Todas las categorías", mute: "Silenciar este tema", unmute: "Dejar de silenciar",
+    muted: "Tema silenciado", mutes: "Temas silenciados", undo: "Deshacer", preferences: "Preferencias",
+    back: "Volver", preferencesFailed: "No se pudieron cargar las preferencias", channels: "Formas de contacto",
+    always: "Siempre activado", everywhere: "En todas partes", here: "Solo aquí",
+    hereExplained: "Lo que está desactivado en todas partes también lo está aquí.", frequency: "Frecuencia",
+    usual: "Predeterminada", now: "Al instante", hour: "Cada hora", day: "Cada día", week: "Cada semana",
   },
   fr: {
     title: "Notifications", unread: "Non lues", all: "Toutes", archived: "Archives",
@@ -36,6 +54,12 @@ const TEXTS = {
     emptyArchive: "Les archives sont vides", failed: "Impossible de charger les notifications",
     retry: "Réessayer", notSaved: "Impossible d’enregistrer la modification", arrived: "Nouvelle notification",
     unfold: "Lire la suite", fold: "Afficher moins",
+    allCategories: "Toutes les catégories", mute: "Mettre ce sujet en sourdine", unmute: "Réactiver",
+    muted: "Sujet en sourdine", mutes: "Sujets en sourdine", undo: "Annuler", preferences: "Préférences",
+    back: "Retour", preferencesFailed: "Impossible de charger les préférences", channels: "Moyens de contact",
+    always: "Toujours activé", everywhere: "Partout", here: "Ici seulement",
+    hereExplained: "Ce qui est désactivé partout l’est aussi ici.", frequency: "Fréquence", usual: "Par défaut",
+    now: "Immédiatement", hour: "Toutes les heures", day: "Tous les jours", week: "Toutes les semaines",
   },
   pt: {
     title: "Notificações", unread: "Não lidas", all: "Todas", archived: "Arquivo",
@@ -45,6 +69,12 @@ const TEXTS = {
     emptyArchive: "O arquivo está vazio", failed: "Não foi possível carregar as notificações",
     retry: "Tentar novamente", notSaved: "Não foi possível guardar a alteração", arrived: "Nova notificação",
     unfold: "Ler mais", fold: "Mostrar menos",
+    allCategories: "Todas as categorias", mute: "Silenciar este assunto", unmute: "Reativar",
+    muted: "Assunto silenciado", mutes: "Assuntos silenciados", undo: "Desfazer", preferences: "Preferências",
+    back: "Voltar", preferencesFailed: "Não foi possível carregar as preferências", channels: "Canais de comunicação",
+    always: "Sempre ativado", everywhere: "Em todo o lado", here: "Só aqui",
+    hereExplained: "O que está desativado em todo o lado também está aqui.", frequency: "Frequência", usual: "Padrão",
+    now: "Imediatamente", hour: "A cada hora", day: "Diariamente", week: "Semanalmente",
   },
   ar: {
     title: "الإشعارات", unread: "غير المقروءة", all: "الكل", archived: "الأرشيف",
@@ -54,6 +84,11 @@ const TEXTS = {
     emptyArchive: "الأرشيف فارغ", failed: "تعذّر تحميل الإشعارات",
     retry: "إعادة المحاولة", notSaved: "تعذّر حفظ التغيير", arrived: "إشعار جديد",
     unfold: "قراءة المزيد", fold: "عرض أقل",
+    allCategories: "كل الفئات", mute: "كتم هذا الموضوع", unmute: "إلغاء الكتم", muted: "تم كتم الموضوع",
+    mutes: "المواضيع المكتومة", undo: "تراجع", preferences: "التفضيلات", back: "رجوع",
+    preferencesFailed: "تعذّر تحميل التفضيلات", channels: "طرق التواصل", always: "مفعّل دائمًا",
+    everywhere: "في كل مكان", here: "هنا فقط", hereExplained: "ما أوقفته في كل مكان يبقى متوقفًا هنا أيضًا.",
+    frequency: "التكرار", usual: "الافتراضي", now: "فورًا", hour: "كل ساعة", day: "يوميًا", week: "أسبوعيًا",
   },
 };
 
@@ -65,13 +100,22 @@ export function languageOf(tag, own) {
   return { texts: { ...TEXTS[isKnown ? short : "en"], ...given }, locale, isRtl: short === "ar" };
 }
 
-function ownTextsIn(own) {
-  let entries = [];
+/** The category and the name of each tab. */
+export function tabsIn(json) {
+  return entriesIn("tabs", json).filter(([category, name]) => category && name && typeof name === "string");
+}
+
+function entriesIn(attribute, given) {
   try {
-    entries = Object.entries((typeof own === "string" ? JSON.parse(own || "{}") : own) ?? {});
+    return Object.entries((typeof given === "string" ? JSON.parse(given || "{}") : given) ?? {});
   } catch (error) {
-    console.warn(`The \`texts\` of the inbox are not valid JSON: ${error}`);
+    console.warn(`The \`${attribute}\` of the inbox are not valid JSON: ${error}`);
+    return [];
   }
+}
+
+function ownTextsIn(own) {
+  const entries = entriesIn("texts", own);
   const unknown = entries.map(([name]) => name).filter((name) => !Object.hasOwn(TEXTS.en, name));
   if (unknown.length > 0) {
     console.warn(`The inbox has no text ${unknown.join(", ")}. Its \`texts\` are ${Object.keys(TEXTS.en).join(", ")}`);

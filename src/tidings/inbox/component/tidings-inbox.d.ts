@@ -20,9 +20,12 @@ export interface Action {
 export interface Item {
   readonly id: string;
   readonly category: string;
+  readonly topic: string | null;
   readonly title: string;
   readonly body: string;
   readonly link: string | null;
+  /** The `https:` address of a small picture, such as an avatar. */
+  readonly icon: string | null;
   readonly actions: readonly Action[];
   readonly data: Readonly<Record<string, string>>;
   readonly created_at: string;
@@ -44,6 +47,38 @@ export interface State {
   readonly category: string | null;
   /** Why the state may be out of date. */
   readonly error: InboxError | null;
+  /** Whether the token opens the person's preferences and mutes. */
+  readonly hasPreferences: boolean;
+}
+
+export type Channel = "email" | "push" | "inbox" | "sms";
+export type Frequency = "now" | "hour" | "day" | "week";
+/** A choice about a category. Null stands for the category's default. */
+export type CategoryChoice = Partial<Record<Channel, boolean | null>> & { every?: Frequency | null };
+export type Preferences = Record<Channel, boolean> & { categories: Record<string, CategoryChoice> };
+
+/** A category with its default for each channel. A `required` one cannot be turned off. */
+export interface Category extends Readonly<Record<Channel, boolean>> {
+  readonly id: string;
+  readonly name: string;
+  readonly description: string;
+  readonly required: boolean;
+  /** `every` is a frequency, or a time such as `10m`. */
+  readonly digest: { readonly every: string } | null;
+}
+
+export interface Choices {
+  readonly preferences: Preferences;
+  /** The names of the installation's channels. */
+  readonly channels: Readonly<Partial<Record<Channel, string>>>;
+  readonly categories: readonly Category[];
+}
+
+/** A `topic` that ends with `/` is a prefix. `category` and `channel` narrow the mute. */
+export interface Mute {
+  readonly topic: string;
+  readonly category?: string;
+  readonly channel?: Channel;
 }
 
 /** Returns the token, or the whole response of `POST /v1/tokens`. */
@@ -54,6 +89,8 @@ export interface InboxOptions {
   getToken: GetToken;
   /** The address of Tidings. Without it, the address from which this module was loaded. */
   url?: string | URL;
+  /** Limits the list and the counts to a topic, or to a prefix such as `workspace:4/`. */
+  topic?: string | null;
 }
 
 /** `code` is `token_failed`, `unreachable`, `wrong_url`, or the code of the API's response. */
@@ -75,6 +112,8 @@ export class Inbox {
   getServerState: () => State;
   /** Calls `listener` now and after each change. Returns a function that ends the subscription. */
   subscribe: (listener: (state: State) => void) => () => void;
+  /** Calls `listener` with each item that arrives while there are subscribers. Returns a function that ends this. */
+  onMessage(listener: (item: Item) => void): () => void;
   /** Forget the person and their token in all tabs, after a sign-out or a sign-in. */
   reset(): void;
   /** Check with a new token who is signed in. The state stays if the person is the same. */
@@ -94,12 +133,22 @@ export class Inbox {
   markAllRead(): Promise<void>;
   /** Mark an item as read because the person opened its link, or that of an action. */
   click(id: string, action?: string): Promise<void>;
+  /** The person's preferences, with the channels and categories, named in the language of `locale`. */
+  choices(locale?: string): Promise<Choices>;
+  /** Change preferences. Fields that you leave out do not change. */
+  changePreferences(patch: Partial<Preferences>): Promise<Preferences>;
+  /** All mutes of the person. */
+  mutes(): Promise<Mute[]>;
+  changeMutes(changes: { add?: readonly Mute[]; remove?: readonly Mute[] }): Promise<unknown>;
 }
 
 export type TextName =
   | "title" | "all" | "unread" | "archived" | "readAll" | "close" | "more" | "retry"
   | "read" | "unreadAgain" | "archive" | "restore" | "unfold" | "fold"
-  | "empty" | "allRead" | "emptyArchive" | "failed" | "notSaved" | "arrived";
+  | "empty" | "allRead" | "emptyArchive" | "failed" | "notSaved" | "arrived"
+  | "allCategories" | "mute" | "unmute" | "muted" | "mutes" | "undo"
+  | "preferences" | "back" | "preferencesFailed" | "channels" | "always" | "everywhere" | "here" | "hereExplained"
+  | "frequency" | "usual" | "now" | "hour" | "day" | "week";
 
 /** Own texts, as an object or as JSON. The others stay in the language of the element. */
 export type Texts = Partial<Record<TextName, string>> | string;
@@ -126,16 +175,22 @@ export type InboxClickEvent = CustomEvent<{
   path: string | null;
 }>;
 export type InboxCountsEvent = CustomEvent<{ unseen: number; unread: number }>;
+export type InboxMessageEvent = CustomEvent<{ item: Item }>;
 
 /** The attributes and properties of `<tidings-inbox>` in JSX. */
 export interface InboxAttributes {
   "token-url"?: string | null;
   url?: string;
+  /** A topic, or a prefix such as `workspace:4/`. */
+  topic?: string | null;
+  /** The names of the tabs by category, as JSON. */
+  tabs?: string | null;
   badge?: "unread" | "unseen";
   texts?: Texts | null;
   getToken?: GetToken | null;
   "ontidings-click"?: (event: InboxClickEvent) => void;
   "ontidings-counts"?: (event: InboxCountsEvent) => void;
+  "ontidings-message"?: (event: InboxMessageEvent) => void;
 }
 
 declare module "react" {
@@ -154,5 +209,6 @@ declare global {
   interface GlobalEventHandlersEventMap {
     "tidings-click": InboxClickEvent;
     "tidings-counts": InboxCountsEvent;
+    "tidings-message": InboxMessageEvent;
   }
 }

@@ -1,0 +1,169 @@
+// The preferences inside the list.
+
+import { button, make } from "./dom.js";
+import { covers } from "./mutes.js";
+
+const FREQUENCIES = ["now", "hour", "day", "week"];
+const DURATIONS = { s: "second", m: "minute", h: "hour", d: "day" };
+
+/**
+ * Switches for channels and categories, the frequency of digests, and muted topics. Each change is saved immediately.
+ *
+ * In a bell with a `topic`, the switches can also apply to that topic alone. They are then stored as mutes.
+ */
+export class Preferences {
+  element = make("div", { part: "preferences" });
+  #inbox;
+  #mutes;
+  #topic;
+  #texts;
+  #locale;
+  #attempt;
+  #choices = null;
+  #updates = [];
+
+  /** `attempt` gets the promise of each change, and tells the person if it fails. */
+  constructor(inbox, mutes, { topic, language, attempt }) {
+    this.#inbox = inbox;
+    this.#mutes = mutes;
+    this.#topic = topic;
+    this.#texts = language.texts;
+    this.#locale = language.locale;
+    this.#attempt = attempt;
+    this.element.tabIndex = -1;
+    this.#load();
+  }
+
+  /** Show the current values. The controls stay, so that they keep the focus. */
+  update() {
+    for (const update of this.#updates) update();
+  }
+
+  async #load() {
+    this.element.ariaBusy = "true";
+    try {
+      [this.#choices] = await Promise.all([this.#inbox.choices(this.#locale), this.#mutes.load()]);
+      this.#build();
+    } catch {
+      const retry = button("retry", this.#texts.retry, () => {
+        this.element.focus();
+        this.#load();
+      });
+      const message = make("p", { role: "alert" }, this.#texts.preferencesFailed);
+      this.element.replaceChildren(make("div", { part: "notice" }, message, retry));
+    }
+    this.element.ariaBusy = "false";
+  }
+
+  #build() {
+    const sections = make("div", {});
+    const places = [["everywhere", null], ["here", this.#topic]].map(([name, topic]) => {
+      return button("filter", this.#texts[name], () => show(topic));
+    });
+    const show = (topic) => {
+      places.forEach((place, index) => (place.ariaPressed = String(Boolean(index) === Boolean(topic))));
+      this.#updates = [];
+      sections.replaceChildren(...this.#sections(topic));
+      this.update();
+    };
+    const group = make("div", { part: "filters", role: "group", "aria-labelledby": "heading" }, ...places);
+    this.element.replaceChildren(...(this.#topic ? [group] : []), sections);
+    show(null);
+  }
+
+  #sections(topic) {
+    const { channels, categories } = this.#choices;
+    const switches = (category) => Object.entries(channels).map((channel) => this.#switch(topic, category, channel));
+    const ofCategory = (category) => {
+      const about = category.description ? [make("p", { part: "hint", dir: "auto" }, category.description)] : [];
+      if (category.required) return section(category.name, ...about, make("p", { part: "always" }, this.#texts.always));
+      const frequency = category.digest && !topic ? [this.#frequency(category)] : [];
+      return section(category.name, ...about, make("div", { part: "switches" }, ...switches(category)), ...frequency);
+    };
+    const hint = topic ? [make("p", { part: "hint" }, this.#texts.hereExplained)] : [];
+    return [
+      section(this.#texts.channels, ...hint, make("div", { part: "switches" }, ...switches(null))),
+      ...this.#muted(),
+      ...categories.map(ofCategory),
+    ];
+  }
+
+  /** The switch of a category on a channel. Without a category, it is the switch of the whole channel. */
+  #switch(topic, category, [channel, name]) {
+    const input = make("input", { type: "checkbox" });
+    const mute = { topic, channel, ...(category && { category: category.id }) };
+    input.addEventListener("change", () => {
+      if (!topic) return this.#choose(category, channel, input.checked);
+      this.#attempt(this.#mutes.set(mute, !input.checked));
+    });
+    this.#updates.push(() => {
+      const isChannelOn = this.#chosen(null)[channel];
+      const isOn = isChannelOn && (!category || (this.#chosen(category)[channel] ?? category[channel]));
+      const isLocked = topic ? !isOn || (category && this.#mutes.has({ topic, channel })) : category && !isChannelOn;
+      input.disabled = Boolean(isLocked);
+      input.checked = isOn && !isLocked && !(topic && this.#mutes.has(mute));
+    });
+    return make("label", { part: "switch" }, input, name);
+  }
+
+  #frequency(category) {
+    const { every } = category.digest;
+    const options = FREQUENCIES.map((value) => make("option", { value }, this.#texts[value]));
+    const isNamed = FREQUENCIES.includes(every);
+    if (!isNamed) {
+      const time = Number.parseInt(every).toLocaleString(this.#locale, { style: "unit", unit: DURATIONS[every.at(-1)] });
+      options.unshift(make("option", { value: "" }, `${this.#texts.usual} (${time})`));
+    }
+    const select = make("select", {}, ...options);
+    select.addEventListener("change", () => this.#choose(category, "every", select.value || null));
+    this.#updates.push(() => (select.value = this.#chosen(category).every ?? (isNamed ? every : "")));
+    return make("label", { part: "frequency" }, this.#texts.frequency, select);
+  }
+
+  /** The mutes that concern this bell and have no switch. A mute that is removed stays listed, to undo that. */
+  #muted() {
+    const own = this.#topic;
+    const isNear = ({ topic }) => !own || covers(own, topic) || covers(topic, own);
+    const mutes = this.#mutes.all.filter((mute) => isNear(mute) && !(mute.topic === own && mute.channel));
+    const rows = mutes.map((mute, index) => {
+      const toggle = button("unmute", "", () => this.#attempt(this.#mutes.set(mute, !this.#mutes.has(mute))));
+      toggle.setAttribute("aria-describedby", `mute-${index}`);
+      this.#updates.push(() => (toggle.textContent = this.#texts[this.#mutes.has(mute) ? "unmute" : "undo"]));
+      return make("li", { part: "mute" }, make("bdi", { id: `mute-${index}` }, this.#nameOf(mute)), toggle);
+    });
+    return rows.length > 0 ? [section(this.#texts.mutes, make("ul", {}, ...rows))] : [];
+  }
+
+  /** Topics are names for programs, so the title of a message is better, if the list has one. */
+  #nameOf({ topic, category, channel }) {
+    const { categories, channels } = this.#choices;
+    const kind = categories.find((one) => one.id === category)?.name ?? category;
+    const title = this.#inbox.getState().items?.find((item) => item.topic === topic)?.title;
+    return [title ?? topic, kind, channels[channel] ?? channel].filter(Boolean).join(" · ");
+  }
+
+  /** The person's choices about a category, or about whole channels. */
+  #chosen(category) {
+    const { preferences } = this.#choices;
+    if (!category) return preferences;
+    if (!Object.hasOwn(preferences.categories, category.id)) preferences.categories[category.id] = {};
+    return preferences.categories[category.id];
+  }
+
+  #choose(category, name, value) {
+    const [chosen, change] = [this.#chosen(category), { [name]: value }];
+    const before = chosen[name];
+    chosen[name] = value;
+    this.update();
+    const saved = this.#inbox.changePreferences(category ? { categories: { [category.id]: change } } : change);
+    this.#attempt(saved.catch((error) => {
+      chosen[name] = before;
+      this.update();
+      throw error;
+    }));
+  }
+}
+
+function section(name, ...content) {
+  return make("fieldset", { part: "section" }, make("legend", { part: "legend" }, make("bdi", {}, name)), ...content);
+}

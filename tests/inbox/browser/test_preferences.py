@@ -1,0 +1,128 @@
+"""The bell of a product in which people work together: workspaces, tabs, icons, mutes and preferences."""
+
+import json
+
+import pytest
+from playwright.async_api import Page, Route, expect
+
+from inbox.browser.conftest import SITE, Site, bell_of, focus_in, opened
+from support.browsers import assert_accessible
+from support.polling import eventually
+
+AVATAR = "https://cdn.example/grace.svg"
+PICTURE = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 1 1"><path d="M0 0h1v1H0Z"/></svg>'
+ELEMENT = "document.querySelector('tidings-inbox')"
+
+
+@pytest.fixture(scope="module", autouse=True)
+async def _comments(installation):
+    """A category with a digest."""
+    category = {"name": "Comments", "digest": {"template_id": "comments", "every": "10m"}}
+    (await installation.api.put("/v1/categories/comments", json=category)).raise_for_status()
+
+
+async def in_workspace(site: Site) -> Page:
+    """A page whose bell belongs to a workspace, and knows its counts."""
+    page = await site.open()
+    attributes = {"topic": "workspace:4/", "tabs": json.dumps({"comments": "Comments", "orders": "Orders"})}
+    await page.evaluate(
+        f"(all) => all.forEach((one) => {ELEMENT}.setAttribute(...one))", [*attributes.items()]
+    )
+    await eventually(lambda: page.evaluate(f"{ELEMENT}.inbox.getState().counts.revision >= 0"))
+    return page
+
+
+async def stored(site: Site, part: str) -> dict:
+    """What the person's token reads."""
+    token = await site.installation.token_for(site.person, preferences=True)
+    async with site.installation.browser(token) as browser:
+        return (await browser.get(f"/v1/inbox/{part}")).json()
+
+
+async def mutes_become(site: Site, *mutes: dict) -> None:
+    async def are_stored() -> bool:
+        return (await stored(site, "mutes"))["mutes"] == list(mutes)
+
+    await eventually(are_stored)
+
+
+async def test_workspace_has_its_own_bell(site: Site) -> None:
+    """The number, the tabs, the event and "Mark all as read" only include the messages of the workspace."""
+    await site.context.route(AVATAR, lambda route: route.fulfill(body=PICTURE, content_type="image/svg+xml"))
+    page = await in_workspace(site)
+    await page.evaluate("""() => {
+        globalThis.titles = [];
+        addEventListener("tidings-message", (event) => titles.push(event.detail.item.title));
+    }""")
+    notify, comment = site.installation.notify, {"inbox": {"title": "Comment", "icon": AVATAR}}
+    await notify(site.person, "Elsewhere", topic="workspace:5/issue:1", category="comments")
+    await notify(site.person, "", topic="workspace:4/issue:1", category="comments", content=comment)
+    await notify(site.person, "Order", topic="workspace:4/order:2", category="orders")
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 2")
+    await opened(page)
+    await page.get_by_role("button", name="Comments").click()
+    await expect(page.get_by_role("listitem")).to_have_count(1)
+    await expect(page.get_by_role("listitem").locator("img")).to_have_attribute("src", AVATAR)
+    # This token does not open preferences.
+    for name in ("Preferences", "Mute this topic"):
+        await expect(page.get_by_role("button", name=name)).to_have_count(0)
+    await assert_accessible(page)
+    await page.get_by_role("button", name="Mark all as read").click()
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 1")
+
+    async def others_are_unread() -> bool:
+        return (await stored(site, "counts"))["unread"] == 2
+
+    await eventually(others_are_unread)
+    await eventually(lambda: page.evaluate("titles.length >= 2"))
+    assert sorted(await page.evaluate("titles")) == ["Comment", "Order"]
+
+
+async def test_mutes_and_preferences(site: Site) -> None:
+    """A person mutes a topic, undoes it, and changes preferences everywhere and for one workspace."""
+    site.preferences, issue = True, {"topic": "workspace:4/issue:1"}
+    page = await in_workspace(site)
+    await site.installation.notify(site.person, "Lamp", category="comments", **issue)
+    await opened(page)
+    await page.get_by_role("button", name="Mute this topic").press("Enter")
+    await expect(page.get_by_role("listitem").get_by_text("Topic muted")).to_be_visible()
+    assert await focus_in(page) == "Unmute"
+    await mutes_become(site, issue)
+    await page.get_by_role("button", name="Preferences").press("Enter")
+    assert await focus_in(page) == "Back"
+    await expect(page.get_by_role("group", name="Muted topics")).to_contain_text("Lamp")
+    await page.get_by_role("button", name="Unmute").press("Enter")
+    await mutes_become(site)
+    assert await focus_in(page) == "Undo"
+    comments = page.get_by_role("group", name="Comments")
+    await expect(comments.get_by_label("How often")).to_contain_text("Default (10 min)")
+    await comments.get_by_label("How often").select_option("Daily")
+    await comments.get_by_label("Push").uncheck()
+    await assert_accessible(page)
+    await page.get_by_role("button", name="Only here").click()
+    await expect(comments.get_by_label("Push")).to_be_disabled()
+    await comments.get_by_label("Email").uncheck()
+    await mutes_become(site, {"topic": "workspace:4/", "category": "comments", "channel": "email"})
+    choice = (await stored(site, "preferences"))["categories"]["comments"]
+    assert (choice["every"], choice["push"], choice.get("email")) == ("day", False, None)
+    await page.keyboard.press("Escape")
+    assert await focus_in(page) == "Notifications. Unread: 1"
+
+
+async def test_preferences_during_an_outage(site: Site) -> None:
+    """Preferences that cannot be loaded offer another try, and a switch that cannot be saved turns back."""
+
+    async def fail(route: Route) -> None:
+        await route.fulfill(status=503)
+
+    site.preferences = True
+    await site.context.route(f"{SITE}/v1/inbox/choices*", fail, times=1)
+    await site.context.route(f"{SITE}/v1/inbox/preferences", fail)
+    page = await site.open()
+    await opened(page)
+    await page.get_by_role("button", name="Preferences").click()
+    await page.get_by_role("button", name="Try again").click()
+    email = page.get_by_role("group", name="Comments").get_by_label("Email")
+    await email.click()
+    await expect(page.get_by_text("Could not save the change")).to_be_visible()
+    await expect(email).to_be_checked()
