@@ -14,7 +14,7 @@ from support.letters import letter_parcel, parsed, written
 from support.senders import email_sender
 from tidings.contracts.email import EmailParts
 from tidings.email.mime import addresses, ascii_address
-from tidings.email.senders.addresses import NamedAddress
+from tidings.kit.mail.named_addresses import NamedAddress
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.senders.sender import EmailSenders
 from tidings.kit.ids import now

@@ -10,9 +10,11 @@ from tidings.contracts.base import Incoming, Outgoing, Slug
 from tidings.contracts.email import Address
 
 DEFAULT_SENDER: Final = "default"
-"""The sender from `TIDINGS_EMAIL_SENDER`. It always exists, and only the email service knows its address."""
+"""The sender from `TIDINGS_EMAIL_SENDER`. It always exists, and the user service does not list it."""
 MAX_SENDERS: Final = 100
 """A limit, because every look-up of contacts returns all senders."""
+TEMPLATE_FIELDS: Final = ("id", "name", "address", "logo_url", "color")
+"""The fields of the variable `sender` in templates."""
 
 SenderName = Annotated[
     str, Meta(min_length=1, max_length=200, description="Name that mail programs show", examples=["Shop"])

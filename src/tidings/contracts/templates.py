@@ -16,6 +16,7 @@ NEWEST_SECONDS = 1.0
 that the next request finds the change everywhere."""
 
 DEFAULT_CATEGORY: Final = "general"
+MUTE_URL: Final = "mute_url"
 
 
 Note = Annotated[str, Meta(max_length=2_000, description="Your note on the change, for the history")]
@@ -128,7 +129,7 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
     channels: list[Channel] = []
     fallback: StoredFallback | None = None
     provided: list[str] = []
-    """Those of `person`, `actor` and `sender` that it uses. Workers provide them unless a request does.
+    """Variables such as `person`, `actor` and `sender` that workers provide, unless a request does.
 
     They are still in `variables`, so that gateways of earlier releases require them from callers.
     """
@@ -140,9 +141,10 @@ class CompiledTemplate(Outgoing, frozen=True, kw_only=True, dict=True):
 
     @cached_property
     def named_links(self) -> frozenset[str]:
-        """Which of the variables `unsubscribe_url` and `preferences_url` any content or partial names."""
+        """Which of `unsubscribe_url`, `preferences_url` and a provided `mute_url` the sources name."""
         sources = json.encode((self.forms, self.partials))
-        return frozenset(name for name in ("unsubscribe_url", "preferences_url") if name.encode() in sources)
+        named = [name for name in ("unsubscribe_url", "preferences_url") if name.encode() in sources]
+        return frozenset(named).union({MUTE_URL}.intersection(self.provided))
 
 
 class TemplateSource(Outgoing, frozen=True, kw_only=True):

@@ -54,9 +54,9 @@ def refusal(
 ) -> Outcome | None:
     """The reason why the message must not be sent now; None if it may be sent.
 
-    A category that recipients cannot turn off ignores preferences and an unsubscription. It is also sent in
-    quiet hours, like critical messages. A dead address or a complaint stops everything. So does the reply
-    STOP, because providers and carriers then block the number anyway.
+    A category that recipients cannot turn off ignores preferences, mutes and an unsubscription. It is also
+    sent in quiet hours, like critical messages. A dead address or a complaint stops everything. So does the
+    reply STOP, because providers and carriers then block the number anyway.
     """
     if listed := _suppression(contact, category, channel, trace):
         return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {listed}")
@@ -75,6 +75,11 @@ def refusal(
         text = f"The user has turned off {category.id} by {channel}"
         return Suppressed(Reason.CATEGORY_SWITCHED_OFF, text)
     trace.note(Step.CATEGORY_PREFERENCE, Verdict.PASSED, category.id)
+    if message.topic is not None:
+        if contact.has_muted(message.topic, category, channel):
+            trace.note(Step.MUTING, Verdict.STOPPED)
+            return Suppressed(Reason.TOPIC_MUTED, "The user has muted the topic")
+        trace.note(Step.MUTING, Verdict.PASSED)
     if message.priority is Priority.CRITICAL:
         trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, "it is critical")
         return None

@@ -2,6 +2,8 @@
 
 from collections.abc import Sequence
 
+from msgspec import structs
+
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.templates import TemplatesClient
 from tidings.client.internal.users import UsersClient
@@ -52,7 +54,8 @@ class Directory:
     async def template(self, message: DeliveryMessage) -> CompiledTemplate | Failed | Retry:
         """The template in the version that the notification names, or the newest.
 
-        If the content came with the request, the template contains only the category.
+        If the content came with the request, the template contains only the category. A digest has the
+        category of its events, because one template can serve several categories.
         """
         if message.content is not None:
             return CompiledTemplate(
@@ -72,6 +75,8 @@ class Directory:
             return service_down("templates", error)
         if template is None:
             return Failed(Reason.UNKNOWN_TEMPLATE, f"There is no template {message.template_id}")
+        if message.is_digest and isinstance(category := message.variables.get("category"), str):
+            return structs.replace(template, category=category)
         return template
 
     async def category(self, category_id: str) -> Category | Retry:

@@ -6,6 +6,8 @@ from msgspec import Meta
 
 from tidings.contracts.codes import Priority
 from tidings.contracts.queues import RETRY_DELAYS, RetryDelays
+from tidings.kit.mail.addresses import UnusableAddress
+from tidings.kit.mail.named_addresses import NamedAddress, sender_address
 from tidings.kit.production import fault_of_link
 from tidings.kit.settings import BrokerUrl, CacheUrl, HttpSettings, TemplatesUrl, UsersUrl
 
@@ -24,6 +26,13 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
             examples=["https://notify.example.com"],
         ),
     ] = "http://127.0.0.1:8000"
+    email_sender: Annotated[
+        str,
+        Meta(
+            description="name and address that templates get as `sender` if a notification has no named sender",
+            examples=["Example <hello@mail.example.com>"],
+        ),
+    ] = ""
     retry_delays: RetryDelays = RETRY_DELAYS
     max_attempts: Annotated[
         int, Meta(ge=1, le=100, description="attempts before a dead letter", examples=["8"])
@@ -58,6 +67,13 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
         fault = fault_of_link(self.public_url)
         detail = f"{self.public_url} {fault}. Set TIDINGS_PUBLIC_URL to the gateway's public address"
         return {**super().concerns(), **({"public_url": detail} if fault else {})}
+
+    def default_sender(self) -> NamedAddress | None:
+        """The sender `default`; None if this service was not given a valid one."""
+        try:
+            return sender_address(self.email_sender)
+        except UnusableAddress:
+            return None
 
     @property
     def places(self) -> dict[Priority, int]:

@@ -9,7 +9,7 @@ from msgspec import structs
 
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.channel import OutboundMessage, Provider
-from tidings.email.senders.addresses import NamedAddress
+from tidings.kit.mail.named_addresses import NamedAddress
 from tidings.email.senders.sender import EmailSender
 
 

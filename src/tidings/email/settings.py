@@ -11,7 +11,7 @@ from tidings.delivery.providers_file import ProviderConfig, Providers, in_order,
 from tidings.delivery.settings import ChannelSettings
 from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.smtp.config import SmtpConfig
-from tidings.email.senders.addresses import sender_address
+from tidings.kit.mail.named_addresses import sender_address
 from tidings.email.senders.domains import EmailDomainConfig, open_domain
 from tidings.email.senders.sender import EmailSenders
 from tidings.kit.mail.addresses import UnusableAddress, ascii_domain
@@ -153,6 +153,7 @@ class EmailSettings(ChannelSettings, frozen=True, kw_only=True):
                 "the sender (From) of emails, for example Example <hello@mail.example.com>"
             ) from error
         force_setattr(self, "sender", sender)
+        force_setattr(self, "email_sender", sender)
 
     def concerns(self) -> dict[str, str]:
         providers, domain = self.providers(), parseaddr(self.sender)[1].rpartition("@")[2]

@@ -8,6 +8,7 @@ from typing import Any, Literal
 from minijinja import Environment, TemplateError
 
 from tidings.rendering.filters import FilterError, LocalFilters, text
+from tidings.rendering.tags import NAME
 from tidings.rendering.values import DEFAULT, default_for_null
 
 MAX_STEPS = 100_000
@@ -20,7 +21,7 @@ MAX_OUTPUT = 1024 * 1024
 """Maximum length of a rendered field in characters."""
 
 _ESCAPED_SLASH = re.compile("&#x2f;")  # in a long text, this is twice as fast as `str.replace`
-_UNDEFINED = re.compile(r"`([^\W\d][\w.]*)` is undefined")
+_UNDEFINED = re.compile(rf"`({NAME}(?:\.(?:{NAME}|\d+))*)` is undefined")
 _CAUSE = re.compile(r"^caused by: (?P<words>.+) \(in (?P<name>\S+):(?P<line>\d+)\)$", re.MULTILINE)
 _PLACE = re.compile(r" \(in \S+:\d+\)$")
 _MISSING_PARTIAL = re.compile(r"non-existing template '(.*)'", re.DOTALL)

@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Any, Final, NamedTuple
 
-from tidings.rendering.tags import STRING
+from tidings.rendering.tags import NAME, STRING
 
 ITEM: Final = "[]"
 """The part of a path that means every item of a list."""
@@ -18,8 +18,8 @@ MAX_DEPTH: Final = 150
 
 Path = tuple[str, ...]
 
-_TOKEN: Final = re.compile(rf"{STRING}|\d[\d_]*+(?:\.\d++)?+|[^\W\d]\w*+|[=!<>]=|//|\*\*|\S", re.DOTALL)
-_NAME: Final = re.compile(r"[^\W\d]\w*+\Z")
+_TOKEN: Final = re.compile(rf"{STRING}|\d[\d_]*+(?:\.\d++)?+|{NAME}|[=!<>]=|//|\*\*|\S", re.DOTALL)
+_NAME: Final = re.compile(rf"{NAME}\Z")
 _LITERALS: Final = {"true": True, "false": False, "none": None, "True": True, "False": False, "None": None}
 _ENDS: Final = frozenset(["", *")]},:="])
 _JOINING: Final = frozenset({"and", "or", "not", "if", "else", "~"})

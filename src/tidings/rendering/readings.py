@@ -13,7 +13,7 @@ import msgspec
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.readings import READINGS, Reading
-from tidings.rendering.tags import STRING, codes
+from tidings.rendering.tags import NAME, STRING, codes
 
 
 class _View(StrEnum):
@@ -29,8 +29,8 @@ class _View(StrEnum):
 # Translated Handlebars writes `(person|default({})).plan`.
 _TOKEN: Final = re.compile(
     rf"(?P<open>\()?(?P<person>{PERSON})(?(open)\|default\(\{{\}}\)\))"
-    r"(?:\.(?P<name>[^\W\d]\w*+)(?!\s*\()|\[\s*(?P<quote>[\"'])(?P<key>[^\"'\\]+)(?P=quote)\s*\])"
-    rf"|{STRING}|\d[\d_.]*+|\w++|[=!<>]=|//|\*\*|\S",
+    rf"(?:\.(?P<name>{NAME})(?!\s*\()|\[\s*(?P<quote>[\"'])(?P<key>[^\"'\\]+)(?P=quote)\s*\])"
+    rf"|{STRING}|\d[\d_.]*+|{NAME}|[=!<>]=|//|\*\*|\S",
     re.DOTALL,
 )
 _FILTERS: Final = {

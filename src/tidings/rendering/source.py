@@ -1,11 +1,13 @@
 """Reads the sources of templates: their errors, their variables, and mistakes that still compile."""
 
 import re
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from typing import Any, NamedTuple, overload
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
+from tidings.contracts.senders import TEMPLATE_FIELDS
+from tidings.contracts.templates import MUTE_URL
 from tidings.rendering.date_patterns import mistaken_patterns
 from tidings.rendering.engine import Engine, EngineError
 from tidings.rendering.expressions import VariableUse
@@ -102,6 +104,18 @@ class TemplateReader:
             names.setdefault(field.channel, set()).update(needed)
         return {channel: sorted(found - PROVIDED) for channel, found in names.items()}
 
+    def provided_variables(self) -> list[str]:
+        """Those of `person`, `actor`, `actors`, `sender` and `mute_url` that workers can provide, sorted.
+
+        A name stays the caller's if the template uses it in another way, such as `{{ sender }}` for a text.
+        """
+        uses: dict[str, list[VariableUse]] = {}
+        for use in self._all_uses():
+            uses.setdefault(use.path[0], []).append(use)
+        found = [name for name in ("person", "actor", "sender") if _is_object(name, uses.get(name, []))]
+        found += ["actors"] if {"actors", "events"} <= uses.keys() else []
+        return sorted([*found, *uses.keys() & {MUTE_URL}])
+
     def unfit_for_null(self) -> dict[Channel, set[str]]:
         """For each channel, the names that a locale always prints. Null would leave an empty space."""
         names: dict[Channel, set[str]] = {channel: set() for channel in Channel}
@@ -127,11 +141,10 @@ class TemplateReader:
             if name in BODIES and not PREFERENCE_LINKS & self.used_variables(source)
         ]
 
-    def sample(self, given: Mapping[str, Any], lacking: Iterable[str] = ()) -> dict[str, Any]:
-        """The `given` values, with examples for the others that the template uses, and for the `lacking`."""
-        sources = (*(field.source for field in self._fields), *self._partials.values())
-        uses = (use for source in sources for use in self._uses(source) if use.path[0] not in PROVIDED)
-        return sample_for(uses, lacking, given)
+    def sample(self, given: Mapping[str, Any], lacking: Collection[str] = ()) -> dict[str, Any]:
+        """The `given` values, with examples for the others that callers send, and for the `lacking`."""
+        left_out = PROVIDED | set(self.provided_variables()).difference(lacking, given)
+        return sample_for((use for use in self._all_uses() if use.path[0] not in left_out), lacking, given)
 
     def warnings(self, locales: Mapping[Channel, str] | None = None) -> Iterator[RenderWarning]:
         """Warnings about text that was written for another service or library, and has another meaning here.
@@ -147,6 +160,10 @@ class TemplateReader:
                     field=field.path,
                     message=f"the {field.name} ({field.locale}) has {message}",
                 )
+
+    def _all_uses(self) -> Iterator[VariableUse]:
+        for source in (*(field.source for field in self._fields), *self._partials.values()):
+            yield from self._uses(source)
 
     def _uses(self, source: str) -> list[VariableUse]:
         """Every use of a variable in a source; none if the source does not compile."""
@@ -224,6 +241,16 @@ def path_to(locale: str, channel: Channel, field: str) -> str:
 def uses_partials(source: str) -> bool:
     """Whether a source loads partials while it is rendered."""
     return _USES_PARTIAL.search(source) is not None
+
+
+def _is_object(name: str, uses: Collection[VariableUse]) -> bool:
+    """Whether the uses fit the object that workers provide: they read its fields, or only test it."""
+    fields = {use.path[1] for use in uses if len(use.path) > 1}
+    if not uses or any(use.always_printed for use in uses):
+        return False
+    if name == "sender" and not fields.issubset(TEMPLATE_FIELDS):
+        return False
+    return bool(fields) or all(use.example is True for use in uses)
 
 
 def _meant_for_others(source: str) -> Iterator[str]:

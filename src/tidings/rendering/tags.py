@@ -8,6 +8,8 @@ from collections.abc import Iterator
 from typing import Final
 
 STRING = r"\"(?:\\.|[^\"\\])*+\"|'(?:\\.|[^'\\])*+'"
+NAME = r"[^\W\d](?:\w|[^\x00-\x7f\s])*+"
+"""A variable or a field. `\\w` alone lacks the combining marks of scripts such as Devanagari."""
 TAG = (
     r"\{%[-+]?\s*raw\s*[-+]?%\}.*?\{%[-+]?\s*endraw\s*[-+]?%\}"
     r"|\{\#.*?\#\}"

@@ -15,7 +15,7 @@ from urllib.parse import quote
 
 import msgspec
 
-from tidings.rendering.tags import STRING, TAGS, codes
+from tidings.rendering.tags import NAME, STRING, TAGS, codes
 
 DEFAULT = "default_for_null"
 """The filter that replaces `default`."""
@@ -34,7 +34,7 @@ _MARK = re.compile(f"(?:{_BEGIN}|{_BEGIN_IN_URL})(\\d+)(?:{_END}|{quote(_END)})"
 _STRINGS = re.compile(STRING, re.DOTALL)
 _DEFAULTS = re.compile(rf"{STRING}|(\|\s*)(?:default|d)\b(?!\s*\(\s*none\s*\))", re.DOTALL | re.IGNORECASE)
 _NONE = re.compile(r"\bnone\b", re.IGNORECASE)
-_NAMES = re.compile(r"(?<![\w.])[^\W\d]\w*")
+_NAMES = re.compile(rf"(?<![\w.]){NAME}")
 _LETTER = r"[\w\x80-\U0010ffff]"  # `\w` lacks the combining marks of scripts such as Devanagari
 _NAME_WITH_FIELD = re.compile(rf"({_LETTER}+)(?:\.((?!\d){_LETTER}+))?")
 _BINDS = re.compile(r"[-+]?\s*(?:for|set|with|macro|from|import)\b")

@@ -61,6 +61,7 @@ def _broken_partials(contents: Contents) -> Iterator[FileFault]:
 def _tried(template: LocalTemplate) -> Iterator[FileFault]:
     """Warnings from rendering every language with the sample."""
     required = {name for names in template.compiled.variables.values() for name in names}
+    required.difference_update(template.compiled.provided)
     if required and not template.content.sample:
         message = (
             f"has no sample, so the template was not rendered. Add values for {', '.join(sorted(required))}"

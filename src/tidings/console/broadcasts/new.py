@@ -194,7 +194,8 @@ async def _reader(context: RequestContext, draft: BroadcastDraft) -> User | None
     The attributes are the details that the template gets.
     """
     audience = draft.form.text("audience").strip()
-    if PERSON in draft.content.variables and audience and context.may(Scope.USERS_READ):
+    provided = draft.content.template.provided if draft.content.template else ()
+    if PERSON in (*draft.content.variables, *provided) and audience and context.may(Scope.USERS_READ):
         with suppress(RemoteProblem):
             page = await context.tidings.audiences.members(audience).page(limit=1)
             for user in page.users:

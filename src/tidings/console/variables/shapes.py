@@ -50,7 +50,7 @@ def shape_of(template: Template, channel: Channel, values: Mapping[str, Any]) ->
     members = dict(_read(schema, schema, 0).members)
     needed = template.variables.get(channel, [])
     for name in [*needed, *(name for name in template.sample if not template.schema)]:
-        if name not in members:
+        if name not in members and name not in template.provided:
             like = _like(values.get(name, template.sample.get(name, "")))
             members[name] = _read(like, like, 1, required=name in needed)
     return Shape(FieldKind.GROUP, members=members)

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from tidings.contracts.senders import Sender
-from tidings.email.senders.addresses import NamedAddress
+from tidings.kit.mail.named_addresses import NamedAddress
 from tidings.email.senders.domains import SendingDomain
 from tidings.kit.mail.addresses import ascii_address, ascii_domain
 from tidings.kit.mail.headers import on_one_line

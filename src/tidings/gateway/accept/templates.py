@@ -148,7 +148,7 @@ def _check_variables(
     template: CompiledTemplate, variables: dict[str, Any], channels: Mapping[Channel, str], nulls: list[str]
 ) -> None:
     needed = dict.fromkeys(name for channel in channels for name in template.variables[channel])
-    missing = [name for name in needed if name not in variables] + nulls
+    missing = [name for name in needed if name not in variables and name not in template.provided] + nulls
     if missing:
         raise Unprocessable(
             f"Version {template.version} of {template.id} needs values for: {', '.join(missing)}",

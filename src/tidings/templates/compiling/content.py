@@ -10,6 +10,7 @@ import msgspec
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form, LocalContent, LocalForms, RenderWarning, Source
+from tidings.contracts.secrets import value_at
 from tidings.contracts.templates import CompiledTemplate, StoredFallback, TemplateContent
 from tidings.rendering import Fault, TemplateReader
 from tidings.rendering.faults import without_place
@@ -89,8 +90,24 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
         # As they were written, so that a changed one is noticed; what is imported is still to be read.
         partials={name: imported.get(name, partials[name]) for name in sorted(compiler.used)},
         warnings=list(reader.warnings()),
-        provided=[],
+        provided=[name for name in reader.provided_variables() if name not in _declared(content.schema)],
     )
+
+
+def _declared(schema: Mapping[str, Any] | None) -> set[str]:
+    """The variables that a schema names, also behind `$ref` and in `allOf` and the like."""
+    names, seen, parts = set[str](), set[int](), list[Any]([schema])
+    while parts:
+        part = parts.pop()
+        if not isinstance(part, dict) or id(part) in seen:
+            continue
+        seen.add(id(part))
+        names.update(part.get("properties", ()), part.get("required", ()))
+        parts += [one for word in ("allOf", "anyOf", "oneOf") for one in part.get(word, ())]
+        parts += [part.get(word) for word in ("if", "then", "else")]
+        if (reference := part.get("$ref", "")).startswith("#/"):
+            parts.append(value_at(schema or {}, reference.split("/")[1:]))
+    return names
 
 
 def _readable(local: LocalContent) -> LocalContent:

@@ -1,6 +1,6 @@
 """Renders a version or the draft on each of its channels."""
 
-from typing import Any, Final
+from typing import Any
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.contents import Rendered
@@ -10,13 +10,11 @@ from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.partials.store import PartialStore
-from tidings.templates.previews.rendered import preview, preview_email
+from tidings.templates.previews.rendered import SOMEONE, preview, preview_email
 from tidings.templates.processes import TemplateProcesses
 
 _UNSTORED = 0
 """The version number of a template that is not stored."""
-_SOMEONE: Final = {"name": "Ada", "locale": "en", "external_id": "customer-1"}
-"""An example of the variable that broadcasts fill in for each recipient."""
 
 
 class Previews:
@@ -45,8 +43,9 @@ class Previews:
         template, sample = await self._with_sample(template_id, request)
         if request.variables is not None:
             return template, request.variables
+        # Broadcasts fill in `person` for earlier versions too.
         is_personal = any(PERSON in names for names in template.variables.values())
-        return template, {PERSON: _SOMEONE, **sample} if is_personal else sample
+        return template, {PERSON: SOMEONE, **sample} if is_personal and PERSON not in template.provided else sample
 
     async def _with_sample(
         self, template_id: str, request: RenderRequest | TestRequest

@@ -8,14 +8,15 @@ from typing import Any
 
 import msgspec
 
-from tidings.client.internal.links import TEST_USER, preferences_path, unsubscribe_path
+from tidings.client.internal.links import TEST_USER, mute_path, preferences_path, unsubscribe_path
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import RENDERED, Rendered
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.secrets import VARIABLES, hidden_paths, json_path
-from tidings.contracts.templates import CompiledTemplate
+from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.templates import MUTE_URL, CompiledTemplate
 from tidings.kit.errors import Unprocessable
-from tidings.rendering import Fault, Renderer, RenderError, check_variables, pick_locale
+from tidings.rendering import Fault, Renderer, RenderError, TemplateReader, check_variables, pick_locale
 from tidings.templates.compiling.rules import field_faults
 from tidings.templates.previews.advice import render_warnings
 
@@ -30,8 +31,33 @@ PLACEHOLDERS = {
 Links are as long as real ones, because text messages are paid by their length.
 """
 
+SOMEONE = {"name": "Ada", "locale": "en", "external_id": "customer-1"}
+_ACTOR = {"name": "Bo", "locale": "en", "external_id": "customer-2"}
+_PROVIDED_SAMPLES: dict[str, Any] = {
+    "person": SOMEONE,
+    "actor": _ACTOR,
+    "actors": [_ACTOR],
+    "sender": {
+        "id": DEFAULT_SENDER,
+        "name": "Example",
+        "address": "hello@example.com",
+        "logo_url": "https://example.com/logo.png",
+        "color": "#1d4ed8",
+    },
+    MUTE_URL: f"https://example.com{mute_path('example', TEST_USER, 'workspace:4/issue:17', **_BY_SMS)}",
+}
+
 NO_LINK_EXPECTED = frozenset({"general", "transactional", "security"})
 """Built-in categories for emails that users have caused themselves. They need no unsubscribe link."""
+
+
+def with_provided(template: CompiledTemplate, variables: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The variables, with examples of those that workers provide, and of the attributes of people."""
+    examples = {name: _PROVIDED_SAMPLES[name] for name in template.provided if name not in variables}
+    if examples.keys() - {"sender", MUTE_URL}:
+        made = TemplateReader(template.forms, template.partials).sample(examples)
+        examples = {name: made[name] for name in examples}
+    return {**examples, **variables}
 
 
 def preview(template: CompiledTemplate, variables: Mapping[str, Any], locale: str | None) -> Rendered:
@@ -42,11 +68,11 @@ def preview(template: CompiledTemplate, variables: Mapping[str, Any], locale: st
             only missing, otherwise `render_failed`.
     """
     _check(template, variables)
-    renderer, faults = Renderer(), list[Fault]()
+    renderer, faults, values = Renderer(), list[Fault](), with_provided(template, variables)
     contents: dict[Channel, Any] = {}
     for channel, kind in RENDERED.items():
         try:
-            content = renderer.render(kind, template, variables, [locale], PLACEHOLDERS)
+            content = renderer.render(kind, template, values, [locale], PLACEHOLDERS)
         except RenderError as error:
             faults += error.faults
         else:
@@ -76,7 +102,7 @@ def preview_email(
     """
     _check(template, variables)
     try:
-        email = Renderer().render(RenderedEmail, template, variables, [locale], PLACEHOLDERS)
+        email = Renderer().render(RenderedEmail, template, with_provided(template, variables), [locale], PLACEHOLDERS)
     except RenderError as error:
         raise _refusal(template, error.faults) from error
     if email is None:

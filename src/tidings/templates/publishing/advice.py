@@ -10,7 +10,7 @@ from tidings.rendering.source import path_to
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.advice import size_warnings
-from tidings.templates.previews.rendered import PLACEHOLDERS
+from tidings.templates.previews.rendered import PLACEHOLDERS, with_provided
 
 
 def compile_with_advice(content: TemplateContent, partials: Mapping[str, str]) -> Compiled:
@@ -23,7 +23,7 @@ def compile_with_advice(content: TemplateContent, partials: Mapping[str, str]) -
 
 
 def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[RenderWarning]:
-    renderer = Renderer()
+    renderer, sample = Renderer(), with_provided(template, content.sample)
     written = (
         (locale, channel)
         for locale, local in content.content.items()
@@ -32,7 +32,7 @@ def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[
     )
     for locale, channel in written:
         try:
-            rendered = renderer.render(RENDERED[channel], template, content.sample, [locale], PLACEHOLDERS)
+            rendered = renderer.render(RENDERED[channel], template, sample, [locale], PLACEHOLDERS)
         except RenderError as error:
             # Samples may be incomplete. But if a short `text` does not fit, it has more parts than allowed.
             text = path_to(locale, channel, "text")
