@@ -43,6 +43,7 @@ x-environment: &environment
   TIDINGS_USERS_URL: http://users:8001
   TIDINGS_TEMPLATES_URL: http://templates:8002
   TIDINGS_EMAIL_URL: http://email:8003
+  TIDINGS_EMAIL_SENDER: Tidings <hello@tidings.example>
   TIDINGS_PUSH_URL: http://push:8004
   TIDINGS_INBOX_URL: http://inbox:8007
   TIDINGS_SMS_URL: http://sms:8008
@@ -88,7 +89,6 @@ services:
     command: [run, email]
     environment:
       <<: *environment
-      TIDINGS_EMAIL_SENDER: Tidings <hello@tidings.example>
       TIDINGS_EMAIL_DKIM_KEY_FILE: /run/secrets/email_dkim_key
       TIDINGS_EMAIL_SMTP_HOST: simulator
       TIDINGS_EMAIL_SMTP_PORT: 1025

@@ -162,6 +162,25 @@ async def test_round_trip(authoring: AuthoringClient, content: TemplateContent) 
         assert (await _pushing(authoring, Path(second), template_id)).plan() == []
 
 
+async def test_channels_in_files(authoring: AuthoringClient, template_id: str, tmp_path: Path) -> None:
+    """`channels` and `fallback` are pushed and pulled, and a push without them removes them."""
+    local = LocalContent(email=EmailContent(subject="Hi", text="Hi"), push=PushContent(title="Hi"))
+    ours, theirs = tmp_path / "ours", tmp_path / "theirs"
+    _write(ours, template_id, TemplateContent(content={"en": local}))
+    about = ours / template_id / "template.yaml"
+    about.write_text("channels: [push]\nfallback: {channel: email, after_seconds: 60}\n")
+    await _push(authoring, ours)
+    await _pull(authoring, theirs, template_id)
+
+    pulled = Folder(theirs).read().templates[template_id]
+    assert (pulled.channels, pulled.fallback.after_seconds) == (["push"], 60)
+    assert (await _pushing(authoring, ours)).plan() == []
+
+    about.write_text("")
+    assert (await _push(authoring, ours)).done == 1
+    assert (await _pushing(authoring, ours)).plan() == []
+
+
 async def test_push_stores_its_note(authoring: AuthoringClient, template_id: str, tmp_path: Path) -> None:
     """The note appears in the history of each published template, also for the first version."""
     for subject in ("First", "Second"):

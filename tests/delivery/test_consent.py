@@ -9,6 +9,7 @@ import pytest
 from support.outbound_messages import new_message
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.email import EmailParts
+from tidings.contracts.topics import StoredMute
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import (
     Category,
@@ -65,6 +66,15 @@ def test_opt_out_of_a_sender() -> None:
     assert reason(decide(person, email=EmailParts(key_senders=["shop"]))) is Reason.CHANNEL_SWITCHED_OFF
     assert decide(person) is decide(person, shop_news, email=EmailParts(sender="books")) is None
     assert decide(person, shop_news, Channel.PUSH) is None
+
+
+def test_muted_topic() -> None:
+    """A mute stops its topics, even if the notification is critical, but not in a required category."""
+    person = msgspec.structs.replace(contact(), mutes=[StoredMute(topic="team:4/", channel=Channel.EMAIL)])
+    assert reason(decide(person, topic="team:4/issue:1", priority=Priority.CRITICAL)) is Reason.TOPIC_MUTED
+    assert decide(person) is decide(person, topic="team:40/issue:1") is None
+    assert decide(person, MARKETING, Channel.PUSH, topic="team:4/issue:1") is None
+    assert decide(person, SECURITY, topic="team:4/issue:1") is None
 
 
 def test_category_that_is_off_by_default() -> None:

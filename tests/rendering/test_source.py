@@ -216,3 +216,9 @@ def test_mistakes_of_beginners_are_explained(source, words):
     """An error on a block, a variable or a comparison says what to write."""
     (fault,) = TemplateReader({"en": LocalContent(email=EmailContent(subject="s", html=source))}).faults()
     assert words in fault.message
+
+
+def test_names_with_combining_marks() -> None:
+    """A name in a script such as Devanagari is one variable."""
+    reader = TemplateReader(text("{{ नाम }} {{ ग्राहक.पता }} {{ ชื่อ|default('') }}"))
+    assert reader.required_variables() == {Channel.EMAIL: ["ग्राहक", "नाम"]}

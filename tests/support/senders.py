@@ -4,9 +4,9 @@ from typing import Any
 
 from tidings.contracts.email import RenderedEmail
 from tidings.email.composed_email import AttachedFile, ComposedEmail
-from tidings.kit.mail.named_addresses import sender_address
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.senders.sender import EmailSender, EmailSenders
+from tidings.kit.mail.named_addresses import sender_address
 
 SENDER = "Tidings <hello@mail.example.com>"
 

@@ -63,6 +63,18 @@ def refusal(
     if category.required:
         trace.decisions += _SKIPPED_IF_REQUIRED
         return None
+    if turned_off := _turned_off(message, contact, category, channel, trace):
+        return turned_off
+    if message.priority is Priority.CRITICAL:
+        trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, "it is critical")
+        return None
+    return _wait_for_quiet_to_end(message, contact, channel, at, trace)
+
+
+def _turned_off(
+    message: DeliveryMessage, contact: Contact, category: Category, channel: Channel, trace: Trace
+) -> Suppressed | None:
+    """The user's choice that stops the message: about its channel, its category or its topic."""
     sender = sender_of(message, category).id
     if not contact.preferences.allow(sender, channel):
         is_whole = not getattr(contact.preferences, channel)
@@ -80,10 +92,7 @@ def refusal(
             trace.note(Step.MUTING, Verdict.STOPPED)
             return Suppressed(Reason.TOPIC_MUTED, "The user has muted the topic")
         trace.note(Step.MUTING, Verdict.PASSED)
-    if message.priority is Priority.CRITICAL:
-        trace.note(Step.QUIET_HOURS, Verdict.SKIPPED, "it is critical")
-        return None
-    return _wait_for_quiet_to_end(message, contact, channel, at, trace)
+    return None
 
 
 def _suppression(

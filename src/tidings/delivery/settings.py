@@ -26,13 +26,16 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
             examples=["https://notify.example.com"],
         ),
     ] = "http://127.0.0.1:8000"
-    email_sender: Annotated[
-        str,
-        Meta(
-            description="name and address that templates get as `sender` if a notification has no named sender",
-            examples=["Example <hello@mail.example.com>"],
-        ),
-    ] = ""
+    email_sender: (
+        Annotated[
+            str,
+            Meta(
+                description="name and address in the variable `sender` of templates, without a named sender",
+                examples=["Example <hello@mail.example.com>"],
+            ),
+        ]
+        | None
+    ) = None
     retry_delays: RetryDelays = RETRY_DELAYS
     max_attempts: Annotated[
         int, Meta(ge=1, le=100, description="attempts before a dead letter", examples=["8"])
@@ -71,7 +74,7 @@ class ChannelSettings(HttpSettings, frozen=True, kw_only=True):
     def default_sender(self) -> NamedAddress | None:
         """The sender `default`; None if this service was not given a valid one."""
         try:
-            return sender_address(self.email_sender)
+            return sender_address(self.email_sender or "")
         except UnusableAddress:
             return None
 

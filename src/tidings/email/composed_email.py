@@ -9,8 +9,8 @@ from msgspec import structs
 
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.channel import OutboundMessage, Provider
-from tidings.kit.mail.named_addresses import NamedAddress
 from tidings.email.senders.sender import EmailSender
+from tidings.kit.mail.named_addresses import NamedAddress
 
 
 @dataclass(frozen=True, slots=True)

@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from tidings.contracts.senders import Sender
-from tidings.kit.mail.named_addresses import NamedAddress
 from tidings.email.senders.domains import SendingDomain
 from tidings.kit.mail.addresses import ascii_address, ascii_domain
 from tidings.kit.mail.headers import on_one_line
+from tidings.kit.mail.named_addresses import NamedAddress
 
 
 @dataclass(frozen=True, slots=True)

@@ -45,7 +45,10 @@ class Previews:
             return template, request.variables
         # Broadcasts fill in `person` for earlier versions too.
         is_personal = any(PERSON in names for names in template.variables.values())
-        return template, {PERSON: SOMEONE, **sample} if is_personal and PERSON not in template.provided else sample
+        return template, {
+            PERSON: SOMEONE,
+            **sample,
+        } if is_personal and PERSON not in template.provided else sample
 
     async def _with_sample(
         self, template_id: str, request: RenderRequest | TestRequest

@@ -102,7 +102,9 @@ def preview_email(
     """
     _check(template, variables)
     try:
-        email = Renderer().render(RenderedEmail, template, with_provided(template, variables), [locale], PLACEHOLDERS)
+        email = Renderer().render(
+            RenderedEmail, template, with_provided(template, variables), [locale], PLACEHOLDERS
+        )
     except RenderError as error:
         raise _refusal(template, error.faults) from error
     if email is None:

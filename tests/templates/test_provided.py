@@ -1,0 +1,53 @@
+"""`person`, `actor`, `sender` and `mute_url` at publication and in previews."""
+
+import pytest
+
+DECLARED = {"properties": {"actor": {"type": "object"}}}
+
+
+@pytest.mark.parametrize(
+    ("subject", "schema", "provided", "required"),
+    [
+        ("{{ actor.name }} {{ person.plan }} {{ x }}", None, ["actor", "person"], ["x"]),
+        (
+            "{% if actor %}a{% endif %} {{ sender.name }} {{ mute_url }}",
+            None,
+            ["actor", "mute_url", "sender"],
+            [],
+        ),
+        ("{{ sender }}", None, [], ["sender"]),
+        ("{% if actor %}{{ actor }}{% endif %}", None, [], ["actor"]),
+        ("{{ sender.company }}", None, [], ["sender"]),
+        ("{{ actors[0].name }}", None, [], ["actors"]),
+        ("{{ actor.name }}", DECLARED, [], ["actor"]),
+        ("{{ actor.name }}", {"allOf": [{"$ref": "#/$defs/a"}], "$defs": {"a": DECLARED}}, [], ["actor"]),
+    ],
+)
+async def test_provided_variables_are_not_required(
+    *, templates, fresh_id, email, subject, schema, provided, required
+):
+    """A name stays the caller's if the schema has it, or if the template uses it in another way."""
+    added = (
+        await templates.post("/templates", json={"id": fresh_id(), "schema": schema, **email(subject)})
+    ).json()
+
+    assert (added["provided"], added["variables"]) == (provided, {"email": required})
+
+
+@pytest.mark.parametrize(
+    ("variables", "subject"),
+    [(None, "Bo Ada Plan Example"), ({"actor": {"name": "Cy"}}, "Cy Ada Plan Example")],
+)
+async def test_previews_have_examples(templates, fresh_id, email, variables, subject):
+    """A preview needs no values for provided variables, and a given value replaces the example."""
+    body = email(
+        "{{ actor.name }} {{ person.name }} {{ person.plan }} {{ sender.name }}", text="{{ mute_url }}"
+    )
+    template_id = (await templates.post("/templates", json={"id": fresh_id(), **body})).json()["id"]
+
+    rendered = (
+        await templates.post(f"/templates/{template_id}/render", json={"variables": variables})
+    ).json()
+
+    assert (rendered["email"]["subject"], rendered["warnings"]) == (subject, [])
+    assert rendered["email"]["text"].startswith("https://example.com/unsubscribe/")
