@@ -35,6 +35,8 @@ from tidings.gateway.inbox.feed import CountFeed
 from tidings.gateway.outbox.dispatch_store import next_dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
+from tidings.gateway.removals.store import NEXT_REMOVAL
+from tidings.gateway.removals.worker import Removals
 from tidings.gateway.retention.erasures import NEXT_ERASURE, ErasureFollower
 from tidings.gateway.retention.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.retention.worker import RetentionWorker
@@ -61,6 +63,7 @@ class Workers:
     moves: TimeZoneFollower
     digests: DigestCloser
     digest_times: DigestRescheduler
+    removals: Removals
     broadcasts: BroadcastWorkers
     callbacks: Callbacks
     replies: ReplyFollower
@@ -162,6 +165,7 @@ def _sending_later(workers: Workers) -> list[Job]:
             failed="moves_failed",
             outages=(RemoteProblem,),
         ),
+        Job("removals", workers.removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
         Job(
             "replays",
             replays.replay_some,

@@ -220,3 +220,13 @@ async def test_gateway_stops_during_stream(settings: GatewaySettings) -> None:
             (event,) = [event for event in await reader.rest() if event.kind == "end"]
             assert event.data["code"] == "shutdown"
         assert await ending == 0
+
+
+async def test_feed_of_a_prefix(follow: Follow, workers: Workers, person: str) -> None:
+    """A stream for a prefix contains only the events of its topics."""
+    topics = (None, f"{person}1", f"{person}/issue:1")
+    ids = [await workers.accept(topic=topic) for topic in topics]
+    async with follow(FEED, topic=f"{person}/") as reader:
+        await reader.next()
+        await workers.report([step(one, Status.SENT) for one in ids])
+        assert (await reader.next()).data["topic"] == topics[2]

@@ -23,6 +23,8 @@ from tidings.gateway.dead_letters.store import DeadLetterStore
 from tidings.gateway.explain.store import ExplanationStore
 from tidings.gateway.monitoring.store import MonitoringStore
 from tidings.gateway.outbox.dispatch_store import next_dispatch
+from tidings.gateway.removals.store import NEXT_REMOVAL, Removal, RemovalStore
+from tidings.gateway.retention.actors import caused_by, forget_actor
 from tidings.gateway.retention.erasures import NEXT_ERASURE
 from tidings.gateway.retention.secrets import NEXT_SECRET
 from tidings.gateway.schedules.store import ScheduleStore
@@ -182,6 +184,22 @@ async def test_recipients_of_a_broadcast(watched):
     assert await watched.whole_scans() == []
 
 
+async def test_topics_and_actors(watched):
+    """Searches by topic, a removal and the erasure of an actor do not read other notifications."""
+    watched.forget()
+    for wanted in ({"topic": "team:4/"}, {"topic": "team:4/issue:17"}, {"digest_id": BROADCAST}):
+        await SearchStore(watched).page(NotificationFilter(**wanted), before=None, limit=50, only_tests=False)
+    removal = Removal(BROADCAST, [str(BUSY_PERSON)], "team:4/", only_tests=False, actor="", removed_at=now())
+    await RemovalStore(watched).waiting(removal, without=[])
+    async with watched.transaction() as connection:
+        await caused_by(connection, BUSY_PERSON, limit=500)
+        await forget_actor(connection, BUSY_PERSON, [BROADCAST])
+    for statement in watched.forget():
+        async with watched.transaction(limit=60) as connection:
+            await connection.execute(statement.settings or "select")
+            assert (await work_of(connection, statement)).rows < 10, statement.text
+
+
 async def test_metrics(watched):
     """The oldest waiting notifications are found by indexes, whatever they are waiting for."""
     store = MonitoringStore(watched)
@@ -197,7 +215,7 @@ async def test_metrics(watched):
 async def test_due_times_of_jobs(watched):
     """The queries that a gateway repeats twice a second read no large table."""
     broadcasts = (NEXT_LISTING, NEXT_SENDING, NEXT_HALTING, WHILE_RUNNING)
-    others = (NEXT_CALLBACK, NEXT_REPLAY, NEXT_ERASURE, NEXT_SECRET, NEXT_SCHEDULE)
+    others = (NEXT_CALLBACK, NEXT_REPLAY, NEXT_ERASURE, NEXT_SECRET, NEXT_SCHEDULE, NEXT_REMOVAL)
     watched.forget()
     for query in (*map(next_dispatch, Priority), *broadcasts, *others):
         await watched.fetch(query)

@@ -54,8 +54,7 @@ class Canceller:
             return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[])
         found = await self._store.select(wanted, caller)
         terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _subject(wanted))
-        decided = await self._decide(found.ids, terms)
-        items = [_item(standing, problem) for standing, problem in decided]
+        items = await self.cancel_each(found.ids, terms)
         refused = sum(item.problem is not None for item in items)
         return CancelAnswer(
             cancelled=len(items) - refused,
@@ -64,6 +63,10 @@ class Canceller:
             unknown=found.unknown,
             items=items,
         )
+
+    async def cancel_each(self, ids: Sequence[UUID], terms: CancelTerms) -> list[CancelItem]:
+        """Cancel up to 1,000 notifications. Unknown ids are left out."""
+        return [_item(standing, problem) for standing, problem in await self._decide(ids, terms)]
 
     async def cancel_queued(self, ids: Sequence[UUID], reason: str) -> None:
         """Cancel these notifications, unless a worker is already sending them. The audit log gets no entries.

@@ -11,7 +11,8 @@ from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.proxy.changes import MOST_SENDER_BYTES, ForwardedChanges
 from tidings.gateway.proxy.exports import UserExports
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
-from tidings.gateway.proxy.withdrawals import cancel_fallback
+from tidings.gateway.proxy.withdrawals import cancel_fallback, cancel_for_removed
+from tidings.gateway.removals.worker import Removals
 from tidings.gateway.schedules.planner import Planner
 from tidings.gateway.search.store import SearchStore
 from tidings.kit.auth import Principal, ServiceTokens, authenticated
@@ -78,6 +79,7 @@ def _route(name: str) -> HTTPRouteHandler:
         user_exports: NamedDependency[UserExports],
         planner: NamedDependency[Planner],
         canceller: NamedDependency[Canceller],
+        removals: NamedDependency[Removals],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
         await forwarded_changes.check(name, request)
@@ -86,6 +88,7 @@ def _route(name: str) -> HTTPRouteHandler:
             await cancel_fallback(
                 request.url.path, response.status_code, request.user, search_store, canceller
             )
+        response = await cancel_for_removed(request, response, removals)
         return await user_exports.complete(request, response, planner)
 
     return hand_on

@@ -1,19 +1,50 @@
-"""Cancels the fallback of an inbox message that is withdrawn."""
+"""Cancels notifications after another service has withdrawn an inbox message, or removed a follower."""
 
+import re
 from contextlib import suppress
 from http import HTTPStatus
 from typing import Final
 from uuid import UUID
 
+import msgspec
+from litestar import Request
+from litestar.datastructures import State
+from litestar.response.base import ASGIResponse
+
 from tidings.contracts.codes import Status
+from tidings.contracts.followers import ChangedFollowers
 from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.credentials.reach import reached
 from tidings.gateway.credentials.recipient_tokens import INBOX
+from tidings.gateway.removals.worker import Removals
 from tidings.gateway.search.store import SearchStore
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, NotFound
 
 REASON: Final = "The message in the inbox was withdrawn"
+_REMOVAL: Final = re.compile(r"POST /v1/topics/.+|DELETE /v1/users/.+/topics/*", re.DOTALL)
+
+
+async def cancel_for_removed(
+    request: Request[Principal, None, State], response: ASGIResponse, removals: Removals
+) -> ASGIResponse:
+    """Cancel the notifications of removed followers, and count them in the user service's response.
+
+    Other responses do not change.
+
+    Raises:
+        Unavailable: PostgreSQL or Redis is not responding, so some may still be sent.
+    """
+    if response.status_code != HTTPStatus.OK or not _REMOVAL.fullmatch(
+        f"{request.method} {request.url.path}"
+    ):
+        return response
+    changed = msgspec.json.decode(response.body, type=ChangedFollowers)
+    if not changed.user_ids:
+        return response
+    cancelled = await removals.apply(changed.user_ids, changed.topic, request.user)
+    body = msgspec.json.encode(msgspec.structs.replace(changed, cancelled=cancelled))
+    return ASGIResponse(body=body, media_type="application/json")
 
 
 async def cancel_fallback(

@@ -1,0 +1,1 @@
+"""Cancels the notifications of users who were removed from a topic."""
