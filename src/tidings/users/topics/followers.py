@@ -32,11 +32,10 @@ _ADD = """
 _COUNT = "select count(*) from followers where topic = $1"
 # Rows are locked in one order, so that two requests cannot deadlock.
 _REMOVE = """
-    with removed as (
-        delete from followers where (topic, user_id) in (
-            select topic, user_id from followers where {} order by topic, user_id for update
-        )
-        returning true
+    with locked as materialized (
+        select topic, user_id from followers where {} order by topic, user_id for update
+    ), removed as (
+        delete from followers where (topic, user_id) in (table locked) returning true
     )
     select count(*) from removed
 """

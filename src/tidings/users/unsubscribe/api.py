@@ -161,6 +161,7 @@ async def _mute_page(
     values = {
         "heading": heading,
         "text": text,
+        "asks": heading == words.ask,
         "address": visit.address,
         "mutes": [_mute_row(one, visit, language, is_on=mute_id(one) in held) for one in visit.offered],
         "preferences_url": f"..{centre.preferences_path(visit)}",
