@@ -34,6 +34,7 @@ class Write:
     method: str = "post"
     body: Any = None
     prepare: Prepare = nothing
+    params: dict[str, str] | None = None
     headers: dict[str, str] = field(default_factory=dict)
 
     @property
@@ -51,6 +52,7 @@ class Write:
         answer = await client.request(
             self.method.upper(),
             path,
+            params=self.params,
             headers={"X-Correlation-ID": correlation_id, **self.headers},
             **({} if self.body is None else content),
         )

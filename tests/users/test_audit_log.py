@@ -58,6 +58,12 @@ async def a_list(client: httpx.AsyncClient) -> dict[str, str]:
     return {"audience_id": name}
 
 
+async def a_follower(client: httpx.AsyncClient) -> dict[str, str]:
+    await client.put("/users/external/follower", json={})
+    await client.post("/topics/followed/followers", json={"add": ["follower"]})
+    return {"user_id": "follower", "topic": f"t-{uuid4()}"}
+
+
 async def a_suppression(client: httpx.AsyncClient) -> dict[str, str]:
     return {"suppression_id": await made(client, "/suppressions", bounced(f"{uuid4()}@example.com"))}
 
@@ -138,6 +144,25 @@ WRITES = [
         action="audience_members.changed",
         body={"add": ["listed"]},
         prepare=a_list,
+    ),
+    Write(
+        route="/topics/{topic}/followers",
+        action="followers.changed",
+        body={"add": ["follower"]},
+        prepare=a_follower,
+    ),
+    Write(
+        method="delete",
+        route="/users/{user_id}/topics",
+        action="followers.changed",
+        params={"topic": "followed"},
+        prepare=a_follower,
+    ),
+    Write(
+        route="/users/{user_id}/mutes",
+        action="mutes.changed",
+        body={"add": [{"topic": ADDRESS}]},
+        prepare=a_user,
     ),
     Write(route="/suppressions", action="suppression.added", body=bounced(f"{uuid4()}@example.com")),
     Write(

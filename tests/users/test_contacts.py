@@ -61,6 +61,14 @@ async def on_own_valkey(
         yield client
 
 
+async def test_details_for_templates(users: httpx.AsyncClient, add_user: AddUser) -> None:
+    """Workers get the name and the attributes of a user, and nothing about erased and unknown users."""
+    ada, erased = await add_user(name="Ada", attributes={"plan": "gold"}), await add_user()
+    await users.delete(f"/users/{erased}")
+    found = (await users.post("/contacts/details", json={"user_ids": [ada, erased, "unknown"]})).json()
+    assert {user_id: (one["name"], one["plan"]) for user_id, one in found.items()} == {ada: ("Ada", "gold")}
+
+
 async def test_reading_a_contact(users: httpx.AsyncClient, add_user: AddUser) -> None:
     """A contact contains address, language, time zone, preferences and devices, cached or not."""
     known = {"name": "Ada", "email": "ada@example.com", "locale": "en", "time_zone": "Europe/Lisbon"}

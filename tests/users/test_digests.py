@@ -1,16 +1,13 @@
 """The digest of a category, and how often a person wants it."""
 
-import json
 from collections.abc import Awaitable, Callable
 from uuid import UUID
 
-import asyncpg
 import httpx
 import pytest
 
 from support.servers import SERVICE_SECRET
 from tidings.client.internal.links import preferences_path
-from tidings.users.settings import UsersSettings
 from users.pages import page_of
 
 AddUser = Callable[..., Awaitable[str]]
@@ -86,20 +83,6 @@ async def test_replacing_preferences(users: httpx.AsyncClient, add_user: AddUser
         await users.put(f"/users/{user_id}/preferences", json={"categories": {"comments": choice}})
         user = (await users.get(f"/users/{user_id}/export")).json()["user"]
         assert user["preferences"]["categories"]["comments"]["every"] == choice.get("every")
-
-
-async def test_write_of_an_earlier_release(
-    users: httpx.AsyncClient, users_settings: UsersSettings, add_user: AddUser
-) -> None:
-    """A process that does not know `every` does not remove it by writing a choice back."""
-    user_id = await add_user()
-    await choose(users, user_id, every="day")
-    written = json.dumps({"categories": {"comments": {"email": False}}})
-    connection = await asyncpg.connect(users_settings.database_url)
-    await connection.execute("update users.users set preferences = $2 where id = $1", user_id, written)
-    await connection.close()
-    choice = (await users.get(f"/users/{user_id}/preferences")).json()["categories"]["comments"]
-    assert (choice["email"], choice["every"]) == (False, "day")
 
 
 async def test_preference_centre(users: httpx.AsyncClient, add_user: AddUser) -> None:

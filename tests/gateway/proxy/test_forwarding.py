@@ -61,6 +61,14 @@ async def test_external_id_with_any_character_is_one_segment(gateway: httpx.Asyn
     assert (refused.status_code, refused.json()["instance"]) == (422, f"/v1/users/external/{name}")
 
 
+@pytest.mark.parametrize("safe", ["", "/"])
+async def test_topic_with_slashes(gateway: httpx.AsyncClient, safe: str) -> None:
+    """A topic reaches the service unchanged, whether or not its slashes are encoded."""
+    topic = f"https://example.com/{uuid4()}/50%2F é"
+    answer = await gateway.post(f"/v1/topics/{quote(topic, safe=safe)}/followers", json={})
+    assert (answer.status_code, answer.json()["topic"]) == (200, topic)
+
+
 @pytest.mark.parametrize("path", ["/v1/users%2Fexternal/7", "/nothing%2Fhere", "/v1/templates/a%2Fb"])
 async def test_unknown_path_with_an_encoded_slash(gateway: httpx.AsyncClient, path: str) -> None:
     """It is a 404 like any other."""
