@@ -113,7 +113,7 @@ DedupeKey = Annotated[
         min_length=1,
         max_length=255,
         description="Of several requests with the same key, only the first within `dedupe_seconds` is sent."
-        " Within a batch, each recipient gets one notification",
+        " In a batch, or with a list in `to`, a `topic` or an `actor`, it applies to each recipient",
         examples=["order-17-shipped"],
     ),
 ]
@@ -187,13 +187,13 @@ class AddressedFields(NotificationFields, frozen=True, kw_only=True):
     also: Also | None = None
     fallback: Fallback | None = None
     confidential: Confidential | None = None
-    actor: Actor | None = None
 
 
 class TimedFields(AddressedFields, frozen=True, kw_only=True):
     """The fields of a notification that is sent once. The defaults of batches have these."""
 
     to: Addressees = None
+    actor: Actor | None = None
     expires_at: ExpiresAt | None = None
     send_at: SendAt | None = None
     send_at_local: SendAtLocal | None = None
@@ -216,6 +216,28 @@ class NewNotification(TimedFields, frozen=True, kw_only=True):
         own = [] if self.channel is None else [self.channel]
         fallback = [] if self.fallback is None else [self.fallback.channel]
         return [*own, *(self.also or ()), *fallback]
+
+    @property
+    def is_event(self) -> bool:
+        """Whether it has a list in `to`, a `topic` or an `actor`, so that people may be left out."""
+        return self.topic is not None or self.actor is not None or isinstance(self.to, list)
+
+    @property
+    def is_explicit(self) -> bool:
+        """Whether it tells without a look-up who gets it on which channels."""
+        return (
+            self.user_id is not None
+            and self.channel is not None
+            and self.topic is None
+            and self.actor is None
+        )
+
+    @property
+    def is_for_several(self) -> bool:
+        """Whether it goes to a list, or to the followers of its topic."""
+        return isinstance(self.to, list) or (
+            self.topic is not None and self.to is None and self.user_id is None
+        )
 
 
 class AcceptedBeside(Outgoing, frozen=True, kw_only=True):
@@ -242,7 +264,8 @@ class Accepted(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     mistakes in the request.
 
     A request with a list in `to`, a `topic` or an `actor` also gets the number of `recipients`, and the
-    `group_id` of their notifications. `left_out` lists up to 1,000 of the `left_out_count` other people.
+    `group_id` of their notifications. `id`, `status` and `others` are those of the first recipient.
+    `left_out` lists up to 1,000 of the `left_out_count` other people.
     """
 
     id: UUID

@@ -95,7 +95,7 @@ class UsersClient:
         self._lookups: Batcher[Sequence[str], Sequence[Contact | None]] = Batcher(self._look_up)
         self._details: Batcher[Sequence[str], dict[str, Details]] = Batcher(self._look_up_details)
         self._recipients: Batcher[WantedRecipient, FoundRecipient] = Batcher(
-            self._find_recipients, max_size=MOST_RECIPIENTS
+            self.find_recipients, max_size=MOST_RECIPIENTS
         )
 
     async def contact(self, user_id: str) -> Contact | None:
@@ -195,8 +195,17 @@ class UsersClient:
         A `dry_run` stores and updates nothing.
         """
         if dry_run:
-            return (await self._find_recipients([wanted], dry_run=True))[0]
+            return (await self.find_recipients([wanted], dry_run=True))[0]
         return await self._recipients.submit(wanted)
+
+    async def find_recipients(
+        self, wanted: list[WantedRecipient], *, dry_run: bool = False
+    ) -> Sequence[FoundRecipient]:
+        """The same for up to 200 recipients, in a request of their own."""
+        query = RecipientQuery(recipients=wanted, dry_run=dry_run)
+        # Users that were stored by an attempt without a response are found by the next attempt.
+        answer = await self._http.call("POST", "/recipients", body=query, attempts=3)
+        return answer.read(FoundRecipients).recipients
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
         """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder."""
@@ -352,14 +361,6 @@ class UsersClient:
         self.categories, self._senders = {**self._new_categories, **answer.categories}, answer.senders
         self._shared_until = asked_at + SHARED_SECONDS
         return answer.contacts
-
-    async def _find_recipients(
-        self, wanted: list[WantedRecipient], *, dry_run: bool = False
-    ) -> Sequence[FoundRecipient]:
-        query = RecipientQuery(recipients=wanted, dry_run=dry_run)
-        # Users that were stored by an attempt without a response are found by the next attempt.
-        answer = await self._http.call("POST", "/recipients", body=query, attempts=3)
-        return answer.read(FoundRecipients).recipients
 
     async def _kept(self, user_ids: Iterable[str]) -> dict[str, Contact]:
         """The contacts that Redis has; none if Redis is not responding."""

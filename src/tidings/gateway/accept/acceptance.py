@@ -15,14 +15,24 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.email_options import Enclosed
 from tidings.gateway.accept.fingerprints import fingerprint_as_written, fingerprint_of
 from tidings.gateway.accept.recipients import UserTurns
-from tidings.gateway.accept.resolver import RequestResolver, sibling_id
+from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.room import Room
+from tidings.gateway.accept.rows import sibling_id
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
-from tidings.gateway.limits.usage import CountedNotifications, RateLimitUsage, count_together
+from tidings.gateway.limits.usage import CountedEvent, CountedNotifications, RateLimitUsage, count_together
 from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.store import AcceptReceipt, KeyTaken, NewRow, OutboxStore, ResolvedRequest
+from tidings.gateway.outbox.store import (
+    ROWS_AT_ONCE,
+    AcceptReceipt,
+    KeyTaken,
+    NewRow,
+    OutboxStore,
+    Reach,
+    ResolvedRequest,
+)
 from tidings.kit.auth import Principal
-from tidings.kit.errors import TooManyRequests, Unprocessable, invalid_field
+from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unprocessable, invalid_field
 from tidings.kit.ids import in_one_form
 from tidings.kit.telemetry import add_log_ids, log_ids
 from tidings.kit.tracing.spans import span
@@ -45,6 +55,7 @@ class Submission:
 
     `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and
     `shared` the checked email options that it shares with others. `body` is the JSON of a small request.
+    A request for several people needs a `room`.
     """
 
     request: NewNotification
@@ -55,9 +66,11 @@ class Submission:
     batch_keys: frozenset[str] = frozenset()
     shared: Enclosed | None = None
     body: bytes | None = None
+    room: Room | None = None
     key: str = ""
     fingerprint: bytes = b""
     counted: CountedNotifications | None = None
+    counted_event: CountedEvent | None = None
     resolved: ResolvedRequest | None = None
     receipt: AcceptReceipt | None = None
     error: Exception | None = None
@@ -67,12 +80,14 @@ class Submission:
         """Whether it has neither a receipt nor an error yet."""
         return self.receipt is None and self.error is None
 
-    @property
-    def user_id(self) -> str | None:
-        """The recipient, or None if `to` was not looked up yet."""
-        if self.resolved is not None:
-            return self.resolved.first.user_id
-        return None if self.request.user_id is None else in_one_form(self.request.user_id)
+    def to_count(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
+        """The recipient and the channels. The recipient is None before the look-up, or among several."""
+        if self.resolved is None:
+            user_id = self.request.user_id if self.request.is_explicit else None
+            return self.usage, user_id and in_one_form(user_id), self.request.channels
+        reach = self.resolved.reach
+        user_id = self.resolved.first.user_id if reach is None or len(reach.places) == 1 else None
+        return self.usage, user_id, self.resolved.channels
 
     def identify(self, digests: msgspec.Raw | None = None) -> None:
         """Set the key and the fingerprint. `digests` are those of shared email options.
@@ -102,6 +117,7 @@ class Acceptance:
         self._tasks: set[asyncio.Task[None]] = set()
         self.large_batch = asyncio.Lock()
         """Held by the large batch that is being accepted, so that others wait and small requests do not."""
+        self.room = resolver.room
 
     async def accept(self, submission: Submission) -> tuple[Accepted, bool]:
         """Commit a notification. The second value tells whether an earlier request had done so.
@@ -114,7 +130,8 @@ class Acceptance:
             Unavailable: the database is not responding, or only the user service knows the recipient and it
                 is not responding. Nothing was accepted.
         """
-        (outcome,) = await self.accept_each([submission])
+        with self.room() as submission.room:
+            (outcome,) = await self.accept_each([submission])
         add_log_ids(**submission.log_ids)
         if isinstance(outcome, Exception):
             raise outcome
@@ -177,8 +194,8 @@ class Acceptance:
         await self._count(submissions)
 
     async def _find_repeated(self, submissions: Sequence[Submission]) -> None:
-        """Find repeated requests with `to` first, because resolving would store an erased user again."""
-        if named := [one for one in submissions if one.request.user_id is None and one.is_open]:
+        """Find repeated requests first, if resolving could store an erased user again or need a service."""
+        if named := [one for one in submissions if not one.request.is_explicit and one.is_open]:
             await self.find_earlier(named)
 
     async def _resolve(self, one: Submission) -> None:
@@ -194,6 +211,7 @@ class Acceptance:
                 one.caller,
                 shared=one.shared,
                 batch_keys=one.batch_keys,
+                room=one.room,
             )
         except Exception as error:  # noqa: BLE001 - it belongs to this request alone
             one.error = error
@@ -219,6 +237,9 @@ class Acceptance:
         """Commit resolved requests. Their notifications are published, and all others are refunded."""
         try:
             await self._count(submissions)
+            for one in submissions:
+                if one.resolved and one.resolved.reach and one.is_open:
+                    await _count_event(one, one.resolved, one.resolved.reach)
             ready = _open(submissions)
             resolved = [one.resolved for one in ready if one.resolved]
             with span("commit"):
@@ -228,10 +249,26 @@ class Acceptance:
                     await self._commit_together(ready, resolved)
         finally:
             for one in submissions:
-                if one.resolved and one.receipt and one.receipt.made:
-                    self.hand_over(one.resolved.rows)
+                made = one.receipt.stored or one.resolved if one.receipt and one.receipt.made else None
+                if one.counted_event is not None:
+                    await self._settle_event(one, one.counted_event, made)
+                elif made is not None:
+                    self.hand_over(made.first_rows)
                 elif one.counted is not None:
                     one.counted.refund()
+
+    async def _settle_event(
+        self, one: Submission, counted: CountedEvent, made: ResolvedRequest | None
+    ) -> None:
+        """Publish what was committed for several people, and refund the rest."""
+        rows = made.rows if made else ()
+        for start in range(0, len(rows), ROWS_AT_ONCE):
+            self.hand_over(rows[start : start + ROWS_AT_ONCE])
+            await asyncio.sleep(0)
+        wanted, reached = (
+            found.reach.places if found and found.reach else {} for found in (one.resolved, made)
+        )
+        await counted.refund(wanted.keys() - reached.keys())
 
     async def _commit_together(
         self, submissions: Sequence[Submission], resolved: Sequence[ResolvedRequest]
@@ -249,11 +286,11 @@ class Acceptance:
         uncounted = [one for one in submissions if one.counted is None and one.is_open]
         if not uncounted:
             return
-        counts = await count_together([(one.usage, one.user_id, one.request.channels) for one in uncounted])
+        counts = await count_together([one.to_count() for one in uncounted])
         for one, counted in zip(uncounted, counts, strict=True):
             if isinstance(counted, TooManyRequests):
                 one.error = counted
-            elif one.resolved or one.request.user_id is not None:
+            elif one.resolved or one.request.is_explicit:
                 one.counted = counted
 
     async def find_earlier(self, submissions: Sequence[Submission]) -> None:
@@ -285,6 +322,8 @@ class Acceptance:
             return error
         if not one.receipt.fresh:
             REPLAYED.inc()
+        if one.receipt.response is not None:
+            return one.receipt.response, not one.receipt.fresh
         warnings = one.resolved.warnings if one.resolved else await self._resolver.warnings_again(one.request)
         return _response(one.request, one.receipt, warnings), not one.receipt.fresh
 
@@ -304,6 +343,17 @@ async def _add_receipts(
             one.receipt = await receipt
         except Exception as error:  # noqa: BLE001 - it belongs to this request alone
             one.error = error
+
+
+async def _count_event(one: Submission, resolved: ResolvedRequest, reach: Reach) -> None:
+    """Count the notifications to several people, and leave out those whose own limit is used up."""
+    if len(reach.places) > 1:
+        try:
+            one.counted_event = await one.usage.count_event(list(reach.places), resolved.channels)
+        except (TooManyRequests, ContentTooLarge) as error:
+            one.error = error
+        else:
+            one.resolved = resolved.without(one.counted_event.limited, "rate_limited")
 
 
 def _open(submissions: Sequence[Submission]) -> list[Submission]:

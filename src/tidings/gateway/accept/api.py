@@ -51,10 +51,13 @@ UNPROCESSABLE = (
     "`repeated_channel`, `expires_before_fallback` or `idempotency_key_reused`: `errors` lists "
     "each invalid field"
 )
-TOO_LARGE = "`attachments_too_large` or `body_too_large`: Link to large files instead of attaching them"
+TOO_LARGE = (
+    "`attachments_too_large` or `body_too_large`: Link to large files instead of attaching them. "
+    "`event_too_large`: Send it to fewer people at a time"
+)
 AWAY = (
-    "`database_unavailable` or `users_unavailable`: The recipient or their time zone cannot be looked "
-    "up. Retry after `Retry-After`"
+    "`database_unavailable`, `users_unavailable`, `templates_unavailable` or `busy`: Nothing was accepted. "
+    "Retry after `Retry-After`"
 )
 MAX_BODY_BYTES = 16 * 1024 * 1024
 """Room for 10 MiB of attachments in base64, and 2 MiB besides."""
@@ -100,7 +103,7 @@ async def send_notification(
     *,
     dry_run: OnlyDry = False,
 ) -> Response[Accepted] | Response[DryRun]:
-    """Sends a notification to one recipient, on one channel or several.
+    """Sends a notification to one recipient, a list or the followers of a topic, on one channel or several.
 
     The response is 202 once the notification is committed; from then on it cannot be lost. It is safe to send
     the same request again: the response is the same, with `Idempotent-Replayed: true`, and nothing is sent

@@ -1,27 +1,36 @@
 """Dry runs: the decisions of the gateway and of each channel about a request that is not sent or stored."""
 
 import asyncio
+from collections import Counter
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.codes import Step, Verdict
+from tidings.contracts.codes import Channel, Reason, Step, Verdict
 from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Would
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import NewNotification
+from tidings.contracts.notifications import MOST_IN_LIST, NewNotification
 from tidings.contracts.users import Contact
 from tidings.gateway.accept.acceptance import key_of
 from tidings.gateway.accept.client import ChannelServices
 from tidings.gateway.accept.fingerprints import fingerprint_of
 from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.room import Room
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.explain.explanation import INLINE, step_of
 from tidings.gateway.limits.usage import RateLimitUsage
-from tidings.gateway.outbox.store import AcceptReceipt, NewRow, OutboxStore, ResolvedRequest
+from tidings.gateway.outbox.store import AcceptReceipt, NewRow, OutboxStore, Reach, ResolvedRequest
 from tidings.kit.auth import Principal
-from tidings.kit.errors import ContentTooLarge, Forbidden, ProblemError, Unavailable, Unprocessable
+from tidings.kit.errors import (
+    ContentTooLarge,
+    Forbidden,
+    ProblemError,
+    TooManyRequests,
+    Unavailable,
+    Unprocessable,
+)
 from tidings.kit.ids import in_one_form, now
 
 _BEST_FIRST = (Would.SEND, Would.WAIT, Would.UNKNOWN, Would.NOT_SEND)
@@ -88,9 +97,9 @@ class DryRuns:
         """
         steps: list[ExplainedStep] = []
         try:
-            return await self._run(
-                request, key_of(request, idempotency_key), caller, usage, steps, batch_keys=batch_keys
-            )
+            key = key_of(request, idempotency_key)
+            with self._resolver.room() as room:
+                return await self._run(request, key, caller, usage, steps, batch_keys=batch_keys, room=room)
         except (Unprocessable, ContentTooLarge, Forbidden) as error:
             return refused(steps, error)
 
@@ -103,6 +112,7 @@ class DryRuns:
         steps: list[ExplainedStep],
         *,
         batch_keys: frozenset[str],
+        room: Room,
     ) -> DryRun:
         """The outcome after the steps of `Acceptance`, in the same order."""
         fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
@@ -110,49 +120,67 @@ class DryRuns:
         if earlier is not None:
             return _repeated(earlier, fingerprint)
         steps.append(ExplainedStep(step=Step.IDEMPOTENCY, verdict=Verdict.PASSED))
-        if request.user_id is None:
+        named = request.user_id if request.is_explicit else None
+        if named is None:
             await usage.count_request()
-        elif limited := await _limited(in_one_form(request.user_id), request, usage, steps):
+        elif limited := await _limited(in_one_form(named), request.channels, usage, steps):
             return limited
         try:
             resolved = await self._resolver.resolve(
-                request, key, fingerprint, caller, batch_keys=batch_keys, dry_run=True
+                request, key, fingerprint, caller, batch_keys=batch_keys, room=room, dry_run=True
             )
         except Unavailable as error:
             return _stopped(steps, Step.REQUEST, error.detail, code=error.code, verdict=Verdict.UNKNOWN)
-        if resolved.contact is not None:
+        if resolved.contacts:
             message = "The user would be stored or updated with the details in `to`"
             steps.append(ExplainedStep(step=Step.CONTACT, verdict=Verdict.PASSED, detail=message))
-        if request.user_id is None:
-            limited = await _limited(resolved.first.user_id, request, usage, steps)
-            if limited is not None:
-                return limited
+        if resolved.reach is not None and resolved.reach.places:
+            try:
+                counted = await usage.count_event(
+                    list(resolved.reach.places), resolved.channels, dry_run=True
+                )
+            except TooManyRequests as error:
+                return _stopped(steps, Step.LIMITS, error.detail, code=error.code)
+            resolved = resolved.without(counted.limited, "rate_limited")
+            steps.append(_within_limits(usage))
+        elif named is None and (
+            limited := await _limited(resolved.first.user_id, resolved.channels, usage, steps)
+        ):
+            return limited
         steps += [ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED), _template(resolved.first)]
-        if due := resolved.rows[0].send_at:
-            steps.append(ExplainedStep(step=Step.SCHEDULE, verdict=Verdict.WAITS, until=due))
-        outcome = await self._duplicate(resolved, steps) or taken(steps, await self._outlooks(resolved))
-        return msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
+        return await self._committed(resolved, steps)
 
-    async def _duplicate(self, resolved: ResolvedRequest, steps: list[ExplainedStep]) -> DryRun | None:
-        """The response if a notification has the business key; otherwise the step is added to `steps`."""
-        if resolved.dedupe is None:
-            return None
-        holder = await self._keys.holder(resolved.dedupe)
-        if holder is not None:
-            message = f"An earlier notification has this `dedupe_key`: {holder.notification_id}"
-            stopped = _stopped(steps, Step.DEDUPE, message, replay_of=holder.notification_id)
-            return msgspec.structs.replace(
-                stopped, warnings=[OTHER_RECIPIENT] if holder.other_recipient else []
-            )
-        steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
-        return None
+    async def _committed(self, resolved: ResolvedRequest, steps: list[ExplainedStep]) -> DryRun:
+        """The outcome from the commit on."""
+        if due := resolved.rows[0].send_at:
+            waits = Step.DIGEST if resolved.rows[0].digest_key else Step.SCHEDULE
+            steps.append(ExplainedStep(step=waits, verdict=Verdict.WAITS, until=due))
+        if resolved.claims:
+            holders = await self._keys.holders(resolved)
+            is_duplicate = len(holders) == len(resolved.claims)
+            resolved = resolved.without(holders, "deduplicated")
+            if is_duplicate:
+                earlier, is_other = next(iter(holders.values()))
+                message = f"An earlier notification has this `dedupe_key`: {earlier}"
+                stopped = _stopped(steps, Step.DEDUPE, message, replay_of=earlier)
+                warnings = [OTHER_RECIPIENT] if is_other and resolved.reach is None else []
+                return _with_people(msgspec.structs.replace(stopped, warnings=warnings), resolved)
+            steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
+        if resolved.reach is not None:
+            detail = _count_of(resolved.reach)
+            if not resolved.reach.places:
+                stopped = _stopped(steps, Step.RECIPIENTS, detail)
+                return _with_people(msgspec.structs.replace(stopped, reason=Reason.NO_RECIPIENTS), resolved)
+            steps.append(ExplainedStep(step=Step.RECIPIENTS, verdict=Verdict.PASSED, detail=detail))
+        return _with_people(taken(steps, await self._outlooks(resolved)), resolved)
 
     async def _outlooks(self, resolved: ResolvedRequest) -> list[ChannelOutlook]:
         outlooks: list[ChannelOutlook] = []
-        for row in resolved.rows:
+        contact = resolved.contacts.get(resolved.first.user_id)
+        for row in resolved.first_rows:
             # A fallback is due immediately if the first notification fails.
             at_once = row.fallback_of is not None and outlooks[0].would is Would.NOT_SEND
-            outlooks.append(await self._outlook(row, None if at_once else row.send_at, resolved.contact))
+            outlooks.append(await self._outlook(row, None if at_once else row.send_at, contact))
         return outlooks
 
     async def _outlook(self, row: NewRow, due: datetime | None, contact: Contact | None) -> ChannelOutlook:
@@ -201,19 +229,44 @@ def _repeated(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
 
 
 async def _limited(
-    user_id: str, request: NewNotification, usage: RateLimitUsage, steps: list[ExplainedStep]
+    user_id: str, channels: Sequence[Channel], usage: RateLimitUsage, steps: list[ExplainedStep]
 ) -> DryRun | None:
     """The response if a limit is used up; otherwise the step is added to `steps`."""
-    spent = await usage.look_for(user_id, request.channels)
+    spent = await usage.look_for(user_id, channels)
     if spent is not None:
         detail = f"The limit `{spent.limit.name}` is used up: {spent.limit.quota:,} {spent.limit.words}"
         return _stopped(steps, Step.LIMITS, detail, code="rate_limited")
-    if usage.standings:
-        steps.append(ExplainedStep(step=Step.LIMITS, verdict=Verdict.PASSED))
-    else:
-        detail = "limits are currently not enforced"
-        steps.append(ExplainedStep(step=Step.LIMITS, verdict=Verdict.SKIPPED, detail=detail))
+    steps.append(_within_limits(usage))
     return None
+
+
+def _within_limits(usage: RateLimitUsage) -> ExplainedStep:
+    if usage.standings:
+        return ExplainedStep(step=Step.LIMITS, verdict=Verdict.PASSED)
+    return ExplainedStep(
+        step=Step.LIMITS, verdict=Verdict.SKIPPED, detail="limits are currently not enforced"
+    )
+
+
+def _with_people(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
+    """The outcome with the warnings of the request, and with the people of an event."""
+    outcome = msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
+    if resolved.reach is None:
+        return outcome
+    places, left_out = resolved.reach
+    return msgspec.structs.replace(
+        outcome,
+        recipients=len(places),
+        user_ids=list(places)[:MOST_IN_LIST],
+        left_out=list(left_out[:MOST_IN_LIST]),
+        left_out_count=len(left_out),
+    )
+
+
+def _count_of(reach: Reach) -> str:
+    reasons = Counter(one.reason for one in reach.left_out)
+    left_out = ", ".join(f"{count:,} {reason}" for reason, count in reasons.items())
+    return f"Recipients: {len(reach.places):,}. Left out: {left_out or 'no one'}"
 
 
 def _template(message: DeliveryMessage) -> ExplainedStep:

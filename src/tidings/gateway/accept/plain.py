@@ -1,7 +1,8 @@
 """`POST /v1/notifications` without the web framework, which costs as much as all other steps together.
 
 Plain requests that arrive at the same time are accepted together, in the same steps as in `api.py`. Requests
-that are not plain, cannot be read or lack a valid credential go to the framework, which explains the error.
+that are not plain, or are for several people, go to the framework. So do those that cannot be read or lack a
+valid credential, because it explains the error.
 """
 
 import asyncio
@@ -99,6 +100,8 @@ class PlainAccepts:
         try:
             notification = read_as(NewNotification, decode_json(body))
         except (ProblemError, ValueError, RecursionError):  # msgspec's errors are ValueErrors
+            return None
+        if notification.is_for_several:
             return None
         usage = RateLimitUsage(self._limits, caller)
         return Submission(notification, None, caller, usage, request.log_ids, body=body)

@@ -1,9 +1,10 @@
-"""Finds the recipient of a notification: the user whom a request names with `user_id` or `to`."""
+"""Finds the recipients of a request: the users in `user_id` or `to`, or the followers of its topic."""
 
 import asyncio
-from collections.abc import Awaitable, Iterable
+from collections.abc import Awaitable, Iterable, Sequence
 from contextlib import nullcontext
-from typing import TypeVar
+from dataclasses import dataclass, field
+from typing import Literal, NamedTuple, TypeVar
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -12,11 +13,13 @@ import structlog
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.channels import CHANNELS
-from tidings.contracts.notifications import NewNotification
+from tidings.contracts.followers import ParticipantQuery, Participants
+from tidings.contracts.notifications import LeftOut, NewNotification
 from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import Contact
+from tidings.contracts.users import Category, Contact
 from tidings.kit.auth import Principal
+from tidings.kit.batching import Batcher
 from tidings.kit.errors import (
     FieldFault,
     Forbidden,
@@ -25,14 +28,48 @@ from tidings.kit.errors import (
     invalid_field,
     invalid_fields,
 )
-from tidings.kit.ids import in_one_form
+from tidings.kit.ids import id_text, in_one_form
 from tidings.kit.wall_clock import zone_named
 
 DEFAULT_ZONE = ZoneInfo("UTC")
 
+AT_ONCE = 100
+"""How many entries of a list are looked up together, and how many actors."""
+_UNNAMED = FoundRecipient()
+
 T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
+
+
+class Person(NamedTuple):
+    """A recipient of an event, with their index in `to` and the addresses that it names."""
+
+    user_id: str
+    place: int | None = None
+    named: FoundRecipient = _UNNAMED
+
+
+@dataclass(slots=True)
+class People:
+    """The people of an event: those who get it, in order and by id, and the others."""
+
+    actor_id: str | None
+    wanted: dict[str, Person] = field(default_factory=dict)
+    left_out: list[LeftOut] = field(default_factory=list)
+
+    def add(self, person: Person) -> None:
+        """Add a person, unless they are the actor or were added before."""
+        if person.user_id in self.wanted or person.user_id == self.actor_id:
+            reason: Literal["actor", "repeated"] = "actor" if person.user_id == self.actor_id else "repeated"
+            self.left_out.append(LeftOut(reason=reason, user_id=person.user_id, index=person.place))
+        else:
+            self.wanted[person.user_id] = person
+
+    def leave_out(self, one: LeftOut) -> None:
+        """Take a person out again."""
+        del self.wanted[str(one.user_id)]
+        self.left_out.append(one)
 
 
 class RecipientFinder:
@@ -40,11 +77,12 @@ class RecipientFinder:
 
     def __init__(self, users: UsersClient) -> None:
         self._users = users
+        self._actors: Batcher[str, Participants] = Batcher(self._find_actors, max_size=AT_ONCE)
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False
     ) -> tuple[str, FoundRecipient]:
-        """The id of the recipient, and the addresses that the request names.
+        """The id of the only recipient, and the addresses that the request names.
 
         A new user in `to` is stored, and details in `to` are updated. A `dry_run` stores nothing, and also
         returns the contact that the request would store.
@@ -61,16 +99,60 @@ class RecipientFinder:
             user_id = in_one_form(request.user_id)
             await self.check(user_id)
             return user_id, FoundRecipient()
-        if request.user_id is not None:
-            raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
-        if isinstance(request.to, list):
-            raise invalid_field("$.to", "Give one recipient")
-        wanted = WantedRecipient(
-            to=request.to,
-            actor=caller.owner,
-            id_is_enough=CHANNELS[request.channels[0]].address is None,
+        (wanted,) = _wanted(request, caller)
+        found = await _asked(self._users.recipient(wanted, dry_run=dry_run), "the recipient in `to`")
+        if found.errors:
+            raise invalid_fields(_faults(found, "$.to"))
+        if found.user_id is None:
+            text = (
+                "No user has this `external_id`. To create the user, add an `email`, a `phone` or a `device`"
+            )
+            raise invalid_field("$.to.external_id", text, code="unknown_user")
+        return str(found.user_id), found
+
+    async def find_people(self, request: NewNotification, caller: Principal, *, dry_run: bool) -> People:
+        """The people of an event, without its actor, repeats and the unknown users of a list.
+
+        Raises:
+            ProblemError: as `find`.
+        """
+        if request.is_for_several and request.to is None:
+            query = ParticipantQuery(actor=request.actor, topic=request.topic)
+            found = await _asked(self._users.participants(query), "the followers")
+            people = People(str(found.actor_id) if found.actor_id else None)
+            for number, user_id in enumerate(found.followers, start=1):
+                people.add(Person(id_text(user_id)))
+                if number % 1_000 == 0:
+                    await asyncio.sleep(0)
+            return people
+        if request.is_for_several:
+            named = await self._find_listed(_wanted(request, caller), dry_run=dry_run)
+        else:
+            only, addresses = await self.find(request, caller, dry_run=dry_run)
+            named = [Person(only, None, addresses)]
+        # After the recipients, because `to` may just have stored the actor.
+        actor = (
+            await _asked(self._actors.submit(request.actor), "the actor") if request.actor else Participants()
         )
-        return await self._look_up(wanted, caller, dry_run=dry_run)
+        people = People(str(actor.actor_id) if actor.actor_id else None)
+        for person in named:
+            if person.user_id:
+                people.add(person)
+            else:
+                people.left_out.append(LeftOut(reason="unknown_user", index=person.place))
+        return people
+
+    async def contacts(self, user_ids: Sequence[str]) -> dict[str, Contact | None]:
+        """The contacts by id, None for unknown users. Empty if the user service is not responding."""
+        try:
+            return dict(zip(user_ids, await self._users.contacts(user_ids), strict=True))
+        except (RemoteUnavailable, RemoteProblem) as error:
+            log.warning("accepted_unchecked", what="mutes", error=str(error))
+            return {}
+
+    def category(self, category_id: str) -> Category:
+        """A category as of the last look-up of contacts. An unknown one can be muted like any other."""
+        return self._users.categories.get(category_id) or Category(id=category_id, name=category_id)
 
     async def check(self, user_id: str) -> None:
         """Check that a user exists. If the user service is not responding, the worker checks it.
@@ -93,42 +175,57 @@ class RecipientFinder:
             Unprocessable: `unknown_user`.
             Unavailable: the user service is not responding.
         """
-        try:
-            contact = await self._users.contact(user_id)
-        except (RemoteUnavailable, RemoteProblem) as error:
-            message = (
-                "Cannot look up the recipient's time zone, because the user service is not "
-                f"responding: {error}"
-            )
-            raise Unavailable(message, code="users_unavailable", retry_after=2) from error
+        contact = await _asked(self._users.contact(user_id), "the recipient's time zone")
         return zone_in(_found(contact, user_id))
 
-    async def _look_up(
-        self, wanted: WantedRecipient, caller: Principal, *, dry_run: bool
-    ) -> tuple[str, FoundRecipient]:
-        if _has_details(wanted.to) and not caller.may(Scope.USERS_WRITE):
-            text = (
-                f"To store the details in `to`, you need the scope {Scope.USERS_WRITE}, which "
-                "your API key or token does not have. Otherwise, give only an `external_id`, an "
-                "`email`, a `phone` or a `device`"
-            )
-            raise Forbidden(text, code="missing_scope")
-        try:
-            found = await self._users.recipient(wanted, dry_run=dry_run)
-        except (RemoteUnavailable, RemoteProblem) as error:
-            text = (
-                f"Cannot look up the recipient in `to`, because the user service is not responding: {error}"
-            )
-            raise Unavailable(text, code="users_unavailable", retry_after=2) from error
-        if found.errors:
-            faults = [(f"$.to{fault.field.removeprefix('$')}", fault.message) for fault in found.errors]
-            raise invalid_fields([FieldFault(field=field, message=message) for field, message in faults])
-        if found.user_id is None:
-            text = (
-                "No user has this `external_id`. To create the user, add an `email`, a `phone` or a `device`"
-            )
-            raise invalid_field("$.to.external_id", text, code="unknown_user")
-        return str(found.user_id), found
+    async def _find_listed(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[Person]:
+        """A person for each entry of a list. Unknown users have an empty id."""
+        found: list[FoundRecipient] = []
+        for start in range(0, len(wanted), AT_ONCE):
+            asking = self._users.find_recipients(wanted[start : start + AT_ONCE], dry_run=dry_run)
+            found += await _asked(asking, "the recipients in `to`")
+        if faults := [fault for index, one in enumerate(found) for fault in _faults(one, f"$.to[{index}]")]:
+            raise invalid_fields(faults)
+        return [
+            Person(id_text(one.user_id) if one.user_id else "", index, one) for index, one in enumerate(found)
+        ]
+
+    async def _find_actors(self, actors: list[str]) -> Sequence[Participants]:
+        distinct = list(set(actors))
+        found = await asyncio.gather(
+            *(self._users.participants(ParticipantQuery(actor=one)) for one in distinct)
+        )
+        return [found[distinct.index(one)] for one in actors]
+
+
+def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient]:
+    """The entries of `to`, as the user service takes them."""
+    if request.user_id is not None:
+        raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
+    entries = request.to if isinstance(request.to, list) else [request.to or ""]
+    if any(map(_has_details, entries)) and not caller.may(Scope.USERS_WRITE):
+        text = (
+            f"To store the details in `to`, you need the scope {Scope.USERS_WRITE}, which "
+            "your API key or token does not have. Otherwise, give only an `external_id`, an "
+            "`email`, a `phone` or a `device`"
+        )
+        raise Forbidden(text, code="missing_scope")
+    id_is_enough = CHANNELS[request.channels[0]].address is None
+    return [WantedRecipient(to=to, actor=caller.owner, id_is_enough=id_is_enough) for to in entries]
+
+
+async def _asked(asking: Awaitable[T], what: str) -> T:
+    try:
+        return await asking
+    except (RemoteUnavailable, RemoteProblem) as error:
+        text = f"Cannot look up {what}, because the user service is not responding: {error}"
+        raise Unavailable(text, code="users_unavailable", retry_after=2) from error
+
+
+def _faults(found: FoundRecipient, place: str) -> list[FieldFault]:
+    return [
+        FieldFault(field=place + one.field.removeprefix("$"), message=one.message) for one in found.errors
+    ]
 
 
 class UserTurns:

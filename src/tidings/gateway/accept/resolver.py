@@ -1,49 +1,34 @@
-"""Resolves a request to notify: checks it, finds its recipient, and builds its notifications."""
+"""Resolves a request to notify: checks it, finds its recipients, and builds its notifications."""
 
+import asyncio
 from collections.abc import Container, Mapping, Sequence
-from datetime import timedelta
-from typing import NamedTuple
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import msgspec
 
-from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
+from tidings.contracts.contents import INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient
-from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
+from tidings.contracts.secrets import VARIABLES, deleted_paths, json_path
 from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.accept.email_options import Enclosed, enclosed, parts_for
-from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content, content_for
+from tidings.gateway.accept.email_options import Enclosed, enclosed
+from tidings.gateway.accept.fan_out import FanOut
+from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content
 from tidings.gateway.accept.recipients import RecipientFinder, zone_in
+from tidings.gateway.accept.room import Room
+from tidings.gateway.accept.rows import CheckedContent, Holds, claims_of, messages_of, rows_of
 from tidings.gateway.accept.senders import SenderChecks
 from tidings.gateway.accept.templates import CheckedTemplate, TemplateChecks
-from tidings.gateway.accept.timing import Timing, check_expiry, timing_of
-from tidings.gateway.accept.warnings import content_warnings
-from tidings.gateway.outbox.business_keys import BusinessKeyClaim
-from tidings.gateway.outbox.store import NewRow, ResolvedRequest
+from tidings.gateway.accept.timing import check_expiry, timing_of
+from tidings.gateway.accept.warnings import UNKNOWN_ACTOR, content_warnings
+from tidings.gateway.outbox.store import NewRow, Reach, ResolvedRequest
 from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, invalid_fields
-from tidings.kit.ids import new_id, now
-from tidings.kit.telemetry import trace_headers
-from tidings.rendering.secrets import all_paths
-
-DEDUPE_SECONDS = 3_600
-"""How long a business key applies, unless the request says otherwise."""
-MOST_OTHERS = 0xF
-"""The bits of an id that number the further notifications of its request."""
-
-
-class _CheckedContent(NamedTuple):
-    """The channels of a request, each with the field that names it, its email options and its template."""
-
-    channels: dict[Channel, str]
-    email: Enclosed
-    template: CheckedTemplate
 
 
 class RequestResolver:
@@ -58,14 +43,21 @@ class RequestResolver:
         recipients: RecipientFinder,
         templates: TemplateChecks,
         senders: SenderChecks,
+        holds: Holds,
         *,
         absent: Container[Channel] = (),
     ) -> None:
         self.recipients = recipients
         self.templates = templates
         self.senders = senders
+        self._holds = holds
         self._absent = absent
         """The channels whose services this installation does not run."""
+        self._large_event = asyncio.Lock()
+
+    def room(self) -> Room:
+        """The room of one HTTP request, for a `with` block that lasts as long as it has notifications."""
+        return Room(self._large_event)
 
     async def resolve(
         self,
@@ -77,21 +69,62 @@ class RequestResolver:
         schedule_id: UUID | None = None,
         shared: Enclosed | None = None,
         batch_keys: frozenset[str] = frozenset(),
+        room: Room | None = None,
         dry_run: bool = False,
     ) -> ResolvedRequest:
         """The notifications of a request. A new recipient in `to` is stored, except in a `dry_run`.
 
         `shared` are the request's email options, if several requests share them and they were checked before.
-        `batch_keys` are the idempotency keys of its batch.
+        `batch_keys` are the idempotency keys of its batch. `room` limits a request for several people.
 
         Raises:
             Unprocessable: the request could never be delivered.
-            ContentTooLarge: the attachments are too large.
+            ContentTooLarge: the attachments are too large, or the notifications for the `room`.
             Forbidden: the caller may not store the recipient, or not use the sender.
-            Unavailable: only the user service can answer, and it is not responding.
+            Unavailable: only the user service or the template service can answer, and it is not responding.
         """
-        content = await self._content(request, caller, shared)
-        # Look up the recipient after the content, so that a rejected request stores no user.
+        version = None
+        if request.channel is None and request.template_id is not None:
+            request, version = await self._with_template_channels(request, request.template_id)
+        content = await self._content(request, caller, shared, version)
+        # A request with a `user_id` should not have to wait for the user service.
+        warnings = await self._warnings(request, content.template.category, cached=request.to is None)
+        # Look up the recipients after the content, so that a rejected request stores no user.
+        reach = None
+        rows: Sequence[NewRow]
+        if request.is_event:
+            fan_out = FanOut(self.recipients, self._holds, request, content, caller, schedule_id)
+            rows, people = await fan_out.run(key, room, dry_run=dry_run)
+            reach = Reach({one.user_id: one.place for one in people.wanted.values()}, people.left_out)
+            contacts = {one.user_id: one.named.contact for one in people.wanted.values() if one.named.contact}
+            if request.actor is not None and people.actor_id is None:
+                warnings.append(UNKNOWN_ACTOR)
+        else:
+            rows, contacts = await self._to_one(request, content, caller, key, schedule_id, dry_run=dry_run)
+        return ResolvedRequest(
+            owner=caller.owner,
+            key=key,
+            fingerprint=fingerprint,
+            rows=tuple(rows),
+            files=content.email.files if reach is None or reach.places else (),
+            claims=claims_of(request, rows, key, batch_keys) if reach is None or reach.places else (),
+            contacts=contacts,
+            warnings=warnings,
+            reach=reach,
+            keeps_response=reach is not None
+            or (len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows))),
+        )
+
+    async def _to_one(
+        self,
+        request: NewNotification,
+        content: CheckedContent,
+        caller: Principal,
+        key: str,
+        schedule_id: UUID | None,
+        *,
+        dry_run: bool,
+    ) -> tuple[Sequence[NewRow], dict[str, Contact]]:
         user_id, found = await self.recipients.find(request, caller, dry_run=dry_run)
         contact = found.contact
 
@@ -99,18 +132,33 @@ class RequestResolver:
             return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
 
         timing = await timing_of(request, find_zone)
-        messages = _messages(request, content, caller, key=key, user_id=user_id, named=found)
-        return ResolvedRequest(
-            owner=caller.owner,
-            key=key,
-            fingerprint=fingerprint,
-            rows=_rows(request, messages, timing, owner=caller.owner, schedule_id=schedule_id),
-            files=content.email.files,
-            dedupe=_business_key(request, messages[0], key, caller, batch_keys),
-            contact=contact,
-            # A request with a `user_id` should not have to wait for the user service.
-            warnings=await self._warnings(request, content.template.category, cached=request.to is None),
+        messages = messages_of(request, content, caller, key=key, user_id=user_id, named=found)
+        group_id = messages[0].notification_id if len(messages) > 1 else None
+        rows = rows_of(
+            request, messages, timing, owner=caller.owner, group_id=group_id, schedule_id=schedule_id
         )
+        contacts = {} if contact is None else {user_id: contact}
+        return await self._holds.hold(rows, content.template.category, contacts), contacts
+
+    async def _with_template_channels(
+        self, request: NewNotification, template_id: str
+    ) -> tuple[NewNotification, int]:
+        """The request with the channels of its template that this installation has, and the version."""
+        if request.also or request.fallback:
+            message = (
+                "`also` and `fallback` need a `channel`. Without them, the template chooses the channels"
+            )
+            raise invalid_field("$.channel", message)
+        template = await self.templates.choosing(template_id)
+        fallback = template.fallback
+        if fallback is not None and fallback.channel in self._absent:
+            fallback = None
+        channels = [one for one in template.channels if one not in self._absent]
+        if not channels:
+            # If the fallback is missing too, the error names the first channel.
+            channels, fallback = [fallback.channel if fallback else template.channels[0]], None
+        chosen = msgspec.structs.replace(request, channel=channels[0], also=channels[1:], fallback=fallback)
+        return chosen, template.version
 
     async def warnings_again(self, request: NewNotification) -> list[RequestWarning]:
         """The warnings for a repeated request, which is not resolved again."""
@@ -133,25 +181,33 @@ class RequestResolver:
             Unavailable: the template service is not responding.
         """
         content = await self._content(request, caller, None, fresh=True)
-        (message,) = _messages(request, content, caller, key="", user_id="", named=FoundRecipient())
+        (message,) = messages_of(request, content, caller, key="", user_id="", named=FoundRecipient())
         return message, content.template.category or DEFAULT_CATEGORY
 
     async def _content(
-        self, request: NewNotification, caller: Principal, shared: Enclosed | None, *, fresh: bool = False
-    ) -> _CheckedContent:
+        self,
+        request: NewNotification,
+        caller: Principal,
+        shared: Enclosed | None,
+        version: int | None = None,
+        *,
+        fresh: bool = False,
+    ) -> CheckedContent:
+        """Check everything but the recipients and the times. `version` has chosen the channels, if any."""
         channels = _fields_by_channel(request)
         _refuse_absent(channels, self._absent)
-        email = shared or (Enclosed() if request.email is None else enclosed(request.email, channels))
+        email = shared if Channel.EMAIL in channels else None
+        email = email or (Enclosed() if request.email is None else enclosed(request.email, channels))
         _check_fields(request, channels)
         template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
         if request.template_id is not None:
             template = await self.templates.check(
-                request.template_id, request.variables, channels, fresh=fresh
+                request.template_id, request.variables, channels, version=version, fresh=fresh
             )
         requested = email.parts.sender if email.parts else None
         if requested or caller.senders:
             await self.senders.check(requested, template.category, caller.senders)
-        return _CheckedContent(channels, email, template)
+        return CheckedContent(channels, email, template, version is not None)
 
     async def resolve_again(
         self,
@@ -179,13 +235,16 @@ class RequestResolver:
                 raise invalid_fields([UNUSED_VARIABLES])
             message = await self.senders.check_again(message, message.content.category, key_senders)
             return msgspec.structs.replace(message, template_version=INLINE_VERSION)
+        # The worker adds the `actors` of a digest, whose category is that of its events.
+        variables = {"actors": [], **message.variables} if message.is_digest else message.variables
         template = await self.templates.check(
-            message.template_id, message.variables, channels, version=version, fresh=fresh
+            message.template_id, variables, channels, version=version, fresh=fresh
         )
+        category = variables.get("category", template.category) if message.is_digest else template.category
         secrets = message.secrets
         if template.secrets is not None:
             secrets = [[VARIABLES, *path] for path in template.secrets]
-        message = await self.senders.check_again(message, template.category, key_senders)
+        message = await self.senders.check_again(message, category, key_senders)
         return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
 
 
@@ -196,7 +255,7 @@ def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
         Unprocessable: `repeated_channel`.
     """
     if request.channel is None:
-        raise invalid_field("$.channel", "Give a `channel`")
+        raise invalid_field("$.channel", "Give a `channel`. Only a template can choose the channels")
     fields = {request.channel: "$.channel"}
     others = [(channel, f"$.also[{index}]") for index, channel in enumerate(request.also or ())]
     if request.fallback is not None:
@@ -240,77 +299,6 @@ def _check_fields(request: NewNotification, channels: dict[Channel, str]) -> Non
         check_content(request.content, request, channels)
 
 
-def _messages(
-    request: NewNotification,
-    content: _CheckedContent,
-    caller: Principal,
-    *,
-    key: str,
-    user_id: str,
-    named: FoundRecipient,
-) -> list[DeliveryMessage]:
-    channels, email, template = content
-    paths = all_paths(request.variables) if template.secrets is None else template.secrets
-    secrets = [[VARIABLES, *path] for path in paths]
-    accepted_at, has_options = now(), email.parts is not None or bool(caller.senders)
-    return [
-        DeliveryMessage(
-            notification_id=notification_id,
-            request_id=request.request_id or key,
-            channel=channel,
-            user_id=user_id,
-            address=CHANNELS[channel].address_of(named),
-            template_id=request.template_id or INLINE_ID,
-            template_version=template.version,
-            variables=request.variables,
-            locale=request.locale,
-            priority=request.priority,
-            metadata=request.metadata,
-            accepted_at=accepted_at,
-            expires_at=request.expires_at,
-            email=parts_for(channel, email.parts, caller.senders) if has_options else None,
-            sandbox=caller.sandbox,
-            content=content_for(request.content, request.category, channel) if request.content else None,
-            secrets=[[CONTENT, channel]] if request.confidential else secrets,
-            topic=request.topic,
-        )
-        for notification_id, channel in zip(_new_ids(len(channels)), channels, strict=True)
-    ]
-
-
-def _rows(
-    request: NewNotification,
-    messages: Sequence[DeliveryMessage],
-    timing: Timing,
-    *,
-    owner: str,
-    schedule_id: UUID | None,
-) -> tuple[NewRow, ...]:
-    """The notifications of a request as they are stored, each with its links to the others."""
-    headers, first_id = trace_headers(), messages[0].notification_id
-    rows = [
-        NewRow(
-            message=message,
-            body=msgspec.json.encode(message),
-            owner=owner,
-            headers=headers,
-            send_at=timing.send_at,
-            group_id=first_id if len(messages) > 1 else None,
-            schedule_id=schedule_id,
-        )
-        for message in messages
-    ]
-    if request.fallback is not None:
-        rows[0] = msgspec.structs.replace(rows[0], fallback_id=messages[-1].notification_id)
-        rows[-1] = msgspec.structs.replace(
-            rows[-1],
-            send_at=timing.fallback_at,
-            fallback_of=first_id,
-            fallback_unless=request.fallback.unless,
-        )
-    return tuple(rows)
-
-
 def _refuse_deleted(message: DeliveryMessage) -> None:
     gone = list(dict.fromkeys(map(json_path, deleted_paths(message))))
     if gone:
@@ -319,44 +307,3 @@ def _refuse_deleted(message: DeliveryMessage) -> None:
             code="deleted_secret",
             errors=[FieldFault(field=one, message="This secret value was deleted") for one in gone],
         )
-
-
-def _new_ids(count: int) -> list[UUID]:
-    """Ids for the notifications of one request."""
-    if count == 1:
-        return [new_id()]
-    first = UUID(int=new_id().int & ~MOST_OTHERS)
-    return [sibling_id(first, number) for number in range(count)]
-
-
-def sibling_id(first: UUID, number: int) -> UUID:
-    """The id of the notification on the further channel `number` of a request, counted from 1.
-
-    It follows from the first id, so the response to a repeated request needs only the stored key. It is
-    greater, so locking rows in the order of their ids locks a first notification before its fallback. It only
-    differs in bits that are random in other ids.
-    """
-    return UUID(int=first.int | number)
-
-
-def _business_key(
-    request: NewNotification,
-    message: DeliveryMessage,
-    key: str,
-    caller: Principal,
-    batch_keys: frozenset[str],
-) -> BusinessKeyClaim | None:
-    if request.dedupe_key is None:
-        return None
-    seconds = DEDUPE_SECONDS if request.dedupe_seconds is None else request.dedupe_seconds
-    until = message.accepted_at + timedelta(seconds=seconds)
-    return BusinessKeyClaim(
-        caller.owner,
-        request.dedupe_key,
-        key,
-        message.notification_id,
-        until,
-        message.user_id,
-        message.address,
-        batch_keys,
-    )

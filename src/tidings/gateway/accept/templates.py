@@ -69,8 +69,7 @@ class TemplateChecks:
             message = f"The template {template_id!r} has no version {version}"
             raise invalid_field("$.template_version", message, code="unknown_version")
         if template is None:
-            message = f"There is no template {template_id!r}"
-            raise invalid_field("$.template_id", message, code="unknown_template")
+            raise _unknown(template_id)
         _check_channels(template, channels)
         nulls = [name for name, value in variables.items() if value is None]
         if nulls:
@@ -78,6 +77,21 @@ class TemplateChecks:
             nulls = [name for name in nulls if any(name in unfit[channel] for channel in channels)]
         _check_variables(template, variables, channels, nulls)
         return CheckedTemplate(template.version, _secrets(template, variables), template.category)
+
+    async def choosing(self, template_id: str) -> CompiledTemplate:
+        """The newest version of a template, which has to choose the channels of a request.
+
+        Raises:
+            Unprocessable: there is no such template, or it has no `channels`.
+            Unavailable: the template service is not responding, and the template is not cached.
+        """
+        template = await self.compiled(template_id, None)
+        if template is None:
+            raise _unknown(template_id)
+        if not template.channels:
+            message = f"Give a `channel`, or add `channels` to the template {template_id}"
+            raise invalid_field("$.channel", message)
+        return template
 
     async def uses(self, template_id: str, name: str) -> bool:
         """Whether the newest version of a template prints a variable on any channel."""
@@ -127,6 +141,10 @@ class TemplateChecks:
                     TemplateReader(template.forms).unfit_for_null
                 )
             return self._unfit_for_null[version]
+
+
+def _unknown(template_id: str) -> Unprocessable:
+    return invalid_field("$.template_id", f"There is no template {template_id!r}", code="unknown_template")
 
 
 def _not_responding(error: Exception) -> Unavailable:

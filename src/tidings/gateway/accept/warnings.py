@@ -13,6 +13,12 @@ OTHER_RECIPIENT: Final = RequestWarning(
     "`dedupe_key`. Add the recipient or the address to the key. Different users can share a key in one batch",
 )
 
+UNKNOWN_ACTOR: Final = RequestWarning(
+    code="unknown_actor",
+    field="$.actor",
+    message="No user has this id, so no one is left out as the actor, and templates have no `actor`",
+)
+
 
 def content_warnings(request: NewNotification, unknown_category: str | None) -> list[RequestWarning]:
     """The warnings about the content of a request, and about its category if that does not exist."""

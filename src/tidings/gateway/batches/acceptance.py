@@ -6,6 +6,8 @@ from contextlib import nullcontext
 from functools import partial
 from typing import Any
 
+import msgspec
+
 from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem, NewBatch
 from tidings.gateway.accept.acceptance import Acceptance, Outcome, Submission
 from tidings.gateway.batches.rules import key_within, keys_of, order_matters, read_item, shared_members
@@ -60,16 +62,17 @@ async def accept_batch(
         except ProblemError as problem:
             return problem
         return Submission(
-            request, key_within(idempotency_key, index, request), caller, usage, batch_keys=keys
+            request, key_within(idempotency_key, index, request), caller, usage, batch_keys=keys, room=room
         )
 
     items = batch.notifications
     count = max(1, len(items) * PART_BYTES // size)
     async with acceptance.large_batch if size > PART_BYTES else nullcontext():
-        if order_matters(items, shared):
-            outcomes = await _in_parts(accept, items, min(count, IN_ORDER))
-        else:
-            outcomes = await _in_parts(partial(_together, accept), items, count)
+        with acceptance.room() as room:
+            if order_matters(items, shared):
+                outcomes = await _in_parts(accept, items, min(count, IN_ORDER))
+            else:
+                outcomes = await _in_parts(partial(_together, accept), items, count)
     _raise_outage(outcomes)
     return response_to(outcomes)
 
@@ -114,17 +117,7 @@ def _result(index: int, outcome: Outcome) -> BatchItem:
     if isinstance(outcome, Exception):
         raise outcome
     accepted, replayed = outcome
-    return BatchItem(
-        index=index,
-        id=accepted.id,
-        request_id=accepted.request_id,
-        status=accepted.status,
-        accepted_at=accepted.accepted_at,
-        replayed=replayed,
-        others=accepted.others,
-        deduplicated=accepted.deduplicated,
-        warnings=accepted.warnings,
-    )
+    return BatchItem(index=index, replayed=replayed, **msgspec.structs.asdict(accepted))
 
 
 def _as_problem(error: ProblemError) -> BatchProblem:

@@ -7,6 +7,7 @@ from contextlib import nullcontext
 import msgspec
 
 from tidings.contracts.batches import MAX_TOGETHER, BatchAnswer, BatchDefaults, NewBatch
+from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailOptions
 from tidings.gateway.accept.acceptance import KEY_REUSED, Acceptance, Submission
 from tidings.gateway.accept.email_options import enclosed
@@ -46,9 +47,12 @@ async def accept_all_or_nothing(
         _raise_first_error(acceptance, submissions)
         if new := [one for one in submissions if one.is_open]:
             _share(email, new)
-            await acceptance.resolve_all(new)
-            _raise_first_error(acceptance, submissions)
-            await acceptance.commit(new, all_or_nothing=True)
+            with acceptance.room() as room:
+                for one in new:
+                    one.room = room
+                await acceptance.resolve_all(new)
+                _raise_first_error(acceptance, submissions)
+                await acceptance.commit(new, all_or_nothing=True)
             _raise_first_error(acceptance, submissions)
     return response_to(await asyncio.gather(*map(acceptance.outcome, submissions)))
 
@@ -97,7 +101,7 @@ def _share(email: EmailOptions | None, submissions: Sequence[Submission]) -> Non
     """Check the email options of the defaults once, so that their attachments are stored once."""
     sharing = [one for one in submissions if one.request.email is email]
     if email and sharing:
-        shared = enclosed(email, set.intersection(*(set(one.request.channels) for one in sharing)))
+        shared = enclosed(email, set.intersection(*(set(one.request.channels or Channel) for one in sharing)))
         for one in sharing:
             one.shared = shared
 

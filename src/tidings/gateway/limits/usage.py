@@ -1,7 +1,7 @@
 """Charges a request to its caller's limits."""
 
-from asyncio import Future
-from collections.abc import Iterable, Sequence
+from asyncio import Future, gather
+from collections.abc import Collection, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 
@@ -10,10 +10,10 @@ from msgspec.structs import replace
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Channel
-from tidings.gateway.limits.counters import Charge, Counters, LimitVerdict, Standing
+from tidings.gateway.limits.counters import AT_ONCE, Charge, Counters, LimitVerdict, Standing
 from tidings.gateway.limits.rules import Policies
 from tidings.kit.auth import Principal
-from tidings.kit.errors import TooManyRequests
+from tidings.kit.errors import ContentTooLarge, TooManyRequests
 from tidings.kit.http.service import Check
 
 REFUSED = Counter("tidings_limits_refused_total", "Requests rejected because a limit was used up", ["limit"])
@@ -61,8 +61,7 @@ class RateLimitUsage:
 
     async def look(self) -> None:
         """Count the request, and read the caller's other limits."""
-        limits = [limit for limit in self.limits.policies.notification if limit.per == "key"]
-        await self._count([*self._for_request(), *(Charge(limit, self.caller.owner, 0) for limit in limits)])
+        await self._count([*self._for_request(), *self._for_key(0)])
 
     async def look_for(self, user_id: str, channels: Sequence[Channel]) -> Standing | None:
         """The limit that would reject notifications to a user on these channels. Only the request is counted.
@@ -86,6 +85,67 @@ class RateLimitUsage:
         """
         return await self.start_count(user_id, channels).finish()
 
+    async def count_event(
+        self, user_ids: Sequence[str], channels: Sequence[Channel], *, dry_run: bool = False
+    ) -> "CountedEvent":
+        """Count a notification on each channel to several users, except those whose own limit is used up.
+
+        A `dry_run` only counts the request.
+
+        Raises:
+            ContentTooLarge: `event_too_large`: they are more than a limit of the API key ever permits.
+            TooManyRequests: a limit of the API key is used up, or those of all users are.
+        """
+        of_key = self._for_key(len(user_ids) * len(channels))
+        for charge in of_key if self.counters else ():
+            if charge.amount > charge.limit.quota:
+                raise _too_large(charge)
+        await self.count_request()
+        event = CountedEvent(self, channels)
+        verdict = await self._count([replace(one, amount=0) for one in of_key] if dry_run else of_key)
+        for charge, standing in zip(of_key, verdict.standings, strict=True) if verdict and dry_run else ():
+            if standing.left < charge.amount:
+                raise _refusal(standing)
+        event.for_key = verdict is not None and not dry_run
+        for user_id, own in (await self.count_each(user_ids, channels, 0 if dry_run else 1)).items():
+            used_up = next((one for one in own.standings if one.left < 1), None) if dry_run else own.refused
+            if used_up:
+                event.limited[user_id] = used_up
+            elif not dry_run:
+                event.for_users.add(user_id)
+        await event.refund(event.limited)
+        if len(event.limited) == len(user_ids):
+            raise _refusal(event.limited[user_ids[0]])
+        return event
+
+    async def count_each(
+        self, user_ids: Sequence[str], channels: Sequence[Channel], amount: int
+    ) -> dict[str, LimitVerdict]:
+        """Charge the limits of each user separately. Other requests get a turn after each round trip."""
+        verdicts: dict[str, LimitVerdict] = {}
+        for start in range(0, len(user_ids), AT_ONCE):
+            counts = {
+                user_id: count
+                for user_id in user_ids[start : start + AT_ONCE]
+                if (count := self._start(self._for_user(user_id, channels, amount)))
+            }
+            verdicts |= {
+                user_id: one
+                for user_id, one in zip(counts, await gather(*counts.values()), strict=True)
+                if one
+            }
+        return verdicts
+
+    def refund_key(self, count: int) -> None:
+        """Refund notifications to the limits of the API key, in the background."""
+        if count:
+            CountedNotifications(self.counters, self._for_key(count)).refund()
+
+    @property
+    def counters(self) -> Counters | None:
+        """The counters, unless the caller is not limited."""
+        return None if self.caller.kind == "service" else self.limits.counters
+
     def start_count(self, user_id: str | None, channels: Sequence[Channel]) -> "RunningCount":
         """Start to count notifications, so that several requests can share a round trip to Redis.
 
@@ -99,7 +159,7 @@ class RateLimitUsage:
 
     def _start(self, charges: Sequence[Charge]) -> Future[LimitVerdict | None] | None:
         self.request_counted = True
-        counters = None if self.caller.kind == "service" else self.limits.counters
+        counters = self.counters
         return counters.count(charges) if counters and charges else None
 
     async def finish(self, count: Future[LimitVerdict | None] | None) -> LimitVerdict | None:
@@ -131,6 +191,30 @@ class RateLimitUsage:
                 charges += [Charge(limit, f"{owner}:{channel}:{user_id}", 1) for channel in channels]
         return charges
 
+    def _for_key(self, count: int) -> list[Charge]:
+        limits = self.limits.policies.notification
+        return [Charge(limit, self.caller.owner, count) for limit in limits if limit.per == "key"]
+
+    def _for_user(self, user_id: str, channels: Sequence[Channel], amount: int) -> list[Charge]:
+        charges = self._for_notifications(user_id, channels)
+        return [Charge(one.limit, one.key, amount) for one in charges if one.limit.per != "key"]
+
+
+@dataclass(slots=True)
+class CountedEvent:
+    """The notifications of an event that were counted `for_key` and `for_users`, and who is `limited`."""
+
+    usage: RateLimitUsage
+    channels: Sequence[Channel]
+    for_key: bool = False
+    for_users: set[str] = field(default_factory=set)
+    limited: dict[str, Standing] = field(default_factory=dict)
+
+    async def refund(self, user_ids: Collection[str]) -> None:
+        """Refund the notifications to these users."""
+        self.usage.refund_key(len(user_ids) * len(self.channels) if self.for_key else 0)
+        await self.usage.count_each([one for one in user_ids if one in self.for_users], self.channels, -1)
+
 
 class RunningCount(msgspec.Struct, frozen=True):
     """A request and its notifications that are being counted."""
@@ -159,6 +243,17 @@ class CountedNotifications(msgspec.Struct, frozen=True):
         """Refund the notifications of a repeated request, in the background."""
         if self.counters and self.charges:
             self.counters.count_later([replace(charge, amount=-charge.amount) for charge in self.charges])
+
+
+def _too_large(charge: Charge) -> ContentTooLarge:
+    limit = charge.limit
+    error = ContentTooLarge(
+        f"The request would create {charge.amount:,} notifications, but the limit `{limit.name}` is "
+        f"{limit.quota:,} {limit.words}. Send it to fewer people at a time, or have the limit raised",
+        code="event_too_large",
+    )
+    error.limit = limit.name
+    return error
 
 
 def _refusal(refused: Standing) -> TooManyRequests:

@@ -1,6 +1,7 @@
 """SQL for business keys: only the first request with a `dedupe_key` creates a notification.
 
-If that request is part of a batch, each recipient of the batch gets one notification and holds the key.
+If that request is part of a batch, each recipient of the batch gets one notification and holds the key. Each
+recipient of an event does so too, whichever request was the first.
 """
 
 from collections.abc import Iterable, Sequence
@@ -20,7 +21,7 @@ class BusinessKeyClaim(NamedTuple):
     """The claim of a notification to be the only one with its owner's `dedupe_key` `until` a time.
 
     `request_key` is the idempotency key of its request, and `batch_keys` are those of its whole batch. They
-    stay the same if the batch is sent again. `address` is the one that the request names.
+    stay the same if the batch is sent again. An event has None. `address` is the one that the request names.
     """
 
     owner: str
@@ -30,7 +31,7 @@ class BusinessKeyClaim(NamedTuple):
     until: datetime
     user_id: str
     address: str | None
-    batch_keys: frozenset[str]
+    batch_keys: frozenset[str] | None
 
 
 class DedupeHolder(NamedTuple):
@@ -62,21 +63,22 @@ class _HeldKey:
         if claim.user_id in self.by_user:
             named = {one.lower() for one in (claim.address, self.addresses[claim.user_id]) if one}
             return DedupeHolder(self.by_user[claim.user_id], other_recipient=len(named) > 1)
-        if self.request_key in claim.batch_keys:
+        if claim.batch_keys is None or self.request_key in claim.batch_keys:
             return None
         return DedupeHolder(self.first_id, other_recipient=self.first_id in self.by_user.values())
 
 
-async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> dict[UUID, UUID]:
+async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> dict[UUID, DedupeHolder]:
     """Claim business keys. Maps each notification whose key is in use to the notification that has the key.
 
     The idempotency keys of such requests, which are claimed already, then refer to the earlier notification.
+    Those of events do not change.
     """
     # Of two claims to one key, the earlier wins. Keys are locked in sorted order, which prevents deadlocks.
     first: dict[tuple[str, str], BusinessKeyClaim] = {}
     for one in claims:
         first.setdefault((one.owner, one.dedupe_key), one)
-    wanted = [one[:5] for one in sorted(first.values())]
+    wanted = sorted(one[:5] for one in first.values())
     held = await _held(connection, await connection.fetch(_CLAIM, *_columns(wanted), now()), claims)
     late: list[tuple[BusinessKeyClaim, DedupeHolder]] = []
     joined = []
@@ -90,16 +92,20 @@ async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> di
             late.append((one, holder))
     if joined:
         await connection.execute(_JOIN, *_columns(joined))
-    if late:
-        await connection.execute(_REDIRECT, *_columns((one.owner, one.request_key, *by) for one, by in late))
-    return {one.notification_id: holder.notification_id for one, holder in late}
+    if whole := [(one.owner, one.request_key, *by) for one, by in late if one.batch_keys is not None]:
+        await connection.execute(_REDIRECT, *_columns(whole))
+    return {one.notification_id: holder for one, holder in late}
 
 
-async def find_holder(connection: Connection, claim: BusinessKeyClaim) -> DedupeHolder | None:
-    """The notification that would be sent instead of that of a claim. Nothing is claimed."""
-    rows = await connection.fetch(_READ, claim.owner, claim.dedupe_key, now())
-    key = (await _held(connection, rows, [claim])).get((claim.owner, claim.dedupe_key))
-    return None if key is None else key.holder_for(claim)
+async def find_holders(
+    connection: Connection, claims: Sequence[BusinessKeyClaim]
+) -> dict[UUID, DedupeHolder]:
+    """What `fold` would return for the claims of one request. Nothing is claimed."""
+    owner, name = claims[0].owner, claims[0].dedupe_key
+    key = (await _held(connection, await connection.fetch(_READ, owner, name, now()), claims)).get(
+        (owner, name)
+    )
+    return {one.notification_id: holder for one in claims if key and (holder := key.holder_for(one))}
 
 
 async def drop_expired(connection: Connection, *, limit: int) -> int:
@@ -175,5 +181,5 @@ _DROP_EXPIRED = [
         select ctid from {table} where expires_at <= $1 limit $2 for update skip locked
     )) returning 1
     """  # noqa: S608 - constants of ours
-    for table in ("dedupe_keys", "dedupe_recipients", "dedupe_warnings")
+    for table in ("dedupe_keys", "dedupe_recipients", "dedupe_warnings", "stored_responses")
 ]

@@ -1,27 +1,29 @@
 """SQL that commits notifications with their idempotency keys."""
 
 import asyncio
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import datetime, timedelta
 from operator import attrgetter
-from typing import Any
+from typing import Any, Literal, NamedTuple, Protocol, Self
 from uuid import UUID
 
 import asyncpg
 import msgspec
 from msgspec.structs import replace
 
-from tidings.contracts.codes import Channel
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.messages import DeliveryMessage, StatusEvent
+from tidings.contracts.notifications import MOST_IN_LIST, Accepted, AcceptedBeside, LeftOut
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.outbox.attachments import KeptFile, add_files
 from tidings.gateway.outbox.business_keys import (
     BusinessKeyClaim,
     DedupeHolder,
-    find_holder,
+    find_holders,
     fold,
 )
+from tidings.gateway.outbox.id_spans import span_of
 from tidings.kit.batching import Batcher
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database, sparse
 from tidings.kit.ids import now
@@ -31,7 +33,13 @@ ATTACHMENTS_TIMEOUT = 5.0
 BATCH_TIMEOUT = 10.0
 """The limit for background work, which no caller waits for."""
 WITH_FILES_AT_ONCE = 4
-"""How many requests with attachments share a transaction: up to 40 MiB."""
+"""How many requests with attachments or several recipients share a transaction: up to 40 MiB."""
+LARGE_TIMEOUT = 30.0
+"""How long a caller may wait for a large event to be stored."""
+FEW_ROWS = 16
+"""An event of this size still shares the transaction of small requests."""
+ROWS_AT_ONCE = 1_000
+"""The size of a statement. It takes about 5 ms to write it."""
 DISPATCH_GRACE = timedelta(seconds=10)
 """How long the fast path has before the sweeper publishes a row as well."""
 
@@ -41,9 +49,9 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
 
     `send_at` is when it is due, unless that is now. `replay_of` is the notification that it repeats, and
     `schedule_id` or `broadcast_id` what has created it. If a request has several channels, `group_id` is the
-    id of its first notification. A fallback is not sent if `fallback_of` gets as far as `fallback_unless`,
-    and `fallback_id` is the link in the other direction. With `shared_part`, `body` only has what that
-    part lacks (short_rows.py). Rows with the same `digest_key` wait for one digest.
+    id of its first notification. An event always has one. A fallback is not sent if `fallback_of` gets as far
+    as `fallback_unless`, and `fallback_id` is the link in the other direction. With `shared_part`, `body`
+    only has what that part lacks (short_rows.py). Rows with the same `digest_key` wait for one digest.
     """
 
     message: DeliveryMessage
@@ -62,12 +70,20 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
     digest_key: bytes | None = None
 
 
-class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """A request with its recipient, channels, content and times found and checked, ready to be committed.
+class Reach(NamedTuple):
+    """The recipients of an event, each with their index in `to`, and the people who are left out."""
 
-    `rows` are its notifications, one for each channel: the first is on the request's own channel, a fallback
-    is last. `files` go with the email. `dedupe` is the request's claim to its business key. `contact` is only
-    set in a dry run, if the recipient would be stored with the request.
+    places: Mapping[str, int | None]
+    left_out: Sequence[LeftOut]
+
+
+class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
+    """A request with its recipients, channels, content and times found and checked, ready to be committed.
+
+    `rows` has a notification on each channel for one recipient after the other: the first is on the request's
+    own channel, a fallback is last. `files` go with the emails. `claims` are those of each recipient to the
+    business key. Only a dry run has `contacts`: those that would be stored with the request. Only an event
+    has a `reach`. With `keeps_response`, the response does not follow from the request, so it is stored.
     """
 
     owner: str
@@ -75,14 +91,49 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
     fingerprint: bytes
     rows: tuple[NewRow, ...]
     files: tuple[KeptFile, ...] = ()
-    dedupe: BusinessKeyClaim | None = None
-    contact: Contact | None = None
+    claims: Sequence[BusinessKeyClaim] = ()
+    contacts: Mapping[str, Contact] = {}
     warnings: Sequence[RequestWarning] = ()
+    reach: Reach | None = None
+    keeps_response: bool = False
 
     @property
     def first(self) -> DeliveryMessage:
         """The message on the request's own channel."""
         return self.rows[0].message
+
+    @property
+    def first_rows(self) -> Sequence[NewRow]:
+        """The notifications of the first recipient. The row of an event for no one is not among them."""
+        if self.reach is None:
+            return self.rows
+        return self.rows[: len(self.rows) // len(self.reach.places)] if self.reach.places else ()
+
+    @property
+    def channels(self) -> list[Channel]:
+        """The channels of each recipient."""
+        return [row.message.channel for row in self.first_rows]
+
+    def without(self, user_ids: Collection[str], reason: Literal["deduplicated", "rate_limited"]) -> Self:
+        """An event without some of its recipients."""
+        if self.reach is None or not user_ids:
+            return self
+        places, left_out = self.reach
+        return replace(
+            self,
+            rows=tuple(row for row in self.rows if row.message.user_id not in user_ids),
+            claims=[one for one in self.claims if one.user_id not in user_ids],
+            reach=Reach(
+                {user_id: place for user_id, place in places.items() if user_id not in user_ids},
+                [*left_out, *(LeftOut(reason=reason, user_id=one, index=places[one]) for one in user_ids)],
+            ),
+        )
+
+    def holders_in(self, found: Mapping[UUID, DedupeHolder]) -> dict[str, DedupeHolder]:
+        """The earlier notifications with the business key, by recipient."""
+        return {
+            one.user_id: found[one.notification_id] for one in self.claims if one.notification_id in found
+        }
 
     def kept_files(self) -> Iterator[tuple[UUID, KeptFile]]:
         """Each file with the id of the email that it goes with."""
@@ -95,6 +146,7 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
 
     `fresh`: no earlier request had the key. `deduplicated`: the notification belongs to another request,
     which had the business key, and `other_recipient`: that request was for another user or address.
+    `response` is the stored one. `stored` is a fresh event as it was committed, without its duplicates.
     """
 
     notification_id: UUID
@@ -105,6 +157,8 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
     scheduled: bool = False
     deduplicated: bool = False
     other_recipient: bool = False
+    response: Accepted | None = None
+    stored: ResolvedRequest | None = None
 
     @property
     def made(self) -> bool:
@@ -121,30 +175,49 @@ class KeyTaken(Exception):
         self.receipt = receipt
 
 
+class Callbacks(Protocol):
+    """Tells the callers' endpoints about new states."""
+
+    async def record(self, connection: Connection, *, moves: Sequence[StatusEvent]) -> None:
+        """Store events in the transaction that has changed the states."""
+
+    def announce(self) -> None:
+        """Have them sent, after the commit."""
+
+
 class OutboxStore:
     """New notifications and their idempotency keys, which are remembered for `lifetime`."""
 
-    def __init__(self, database: Database, *, lifetime: timedelta = timedelta(hours=24)) -> None:
+    def __init__(
+        self, database: Database, callbacks: Callbacks, *, lifetime: timedelta = timedelta(hours=24)
+    ) -> None:
         self._database = database
+        self._callbacks = callbacks
         self.lifetime = lifetime
-        self._commits: Batcher[ResolvedRequest, AcceptReceipt] = Batcher(self._commit)
-        self._commits_with_files: Batcher[ResolvedRequest, AcceptReceipt] = Batcher(
-            self._commit, max_size=WITH_FILES_AT_ONCE
-        )
+        self._lines: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
+            DATABASE_TIMEOUT: Batcher(self._commit),
+            ATTACHMENTS_TIMEOUT: Batcher(self._commit, max_size=WITH_FILES_AT_ONCE),
+            LARGE_TIMEOUT: Batcher(self._commit, max_size=1),
+        }
         self._look_ups: Batcher[tuple[str, str], AcceptReceipt | None] = Batcher(self._look_up)
 
     def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[AcceptReceipt]]:
         """Commit each request with its key. A used key gives its first request's receipt.
 
-        Requests that come at the same time share a transaction. Those with attachments have transactions of
+        Requests that come at the same time share a transaction. Those that may take longer wait in lines of
         their own, which hold up no others. A key older than `lifetime` is free again.
         """
         # Requests with a common key wait in one line, so that the earlier one gets the key.
-        slow = {key for one in requests if one.files for key in _keys_of(one)}
-        return [
-            (self._commits_with_files if slow and slow & _keys_of(one) else self._commits).add(one)
-            for one in requests
-        ]
+        times = list(map(_time_for, requests))
+        slow = sorted(
+            (time, key)
+            for one, time in zip(requests, times, strict=True)
+            if time > DATABASE_TIMEOUT
+            for key in _keys_of(one)
+        )
+        if longest := {key: time for time, key in slow}:
+            times = [max(longest.get(key, DATABASE_TIMEOUT) for key in _keys_of(one)) for one in requests]
+        return [self._lines[time].add(one) for one, time in zip(requests, times, strict=True)]
 
     async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[AcceptReceipt]:
         """Commit all requests in one transaction, or none. Each has a key of its own.
@@ -152,22 +225,25 @@ class OutboxStore:
         Raises:
             KeyTaken: meanwhile, another request has used one of the keys.
         """
-        async with self._database.transaction(limit=ATTACHMENTS_TIMEOUT) as connection:
+        is_long = sum(len(one.rows) for one in requests) > ROWS_AT_ONCE
+        limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_time_for, requests))
+        async with self._database.transaction(limit=limit) as connection:
             earlier = await self._take(connection, requests)
             for one in requests:
                 receipt = earlier.get((one.owner, one.key))
                 if receipt is not None and receipt.fingerprint != one.fingerprint:
                     raise KeyTaken(one.key, receipt)
+        self._callbacks.announce()
         return [earlier.get((one.owner, one.key)) or _fresh_receipt(one) for one in requests]
 
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
         """The receipt of the request that used a key within `lifetime`, if there is one."""
         return self._look_ups.add((owner, key))
 
-    async def holder(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
-        """The notification that would be sent instead of a new one, because it has the business key."""
-        async with self._database.connection() as connection:
-            return await find_holder(connection, claim)
+    async def holders(self, request: ResolvedRequest) -> dict[str, DedupeHolder]:
+        """The notifications that have the business key and would be sent instead, by recipient."""
+        async with self._database.connection(limit=_time_for(request)) as connection:
+            return request.holders_in(await find_holders(connection, request.claims))
 
     async def _commit(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt]:
         # Two requests with one key may meet in a batch: the first is committed, the others repeat it.
@@ -181,7 +257,7 @@ class OutboxStore:
         return [
             receipts[one.owner, one.key]
             if first[one.owner, one.key] is one
-            else replace(receipts[one.owner, one.key], fresh=False)
+            else replace(receipts[one.owner, one.key], fresh=False, stored=None)
             for one in batch
         ]
 
@@ -193,7 +269,7 @@ class OutboxStore:
 
     async def _take_at_once(self, ordered: Sequence[ResolvedRequest]) -> Sequence[ResolvedRequest]:
         """Commit all requests with a free key in one statement, if none needs steps; returns the rest."""
-        if any(one.files or one.dedupe for one in ordered):
+        if any(one.files or one.claims or one.keeps_response for one in ordered):
             return ordered
         requests = _by_turn(ordered)
         # The first rows come first, so that each stands beside its key.
@@ -206,12 +282,11 @@ class OutboxStore:
     async def _take_in_steps(
         self, ordered: Sequence[ResolvedRequest]
     ) -> dict[tuple[str, str], AcceptReceipt]:
-        """Commit requests in one transaction; returns the receipts of those that repeat an earlier one."""
-        heavy = any(one.files for one in ordered)
-        async with self._database.transaction(
-            limit=ATTACHMENTS_TIMEOUT if heavy else DATABASE_TIMEOUT
-        ) as connection:
-            return await self._take(connection, ordered)
+        """Commit requests in one transaction; returns the receipts that do not follow from the requests."""
+        async with self._database.transaction(limit=max(map(_time_for, ordered))) as connection:
+            receipts = await self._take(connection, ordered)
+        self._callbacks.announce()
+        return receipts
 
     async def _take(
         self, connection: Connection, ordered: Sequence[ResolvedRequest]
@@ -220,14 +295,53 @@ class OutboxStore:
         fresh = {row["notification_id"] for row in claimed}
         taken = [one for one in ordered if one.first.notification_id not in fresh]
         new = [one for one in ordered if one.first.notification_id in fresh]
-        claims = [one.dedupe for one in new if one.dedupe]
+        claims = [claim for one in new for claim in one.claims]
         folded = await fold(connection, claims) if claims else {}
-        made = [one for one in new if one.first.notification_id not in folded]
-        await add_notifications(connection, [row for one in made for row in one.rows])
-        if files := [pair for one in made for pair in one.kept_files()]:
+        made, late, kept = [], [], {}
+        for one in new:
+            holders = one.holders_in(folded)
+            if holders and one.reach is None:
+                late.append(one)
+                continue
+            made.append(stored := one.without(holders, "deduplicated"))
+            if one.keeps_response:
+                kept[one.owner, one.key] = _kept_receipt(one, stored, holders)
+        await self._add(connection, made)
+        if kept:
+            await connection.execute(_KEEP_RESPONSES, *_response_columns(kept))
+        return kept | await _earlier_receipts(connection, taken, late) if taken or late else kept
+
+    async def _add(self, connection: Connection, made: Sequence[ResolvedRequest]) -> None:
+        rows = [row for one in made for row in one.rows]
+        for start in range(0, len(rows), ROWS_AT_ONCE):
+            await add_notifications(connection, rows[start : start + ROWS_AT_ONCE])
+        if files := [pair for one in made if one.files for pair in one.kept_files()]:
             await add_files(connection, files)
-        late = [one for one in new if one.first.notification_id in folded]
-        return await _earlier_receipts(connection, taken, late) if taken or late else {}
+        if unsent := [one.first.notification_id for one in made if one.rows and not one.first_rows]:
+            at, reason = now(), Reason.NO_RECIPIENTS
+            await connection.execute(_SUPPRESS, *span_of(unsent), at)
+            moves = [
+                StatusEvent(notification_id=one, status=Status.SUPPRESSED, at=at, reason=reason)
+                for one in unsent
+            ]
+            await self._callbacks.record(connection, moves=moves)
+
+
+def is_large(count: int, size: int) -> bool:
+    """Whether so many notifications, with `size` bytes together, are committed one request at a time."""
+    return count > ROWS_AT_ONCE or size > 8 * 1024 * 1024
+
+
+def _time_for(request: ResolvedRequest) -> float:
+    """How long the commit of a request may take."""
+    rows = request.rows
+    if request.reach is not None and len(request.reach.places) > 1:
+        size = len(rows) * max(len(row.body) for row in request.first_rows)
+        if is_large(len(rows), size):
+            return LARGE_TIMEOUT
+        if len(rows) > FEW_ROWS or size > 64 * 1024:
+            return ATTACHMENTS_TIMEOUT
+    return ATTACHMENTS_TIMEOUT if request.files else DATABASE_TIMEOUT
 
 
 async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> None:
@@ -239,7 +353,7 @@ async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> N
 
 
 def _keys_of(request: ResolvedRequest) -> set[str]:
-    return {request.key, request.dedupe.dedupe_key} if request.dedupe else {request.key}
+    return {request.key, request.claims[0].dedupe_key} if request.claims else {request.key}
 
 
 async def _earlier_receipts(
@@ -266,6 +380,7 @@ def _earlier_receipt(row: asyncpg.Record) -> AcceptReceipt:
         scheduled=row["scheduled"],
         deduplicated=row["deduplicated"],
         other_recipient=row["other_recipient"],
+        response=row["response"] and msgspec.json.decode(row["response"], type=Accepted),
     )
 
 
@@ -279,6 +394,57 @@ def _fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
         fresh=True,
         scheduled=one.rows[0].send_at is not None,
     )
+
+
+def _kept_receipt(
+    wanted: ResolvedRequest, stored: ResolvedRequest, holders: Mapping[str, DedupeHolder]
+) -> AcceptReceipt:
+    """The receipt with the response. If all recipients were duplicates, it names an earlier notification."""
+    others = [
+        AcceptedBeside(
+            id=row.message.notification_id,
+            channel=row.message.channel,
+            status=Status.SCHEDULED if row.send_at else Status.ACCEPTED,
+        )
+        for row in stored.first_rows
+    ]
+    message = wanted.first
+    if others:
+        first_id, status = others[0].id, others[0].status
+    elif holders:
+        first_id, status = holders[message.user_id].notification_id, Status.ACCEPTED
+    else:
+        first_id, status = message.notification_id, Status.SUPPRESSED
+    response = Accepted(
+        id=first_id,
+        request_id=message.request_id,
+        status=status,
+        accepted_at=message.accepted_at,
+        others=others[1:],
+        deduplicated=not stored.rows,
+        warnings=list(stored.warnings),
+    )
+    if stored.reach is not None:
+        places, left_out = stored.reach
+        response = replace(
+            response,
+            group_id=stored.rows[0].group_id if stored.rows else None,
+            recipients=len(places),
+            left_out=list(left_out[:MOST_IN_LIST]),
+            left_out_count=len(left_out),
+        )
+    receipt = _fresh_receipt(wanted)
+    return replace(
+        receipt, notification_id=first_id, deduplicated=not stored.rows, response=response, stored=stored
+    )
+
+
+def _response_columns(kept: Mapping[tuple[str, str], AcceptReceipt]) -> list[Any]:
+    rows = [
+        (*key, msgspec.json.encode(one.response), one.notification_id, one.deduplicated)
+        for key, one in kept.items()
+    ]
+    return list(zip(*rows, strict=True))
 
 
 def _by_turn(requests: Sequence[ResolvedRequest]) -> list[ResolvedRequest]:
@@ -352,8 +518,33 @@ select k.*, exists (
     select 1 from notifications n where n.id = k.notification_id and n.send_at is not null
 ) as scheduled, k.deduplicated and exists (
     select 1 from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
-) as other_recipient
+) as other_recipient, (
+    select response from stored_responses r
+    where (r.owner, r.key, r.expires_at) = (k.owner, k.key, k.expires_at)
+) as response
 from idempotency_keys k join unnest($1::text[], $2::text[]) as wanted (owner, key) using (owner, key)
+"""
+# The first recipients of an event may have been duplicates, so its key may have to name another notification.
+_KEEP_RESPONSES = """
+with kept as (
+    select * from unnest($1::text[], $2::text[], $3::bytea[], $4::uuid[], $5::boolean[])
+        as kept (owner, key, response, id, deduplicated)
+), redirected as (
+    update idempotency_keys k set notification_id = kept.id, deduplicated = kept.deduplicated from kept
+    where (k.owner, k.key) = (kept.owner, kept.key) and k.notification_id <> kept.id
+)
+insert into stored_responses select owner, key, expires_at, response
+from kept join idempotency_keys using (owner, key)
+"""
+# An update, because triggers count outcomes and delete secret values when a state changes.
+_SUPPRESS = """
+with moved as (
+    update notifications
+    set status = 'suppressed', reason = 'no_recipients', dispatch_at = null, updated_at = $4
+    where id = any($1::uuid[]) and id between $2 and $3 returning id
+)
+insert into events (notification_id, attempt, status, at, reason)
+select id, 0, 'suppressed', $4, 'no_recipients' from moved
 """
 _INSERT_NOTIFICATIONS = """
 insert into notifications

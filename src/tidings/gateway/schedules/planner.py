@@ -6,12 +6,14 @@ from zoneinfo import ZoneInfo
 import msgspec
 
 from tidings.contracts.contents import INLINE, InlineContent
+from tidings.contracts.notifications import NewNotification
 from tidings.contracts.schedules import NewSchedule, Schedule
 from tidings.contracts.secrets import HIDDEN, hidden_variables
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.timing import LONGEST_AHEAD, too_far_ahead
+from tidings.gateway.outbox.store import ResolvedRequest
 from tidings.gateway.schedules.due import first_after
 from tidings.gateway.schedules.occurrences import Occurrence, Recurrence
 from tidings.gateway.schedules.rule import Rule, parse_rule
@@ -19,7 +21,7 @@ from tidings.gateway.schedules.store import StoredSchedule
 from tidings.gateway.schedules.worker import as_request
 from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unprocessable, invalid_field
-from tidings.kit.ids import now
+from tidings.kit.ids import new_id, now
 from tidings.kit.wall_clock import zone_named
 
 SHOWN_MOMENTS = 5
@@ -51,7 +53,7 @@ class Planner:
         try:
             request = as_request(notification)
             storable(request)
-            resolved = await self._resolver.resolve(request, "", b"", caller)
+            resolved = await self._resolve(request, caller)
         except Unprocessable as error:
             error.errors = [_within(fault) for fault in error.errors]
             raise
@@ -85,7 +87,7 @@ class Planner:
         """
         if caller.senders:
             owner = msgspec.structs.replace(caller, senders=tuple(stored.senders))
-            resolved = await self._resolver.resolve(as_request(stored.schedule.notification), "", b"", owner)
+            resolved = await self._resolve(as_request(stored.schedule.notification), owner)
             await self._resolver.resolve_again(resolved.first, version=None, key_senders=caller.senders)
 
     async def shown(self, stored: StoredSchedule) -> Schedule:
@@ -104,6 +106,13 @@ class Planner:
             variables = hidden_variables(notification.variables, paths)
             notification = msgspec.structs.replace(notification, variables=variables)
         return msgspec.structs.replace(schedule, notification=notification)
+
+    async def _resolve(self, request: NewNotification, caller: Principal) -> ResolvedRequest:
+        """Check a request as an occurrence is checked."""
+        if request.is_for_several:
+            message = "A schedule has one recipient, and cannot send to followers. Give `to` or `user_id`"
+            raise invalid_field("$.to", message)
+        return await self._resolver.resolve(request, "", b"", caller, schedule_id=new_id())
 
     async def _zone(self, time_zone: str | None, user_id: str) -> ZoneInfo:
         if time_zone is None:

@@ -87,7 +87,7 @@ class OccurrenceBuilder:
         resolved = await self._resolver.resolve(request, key, fingerprint, caller, schedule_id=schedule.id)
         # The limits come last, so that an occurrence that could not be sent is not counted.
         usage = RateLimitUsage(self._limits, caller, request_counted=True)
-        counted = await usage.count_notifications(resolved.first.user_id, request.channels)
+        counted = await usage.count_notifications(resolved.first.user_id, resolved.channels)
         return replace(step, rows=resolved.rows, counted=counted)
 
 
