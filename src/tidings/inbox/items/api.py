@@ -51,7 +51,8 @@ Topic = Annotated[
     ),
 ]
 After = Annotated[
-    int | None, QueryParameter(ge=0, le=10**18, description="Only messages that arrived after this `revision`")
+    int | None,
+    QueryParameter(ge=0, le=10**18, description="Only messages that arrived after this `revision`"),
 ]
 Before = Annotated[str | None, QueryParameter(description="The `next` of the previous page")]
 Limit = Annotated[int, QueryParameter(ge=1, le=100, description="Maximum number of messages")]
