@@ -23,13 +23,16 @@ from tidings.kit.ids import now
 
 IMAGES = Path(__file__).parents[3] / "docs" / "images"
 SIZES = {"": {"width": 760, "height": 600}, "-phone": {"width": 360, "height": 600}}
+AVATAR = "https://cdn.example/grace.svg"
+FACE = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 36 36" fill="#7a3b5c">
+<path fill="#f3cfe0" d="M0 0h36v36H0Z"/><circle cx="18" cy="14" r="7"/><circle cx="18" cy="37" r="14"/></svg>"""
 MESSAGES = [
     ("Welcome to the shop", "Your account is ready.", {"link": "/start"}, timedelta(days=9)),
     ("Your invoice for November", "€84.50, due on 5 January.", {"link": "/invoices/42"}, timedelta(days=2)),
     (
         "Grace asked about your review",
         "“Does the lamp also fit a low ceiling?”",
-        {"link": "/r"},
+        {"link": "/r", "icon": AVATAR},
         timedelta(hours=3),
     ),
     ("New sign-in from Lisbon", "If this was not you, change your password.", {}, timedelta(minutes=31)),
@@ -50,7 +53,9 @@ PAGE = """<!doctype html>
 <meta charset="utf-8"><meta name="viewport" content="width=device-width"><title>Shop</title>
 <link rel="stylesheet" href="/style.css">
 <script type="module" src="/inbox/tidings-inbox.js"></script>
-<header><b>Northwind</b><tidings-inbox token-url="/inbox-token"></tidings-inbox><i>AL</i></header>
+<header><b>Northwind</b>
+<tidings-inbox token-url="/inbox-token" tabs='{"orders": "Orders", "reviews": "Reviews"}'></tidings-inbox>
+<i>AL</i></header>
 <main><h1>Your orders</h1><p></p><p></p><p></p></main>
 </html>"""
 STYLE = """
@@ -100,7 +105,8 @@ async def take(installation: Installation, browser: Browser, person: str) -> Non
             context = await browser.new_context(
                 viewport=size, color_scheme=scheme, device_scale_factor=2, has_touch=name == "-phone"
             )
-            site = Site(installation, context, person)
+            site = Site(installation, context, person, preferences=True)
+            await context.route(AVATAR, lambda route: route.fulfill(body=FACE, content_type="image/svg+xml"))
             await context.route(f"{SITE}/**", site.answer)
             await context.route(f"{SITE}/", look)
             await context.route(f"{SITE}/style.css", look)

@@ -123,9 +123,9 @@ svg {
 [part~="legend"] + * { clear: both; }
 [part~="hint"], [part~="always"] { color: var(--quiet); font-size: 13px; }
 [part~="always"] { padding-block-start: 4px; font-style: italic; }
-[part~="switches"] { display: flex; flex-wrap: wrap; column-gap: 16px; }
+[part~="switches"] { display: grid; grid-template-columns: max-content 1fr; column-gap: 24px; }
 [part~="switch"], [part~="frequency"], [part~="mute"] { display: flex; align-items: center; gap: 6px; min-height: 32px; }
-[part~="switch"] input { width: 16px; height: 16px; margin: 0; accent-color: var(--accent); }
+[part~="switch"] input { flex: none; width: 16px; height: 16px; margin: 0; accent-color: var(--accent); }
 [part~="switch"]:has(:disabled) { color: var(--quiet); }
 [part~="frequency"], [part~="mute"] { justify-content: space-between; gap: 12px; }
 select {
