@@ -6,6 +6,7 @@ import httpx
 import msgspec
 import pytest
 
+from inbox.conftest import a_message
 from support.polling import eventually
 
 WORKSPACE = {"topic": "workspace:4/"}
@@ -108,3 +109,22 @@ async def test_icon_is_https_or_left_out(installation):
         await eventually(arrived)
         items = (await browser.get("/v1/inbox")).json()["items"]
     assert {one["title"].removeprefix("From").strip(): one["icon"] for one in items} == icons
+
+
+async def test_avatar_of_the_actor(installation, inboxes, user_id, person):
+    """`actor.avatar` is the icon. If the actor has none, or there is no actor, the message still arrives."""
+    name, api, avatar = uuid4().hex, installation.api, "https://cdn.example/grace.png"
+    content = {"en": {"inbox": {"title": "From {{ actor.name }}", "icon": "{{ actor.avatar }}"}}}
+    template = {"id": name, "category": "orders", "default_locale": "en", "content": content}
+    (await api.post("/v1/templates", json=template)).raise_for_status()
+    grace = await inboxes.world.add_user(name="Grace", attributes={"avatar": avatar})
+    for actor in (str(grace), str(await inboxes.world.add_user(name="Bo")), None):
+        message = a_message(user_id, "", actor_id=actor)
+        await inboxes.send(msgspec.structs.replace(message, template_id=name, content=None))
+        await inboxes.reports.settled(message.notification_id)
+    items = (await person.get("/inbox")).json()["items"]
+    assert [(one["title"], one["icon"]) for one in items] == [
+        ("From Someone", None),
+        ("From Bo", None),
+        ("From Grace", avatar),
+    ]

@@ -28,6 +28,7 @@ _HOST = re.compile(
 """An address without `https://`, which browsers would read as a path. `index.php/orders` is a path."""
 _NOT_A_LINK = "is not an `https:` or `http:` link, or a path on your own site"
 _NOT_AN_ICON = "is not an `https:` address"
+_ONE_FIELD = re.compile(r"\{\{ *(\w+\.[\w.]+) *\}\}")
 _MARKS = ("{{", "{%")
 
 
@@ -53,7 +54,7 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
     actions: Annotated[list[InboxAction], Meta(max_length=3)] = []
     data: Annotated[dict[str, str], Meta(max_length=100)] = {}
 
-    may_be_empty: ClassVar[frozenset[str]] = frozenset()
+    may_be_empty: ClassVar[frozenset[str]] = frozenset({"icon"})
 
     def fields(self) -> dict[str, str]:
         """The source of each field that is set."""
@@ -74,6 +75,9 @@ class InboxContent(Incoming, frozen=True, kw_only=True):
 
     def compiled(self, sources: Mapping[str, str]) -> "InboxForm":
         """The compiled content with these sources, which is rendered for each recipient."""
+        # A field such as `actor.avatar` is often missing, and the message should still arrive.
+        if field := _ONE_FIELD.fullmatch(sources.get("icon", "").strip()):
+            sources = {**sources, "icon": f"{{{{ {field[1]}|default('') }}}}"}
         return msgspec.convert(_from_fields(self, sources), InboxForm, from_attributes=True)
 
 
@@ -97,7 +101,7 @@ class InboxForm(Outgoing, frozen=True, kw_only=True):
     actions: list[StoredInboxAction] = []
     data: dict[str, str] = {}
 
-    may_be_empty: ClassVar[frozenset[str]] = frozenset()
+    may_be_empty: ClassVar[frozenset[str]] = frozenset({"icon"})
     unsubscribes_by_link: ClassVar[bool] = False
     text_made: ClassVar[bool] = False
 
