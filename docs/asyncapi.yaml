@@ -1253,6 +1253,11 @@ components:
           - type: string
           - type: 'null'
           default: null
+        icon:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
         actions:
           type: array
           items:
