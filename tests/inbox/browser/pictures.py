@@ -25,7 +25,8 @@ IMAGES = Path(__file__).parents[3] / "docs" / "images"
 SIZES = {"": {"width": 760, "height": 600}, "-phone": {"width": 360, "height": 600}}
 AVATAR = "https://cdn.example/grace.svg"
 FACE = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 36 36" fill="#7a3b5c">
-<path fill="#f3cfe0" d="M0 0h36v36H0Z"/><circle cx="18" cy="14" r="7"/><circle cx="18" cy="37" r="14"/></svg>"""
+<path fill="#f3cfe0" d="M0 0h36v36H0Z"/><circle cx="18" cy="14" r="7"/><circle cx="18" cy="37" r="14"/>
+</svg>"""
 MESSAGES = [
     ("Welcome to the shop", "Your account is ready.", {"link": "/start"}, timedelta(days=9)),
     ("Your invoice for November", "€84.50, due on 5 January.", {"link": "/invoices/42"}, timedelta(days=2)),
