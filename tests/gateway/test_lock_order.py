@@ -19,7 +19,7 @@ from tidings.contracts.codes import Channel, Priority, Reached, Reason, Status
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.users import Erasure
-from tidings.gateway.accept.rows import MOST_OTHERS, sibling_id
+from tidings.gateway.accept.ids import MOST_OTHERS, sibling_id
 from tidings.gateway.callbacks.outbox import CallbackOutbox
 from tidings.gateway.callbacks.store import EndpointStore
 from tidings.gateway.callbacks.subscriptions import Subscriptions

@@ -14,10 +14,10 @@ from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotific
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.email_options import Enclosed
 from tidings.gateway.accept.fingerprints import fingerprint_as_written, fingerprint_of
+from tidings.gateway.accept.ids import sibling_id
 from tidings.gateway.accept.recipients import UserTurns
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.room import Room
-from tidings.gateway.accept.rows import sibling_id
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.limits.usage import CountedEvent, CountedNotifications, RateLimitUsage, count_together
 from tidings.gateway.outbox.dispatch_store import Dispatch

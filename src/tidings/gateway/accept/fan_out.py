@@ -1,9 +1,9 @@
-"""Finds the people who get an event, and builds the notifications of each."""
+"""Builds the notifications of an event for each of its people, except those who have muted it."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Protocol
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -13,43 +13,45 @@ from msgspec.structs import replace
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import LeftOut, NewNotification
-from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.users import Contact
+from tidings.gateway.accept.ids import GROUP_BITS, sibling_id
 from tidings.gateway.accept.recipients import DEFAULT_ZONE, People, Person, RecipientFinder, zone_in
 from tidings.gateway.accept.room import Room
-from tidings.gateway.accept.rows import GROUP_BITS, CheckedContent, Holds, messages_of, rows_of, sibling_id
 from tidings.gateway.accept.timing import Timing, timing_of
 from tidings.gateway.outbox.store import NewRow
-from tidings.kit.auth import Principal
 
 AT_ONCE: Final = 200
 """How many people get their notifications before other requests get a turn: that takes about 5 ms."""
 
 
+class Holds(Protocol):
+    """Decides which new notifications wait for a digest."""
+
+    async def hold(
+        self, rows: Sequence[NewRow], category_id: str | None, contacts: Mapping[str, Contact]
+    ) -> Sequence[NewRow]:
+        """The same rows in the same order, with a `digest_key` on those that wait."""
+
+
 @dataclass(slots=True)
 class FanOut:
-    """One event on its way to notifications."""
+    """Builds the notifications of one event. `build` makes the rows of one person, with the group's id."""
 
     recipients: RecipientFinder
     holds: Holds
+    build: Callable[[Sequence[DeliveryMessage], Timing, UUID], list[NewRow]]
     request: NewNotification
-    content: CheckedContent
-    caller: Principal
-    schedule_id: UUID | None
+    category_id: str | None
 
-    async def run(self, key: str, room: Room | None, *, dry_run: bool) -> tuple[list[NewRow], People]:
-        """The notifications, and who gets them. Without a recipient, one row records the event.
+    async def rows(
+        self, common: Sequence[DeliveryMessage], people: People, room: Room | None, *, heed_mutes: bool
+    ) -> list[NewRow]:
+        """A copy of the `common` messages for each person. If no one is left, one row records the event.
 
         Raises:
-            ProblemError: as `RequestResolver.resolve`.
+            ProblemError: the `room` is too small, or the times do not fit or cannot be found.
         """
-        # The time of acceptance comes before the followers are read. So the removal of a follower finds the
-        # events that still have them.
-        common = messages_of(
-            self.request, self.content, self.caller, key=key, user_id="", named=FoundRecipient()
-        )
         group_id = UUID(int=common[0].notification_id.int & ~GROUP_BITS)
-        people = await self.recipients.find_people(self.request, self.caller, dry_run=dry_run)
         common = [replace(one, actor_id=people.actor_id) for one in common]
         everyone = list(people.wanted.values())
         if room is not None:
@@ -58,39 +60,38 @@ class FanOut:
         rows: list[NewRow] = []
         for start in range(0, len(everyone), AT_ONCE):
             part = everyone[start : start + AT_ONCE]
-            contacts = await self._contacts(part, people)
-            part = [one for one in part if one.user_id in people.wanted]
+            contacts = {one.user_id: one.named.contact for one in part if one.named.contact}
+            if heed_mutes and (self.request.topic or self.request.send_at_local):
+                await self._read_contacts(part, people, contacts)
+                part = [one for one in part if one.user_id in people.wanted]
             built = await self._rows(common, part, contacts, group_id, first=len(rows) // len(common))
-            rows += await self.holds.hold(built, self.content.template.category, contacts)
-            await asyncio.sleep(0)
-        if not rows:
-            await self._timing(None, {})
-            unsent = replace(common[0], notification_id=group_id, email=None)
-            body = msgspec.json.encode(unsent)
-            rows = [NewRow(message=unsent, body=body, owner=self.caller.owner, headers={}, group_id=group_id)]
-        return rows, people
+            rows += await self.holds.hold(built, self.category_id, contacts)
+            if len(everyone) > AT_ONCE:
+                await asyncio.sleep(0)
+        if rows:
+            return rows
+        await self._timing(None, {})
+        unsent = replace(common[0], notification_id=group_id, email=None)
+        return self.build([unsent], Timing(None, None), group_id)
 
-    async def _contacts(self, part: Sequence[Person], people: People) -> dict[str, Contact]:
-        """The contacts, if needed. Leaves out those who have muted the event, or were just erased."""
-        request, category_id = self.request, self.content.template.category
-        contacts = {one.user_id: one.named.contact for one in part if one.named.contact}
-        # A schedule goes on while its recipient has muted it, and the worker suppresses each occurrence.
-        if self.schedule_id or not (request.topic or request.send_at_local):
-            return contacts
-        stored = await self.recipients.contacts([one.user_id for one in part if not one.named.contact])
+    async def _read_contacts(
+        self, part: Sequence[Person], people: People, contacts: dict[str, Contact]
+    ) -> None:
+        """Add the missing `contacts`, and leave out those who have muted the event or were just erased."""
+        stored = await self.recipients.contacts([one.user_id for one in part if one.user_id not in contacts])
         contacts |= {user_id: contact for user_id, contact in stored.items() if contact}
-        category = self.recipients.category(category_id) if category_id else None
         for one in part:
-            if contact := contacts.get(one.user_id):
-                muted = (
-                    category and contact.has_muted(request.topic, category, on)
-                    for on in self.content.channels
-                )
-                if contact.mutes and all(muted):
-                    people.leave_out(LeftOut(reason="muted", user_id=one.user_id, index=one.place))
-            elif one.user_id in stored:
+            contact = contacts.get(one.user_id)
+            if contact is None and one.user_id in stored:
                 people.leave_out(LeftOut(reason="unknown_user", user_id=one.user_id, index=one.place))
-        return contacts
+            elif contact is not None and contact.mutes and self._has_muted(contact):
+                people.leave_out(LeftOut(reason="muted", user_id=one.user_id, index=one.place))
+
+    def _has_muted(self, contact: Contact) -> bool:
+        if self.category_id is None:  # the worker finds the template
+            return False
+        category = self.recipients.category(self.category_id)
+        return all(contact.has_muted(self.request.topic, category, one) for one in self.request.channels)
 
     async def _rows(
         self,
@@ -114,14 +115,7 @@ class FanOut:
                 )
                 for number, one in enumerate(common)
             ]
-            rows += rows_of(
-                self.request,
-                messages,
-                timing,
-                owner=self.caller.owner,
-                group_id=group_id,
-                schedule_id=self.schedule_id,
-            )
+            rows += self.build(messages, timing, group_id)
         return rows
 
     async def _timing(self, user_id: str | None, contacts: Mapping[str, Contact]) -> Timing:

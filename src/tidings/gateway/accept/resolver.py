@@ -2,33 +2,57 @@
 
 import asyncio
 from collections.abc import Container, Mapping, Sequence
+from datetime import timedelta
+from functools import partial
+from typing import NamedTuple
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import msgspec
 
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
-from tidings.contracts.contents import INLINE_VERSION
+from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient
-from tidings.contracts.secrets import VARIABLES, deleted_paths, json_path
+from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.accept.email_options import Enclosed, enclosed
-from tidings.gateway.accept.fan_out import FanOut
-from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content
+from tidings.gateway.accept.email_options import Enclosed, enclosed, parts_for
+from tidings.gateway.accept.fan_out import FanOut, Holds
+from tidings.gateway.accept.ids import new_ids
+from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content, content_for
 from tidings.gateway.accept.recipients import RecipientFinder, zone_in
 from tidings.gateway.accept.room import Room
-from tidings.gateway.accept.rows import CheckedContent, Holds, claims_of, messages_of, rows_of
 from tidings.gateway.accept.senders import SenderChecks
 from tidings.gateway.accept.templates import CheckedTemplate, TemplateChecks
-from tidings.gateway.accept.timing import check_expiry, timing_of
+from tidings.gateway.accept.timing import Timing, check_expiry, timing_of
 from tidings.gateway.accept.warnings import UNKNOWN_ACTOR, content_warnings
+from tidings.gateway.outbox.business_keys import BusinessKeyClaim
 from tidings.gateway.outbox.store import NewRow, Reach, ResolvedRequest
 from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, invalid_fields
+from tidings.kit.ids import new_id, now
+from tidings.kit.telemetry import trace_headers
+from tidings.rendering.secrets import all_paths
+
+DEDUPE_SECONDS = 3_600
+"""How long a business key applies, unless the request says otherwise."""
+_AT_ONCE = Timing(None, None)
+
+
+class _CheckedContent(NamedTuple):
+    """The channels of a request, each with the field that names it, its email options and its template.
+
+    `by_template`: the template has chosen the channels.
+    """
+
+    channels: dict[Channel, str]
+    email: Enclosed
+    template: CheckedTemplate
+    by_template: bool
 
 
 class RequestResolver:
@@ -93,8 +117,14 @@ class RequestResolver:
         reach = None
         rows: Sequence[NewRow]
         if request.is_event:
-            fan_out = FanOut(self.recipients, self._holds, request, content, caller, schedule_id)
-            rows, people = await fan_out.run(key, room, dry_run=dry_run)
+            # The time of acceptance comes before the followers are read. So the removal of a follower finds
+            # the events that still have them.
+            common = _messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
+            people = await self.recipients.find_people(request, caller, dry_run=dry_run)
+            build = partial(_rows, request, owner=caller.owner, schedule_id=schedule_id)
+            fan_out = FanOut(self.recipients, self._holds, build, request, content.template.category)
+            # A schedule goes on while its recipient has muted it, and the worker suppresses each occurrence.
+            rows = await fan_out.rows(common, people, room, heed_mutes=schedule_id is None)
             reach = Reach({one.user_id: one.place for one in people.wanted.values()}, people.left_out)
             contacts = {one.user_id: one.named.contact for one in people.wanted.values() if one.named.contact}
             if request.actor is not None and people.actor_id is None:
@@ -107,7 +137,7 @@ class RequestResolver:
             fingerprint=fingerprint,
             rows=tuple(rows),
             files=content.email.files if reach is None or reach.places else (),
-            claims=claims_of(request, rows, key, batch_keys) if reach is None or reach.places else (),
+            claims=_claims(request, rows, key, batch_keys) if reach is None or reach.places else (),
             contacts=contacts,
             warnings=warnings,
             reach=reach,
@@ -118,7 +148,7 @@ class RequestResolver:
     async def _to_one(
         self,
         request: NewNotification,
-        content: CheckedContent,
+        content: _CheckedContent,
         caller: Principal,
         key: str,
         schedule_id: UUID | None,
@@ -131,12 +161,11 @@ class RequestResolver:
         async def find_zone() -> ZoneInfo:
             return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
 
-        timing = await timing_of(request, find_zone)
-        messages = messages_of(request, content, caller, key=key, user_id=user_id, named=found)
+        has_times = request.send_at or request.send_at_local or request.expires_at or request.fallback
+        timing = await timing_of(request, find_zone) if has_times else _AT_ONCE
+        messages = _messages(request, content, caller, key=key, user_id=user_id, named=found)
         group_id = messages[0].notification_id if len(messages) > 1 else None
-        rows = rows_of(
-            request, messages, timing, owner=caller.owner, group_id=group_id, schedule_id=schedule_id
-        )
+        rows = _rows(request, messages, timing, group_id, owner=caller.owner, schedule_id=schedule_id)
         contacts = {} if contact is None else {user_id: contact}
         return await self._holds.hold(rows, content.template.category, contacts), contacts
 
@@ -181,7 +210,7 @@ class RequestResolver:
             Unavailable: the template service is not responding.
         """
         content = await self._content(request, caller, None, fresh=True)
-        (message,) = messages_of(request, content, caller, key="", user_id="", named=FoundRecipient())
+        (message,) = _messages(request, content, caller, key="", user_id="", named=FoundRecipient())
         return message, content.template.category or DEFAULT_CATEGORY
 
     async def _content(
@@ -192,7 +221,7 @@ class RequestResolver:
         version: int | None = None,
         *,
         fresh: bool = False,
-    ) -> CheckedContent:
+    ) -> _CheckedContent:
         """Check everything but the recipients and the times. `version` has chosen the channels, if any."""
         channels = _fields_by_channel(request)
         _refuse_absent(channels, self._absent)
@@ -207,7 +236,7 @@ class RequestResolver:
         requested = email.parts.sender if email.parts else None
         if requested or caller.senders:
             await self.senders.check(requested, template.category, caller.senders)
-        return CheckedContent(channels, email, template, version is not None)
+        return _CheckedContent(channels, email, template, version is not None)
 
     async def resolve_again(
         self,
@@ -297,6 +326,103 @@ def _check_fields(request: NewNotification, channels: dict[Channel, str]) -> Non
             raise invalid_field("$.confidential", message)
     else:
         check_content(request.content, request, channels)
+
+
+def _messages(
+    request: NewNotification,
+    content: _CheckedContent,
+    caller: Principal,
+    *,
+    key: str,
+    user_id: str,
+    named: FoundRecipient,
+) -> list[DeliveryMessage]:
+    """The messages to one recipient, one for each channel."""
+    channels, email, template, by_template = content
+    paths = all_paths(request.variables) if template.secrets is None else template.secrets
+    secrets = [[VARIABLES, *path] for path in paths]
+    ids = new_ids(len(channels)) if len(channels) > 1 else [new_id()]
+    accepted_at, has_options = now(), email.parts is not None or bool(caller.senders)
+    return [
+        DeliveryMessage(
+            notification_id=notification_id,
+            request_id=request.request_id or key,
+            channel=channel,
+            user_id=user_id,
+            address=CHANNELS[channel].address_of(named),
+            template_id=request.template_id or INLINE_ID,
+            template_version=template.version,
+            variables=request.variables,
+            locale=request.locale,
+            priority=request.priority,
+            metadata=request.metadata,
+            accepted_at=accepted_at,
+            expires_at=request.expires_at,
+            email=parts_for(channel, email.parts, caller.senders) if has_options else None,
+            sandbox=caller.sandbox,
+            content=content_for(request.content, request.category, channel) if request.content else None,
+            secrets=[[CONTENT, channel]] if request.confidential else secrets,
+            topic=request.topic,
+            template_channels=list(channels) if by_template else [],
+        )
+        for notification_id, channel in zip(ids, channels, strict=True)
+    ]
+
+
+def _rows(
+    request: NewNotification,
+    messages: Sequence[DeliveryMessage],
+    timing: Timing,
+    group_id: UUID | None,
+    *,
+    owner: str,
+    schedule_id: UUID | None,
+) -> list[NewRow]:
+    """The notifications to one recipient as they are stored, each with its links to the others."""
+    headers = trace_headers()
+    rows = [
+        NewRow(
+            message=message,
+            body=msgspec.json.encode(message),
+            owner=owner,
+            headers=headers,
+            send_at=timing.send_at,
+            group_id=group_id,
+            schedule_id=schedule_id,
+        )
+        for message in messages
+    ]
+    if request.fallback is not None and len(rows) > 1:
+        rows[0] = msgspec.structs.replace(rows[0], fallback_id=messages[-1].notification_id)
+        rows[-1] = msgspec.structs.replace(
+            rows[-1],
+            send_at=timing.fallback_at,
+            fallback_of=messages[0].notification_id,
+            fallback_unless=request.fallback.unless,
+        )
+    return rows
+
+
+def _claims(
+    request: NewNotification, rows: Sequence[NewRow], key: str, batch_keys: frozenset[str]
+) -> list[BusinessKeyClaim]:
+    """The claim of each recipient's first notification to the `dedupe_key`, if the request has one."""
+    if request.dedupe_key is None:
+        return []
+    period = timedelta(seconds=request.dedupe_seconds or DEDUPE_SECONDS)
+    return [
+        BusinessKeyClaim(
+            row.owner,
+            request.dedupe_key,
+            key,
+            row.message.notification_id,
+            row.message.accepted_at + period,
+            row.message.user_id,
+            row.message.address,
+            None if request.is_event else batch_keys,
+        )
+        for row in rows[:: len(request.channels)]
+    ]
 
 
 def _refuse_deleted(message: DeliveryMessage) -> None:
