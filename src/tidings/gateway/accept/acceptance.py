@@ -16,7 +16,7 @@ from tidings.gateway.accept.email_options import Enclosed
 from tidings.gateway.accept.fingerprints import fingerprint_as_written, fingerprint_of
 from tidings.gateway.accept.ids import sibling_id
 from tidings.gateway.accept.recipients import UserTurns
-from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.resolver import RequestResolver, no_channel
 from tidings.gateway.accept.room import Room
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.limits.usage import CountedEvent, CountedNotifications, RateLimitUsage, count_together
@@ -93,8 +93,10 @@ class Submission:
         """Set the key and the fingerprint. `digests` are those of shared email options.
 
         Raises:
-            ProblemError: the request has no key, or cannot be stored.
+            ProblemError: the request has no channel or no key, or cannot be stored.
         """
+        if self.request.channel is None and self.request.template_id is None:
+            raise no_channel()
         key = key_of(self.request, self.idempotency_key)
         self.fingerprint = fingerprint_of(self.request, key, digests)
         self.key = key

@@ -277,6 +277,11 @@ class RequestResolver:
         return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
 
 
+def no_channel() -> Unprocessable:
+    """The error for a request with neither a channel nor a template."""
+    return invalid_field("$.channel", "Give a `channel`, or a `template_id` of a template with `channels`")
+
+
 def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
     """Each channel of a request with the field that names it, the request's own channel first.
 
@@ -284,7 +289,7 @@ def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
         Unprocessable: `repeated_channel`.
     """
     if request.channel is None:
-        raise invalid_field("$.channel", "Give a `channel`. Only a template can choose the channels")
+        raise no_channel()
     fields = {request.channel: "$.channel"}
     others = [(channel, f"$.also[{index}]") for index, channel in enumerate(request.also or ())]
     if request.fallback is not None:
