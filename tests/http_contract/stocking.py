@@ -32,6 +32,8 @@ class Stock:
                 await self._write(api, operation, shown[number % len(shown)] if shown else None)
 
     async def _write(self, api, operation, shown):
+        if "topic" in operation.names_in_path:
+            self.ids["topic"] = self._fresh("topic")
         ids = dict(self.ids)
         if operation.creates_what_it_names:
             ids[operation.names_in_path[-1]] = self._fresh("made")
@@ -48,7 +50,7 @@ class Stock:
     def _own(self, example, ids, name=""):
         """An example with existing ids, and with new values where they must be unique."""
         known = {"variables": VARIABLES, "add": self._users}.get(name)  # users are added to an audience
-        if known and example:
+        if known and example and not (name == "add" and isinstance(example[0], dict)):  # mutes are not users
             return known
         if isinstance(example, dict):
             return {key: self._own(value, ids, key) for key, value in example.items()}
@@ -58,7 +60,9 @@ class Stock:
             return example
         if name == "id" or name.endswith("_id"):
             return ids.get(name) or self._fresh(example)
-        return {"subject": self._fresh(example), "email": fresh_address(), "url": self.url}.get(name, example)
+        if name in {"subject", "topic"}:
+            return self._fresh(example)
+        return {"email": fresh_address(), "url": self.url}.get(name, example)
 
     def _fresh(self, text):
         return f"{text}-{next(self._numbers)}"

@@ -195,6 +195,8 @@ async def test_unknown_ids(api, subtests):
     """For each id in a path, the 404 has the code for the missing resource."""
     for operation in api.operations:
         for position, name in enumerate([] if operation.creates_what_it_names else operation.names_in_path):
+            if name == "topic":  # topics are not created, so none is unknown
+                continue
             for wrong in (NOBODYS, *NO_IDS):
                 with subtests.test(f"{operation}, {name}={wrong[:20]!r}"):
                     # A credential with the scope `*` reaches the data of all keys.
@@ -313,6 +315,8 @@ async def page(api, operation, **query):
     lists = {name: value for name, value in answer.json().items() if isinstance(value, list)}
     lists.pop("unavailable", None)  # services that are missing from a list of all audit logs
     [entries] = lists.values()
-    keys = [tuple(entry[name] for name in ("id", "name", "version") if name in entry) for entry in entries]
+    own = {"followers": ["user_id"], "topics": ["topic"], "mutes": ["topic"]}  # these have no ids
+    names = own.get(*lists, ["id", "name", "version"])
+    keys = [tuple(entry[name] for name in names if name in entry) for entry in entries]
     cursor = answer.json()["next_cursor"]
     return keys, None if cursor is None else {"cursor": cursor}

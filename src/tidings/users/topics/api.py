@@ -139,10 +139,10 @@ async def leave_topics(
 
     Notifications about these topics that wait for the user are cancelled. Mutes do not change.
     """
-    name = _name_in(topic, prefix)
+    person, name = await store.id_of(user_id), _name_in(topic, prefix)
     if name is None:
         raise invalid_field("$.topic", "Name a topic, or a prefix such as `workspace:4/`")
-    return await follower_store.leave(await store.id_of(user_id), name, actor=request.user.owner)
+    return await follower_store.leave(person, name, actor=request.user.owner)
 
 
 @routes.get(
@@ -235,7 +235,9 @@ def _cursor_after(last: Mute) -> str:
 
 
 def _position_of(cursor: str | None) -> tuple[str, str, str]:
+    if cursor is None:
+        return "", "", ""
     try:
-        return key_of(msgspec.msgpack.decode(bytes.fromhex(cursor), type=Mute)) if cursor else ("", "", "")
+        return key_of(msgspec.msgpack.decode(bytes.fromhex(cursor), type=Mute))
     except (ValueError, msgspec.DecodeError) as error:
         raise bad_cursor() from error
