@@ -5,7 +5,8 @@ from uuid import UUID, uuid4
 import httpx
 import msgspec
 
-from gateway.schedules.conftest import Add, Overdue, Read, has, made_by
+from gateway.accept.crowds import add_choosing_template, add_crowd
+from gateway.schedules.conftest import Add, NewSchedule, Overdue, Read, has, made_by
 from support.polling import eventually
 from support.servers import PATIENCE
 from support.world import World
@@ -54,6 +55,28 @@ async def test_schedule_with_fallback(
     await report_failed(world, failed["id"])
     await eventually(lambda: stands(gateway, failed["fallback_id"], "queued"))
     assert await stands(gateway, waiting["fallback_id"], "scheduled")
+
+
+async def test_schedule_with_a_topic(
+    gateway: httpx.AsyncClient, add: Add, overdue: Overdue, world: World
+) -> None:
+    """An occurrence has the topic and the channels of the template. A mute is left to the worker."""
+    crowd = await add_crowd(world, 1)
+    await crowd.mute(0)
+    template_id = await add_choosing_template(world, channels=["push", "email"])
+    chosen = {"channel": None, "template_id": template_id, "topic": crowd.topic, "user_id": crowd.ids[0]}
+    added = await add(notification=BOTH | chosen)
+    await overdue(added["id"], hours=1)
+    made = {(one["channel"], one["topic"]) for one in await made_by(gateway, added["id"])}
+    assert made == {("push", crowd.topic), ("email", crowd.topic)}
+
+
+async def test_schedule_for_followers(gateway: httpx.AsyncClient, new_schedule: NewSchedule) -> None:
+    """A schedule needs its one recipient."""
+    answer = await gateway.post(
+        "/v1/schedules", json=new_schedule(notification={"user_id": None, "topic": "a"})
+    )
+    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, "$.notification.to")
 
 
 async def stands(gateway: httpx.AsyncClient, notification_id: str, status: str) -> bool:
