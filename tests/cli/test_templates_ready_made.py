@@ -26,10 +26,10 @@ def _htmls(template: LocalTemplate) -> Iterator[str]:
 
 
 def test_list_of_ready_made_templates() -> None:
-    """There are seven ready-made templates."""
+    """There are eight ready-made templates."""
     assert set(CONTENTS.templates) == {
         *("welcome", "email-verification", "password-reset", "one-time-code"),
-        *("invoice", "security-alert", "digest"),
+        *("invoice", "security-alert", "digest", "activity-digest"),
     }
 
 
@@ -83,6 +83,51 @@ def test_welcome_is_what_the_first_request_sends() -> None:
     assert welcome.push is not None
     assert (welcome.email.subject, welcome.push.title) == ("Welcome, {{ name }}", "Welcome, {{ name }}")
     assert "{{ link }}" in (welcome.email.text or "")
+
+
+def _event(actor=None, **variables):
+    return {"actor": actor and {"name": actor}, "variables": variables}
+
+
+@pytest.mark.parametrize(
+    ("names", "actor_count", "subject"),
+    [
+        (["Bo"], 1, "30 updates from Bo"),
+        (["Bo", "Cy"], 2, "30 updates from Bo and Cy"),
+        (["Bo", None], 2, "30 updates from 2 people"),
+        (["Bo", "Cy"], 3, "30 updates from 3 people"),
+        ([None], 1, "30 updates"),
+        ([], 0, "30 updates"),
+    ],
+)
+def test_activity_digest_takes_any_events(names, actor_count, subject) -> None:
+    """It names the people or counts them, needs no variable of an event, and counts the unlisted events."""
+    events = [_event(), _event("Bo", text=None, title=17, url=None), _event(text="x" * 5_000)] * 8
+    actors = [{"name": name} for name in names]
+    variables = {"count": 30, "actor_count": actor_count, "actors": actors, "events": events}
+
+    for locale in ("de", "pt-BR", "en"):
+        rendered = LocalTemplate.compile("activity-digest", CONTENTS).render(locale, variables)
+
+    assert (rendered.email.subject, rendered.push.title) == (subject, subject)
+    assert "10 earlier updates are not listed" in rendered.email.text
+    assert "10 earlier updates are not listed" in rendered.email.html
+
+
+@pytest.mark.parametrize(
+    ("sender", "shown", "has_logo"),
+    [
+        ({"id": "shop", "name": "Shop", "logo_url": "https://shop.example/logo.png"}, "Shop", True),
+        ({"id": "shop", "name": "Shop", "logo_url": None}, "Shop", False),
+        ("A variable of the caller", "Example", False),
+    ],
+)
+def test_layout_shows_the_sender(sender, shown, has_logo) -> None:
+    """A named sender replaces the brand, with its logo if it has one."""
+    email = LocalTemplate.compile("welcome", CONTENTS).render("en", {"sender": sender}).email
+
+    assert f"\n{shown}\n" in email.text
+    assert ("<img" in email.html) is has_logo
 
 
 def _contrast(one: str, other: str) -> float:

@@ -98,7 +98,7 @@ async def test_pulling_ready_made_templates(stack: Stack, tmp_path: Path) -> Non
     assert (tmp_path / "templates" / "invoice" / "email.pt-BR.mjml").exists()
     assert await run_command("templates", "diff", *where, "--home", str(stack.home)) == (0, "")
     code, shown = await run_command("templates", "lint", *where)
-    assert (code, shown.splitlines()[-1]) == (0, "7 templates, 0 errors, 0 warnings")
+    assert (code, shown.splitlines()[-1]) == (0, "8 templates, 0 errors, 0 warnings")
 
 
 @pytest.mark.skipif(shutil.which("curl") is None, reason="curl is not installed")

@@ -51,6 +51,13 @@ async def test_person_actor_and_sender(world, user_id, template, subject_of):
     assert from_shop == "Ada pro, Bo Sales, Shop [#0a7f5a]"
 
 
+async def test_from_name_of_a_workspace(handler, simulator, address, new_message):
+    """An email can come from a person and their workspace, with the address of the installation."""
+    await handler.deliver(new_message(email=EmailParts(from_name="Bo via Acme")))
+
+    assert "Bo via Acme <hello@mail.example.com>" in str((await emails_to(simulator, address))[0])
+
+
 async def test_variables_of_the_request_win(world, template, subject_of):
     """A request with a variable `actor` keeps its meaning."""
     own = {"actor_id": await world.add_user(name="Bo"), "variables": {"actor": {"name": "Own"}}}

@@ -35,7 +35,6 @@ ChosenChannels = Annotated[
         max_length=20,
         description="Channels for requests without a `channel`. If you leave it out, the template keeps its "
         "`channels` and its `fallback`. `[]` removes both",
-        examples=[["email"]],
     ),
 ]
 

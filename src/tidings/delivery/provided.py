@@ -72,8 +72,9 @@ class ProvidedVariables:
         }
         # The contact of a dry run has details that are not stored.
         own = {"name": contact.name, "locale": contact.locale, "external_id": contact.external_id}
+        addresses = {kind.name: address for kind, address in contact.addresses.items()}
         people = {
-            "person": {**found.get(user_id, {"email": contact.email}), **own},
+            "person": {**found.get(user_id, addresses), **own},
             "actor": next(iter(actors.values()), None),
             "actors": list(actors.values()),
             "events": [{**event, "actor": actors.get(str(event.get("actor_id")))} for event in events],

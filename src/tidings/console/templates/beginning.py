@@ -27,6 +27,7 @@ READY_MADE: Final[Mapping[str, str]] = {
     "invoice": "Lists the items to pay in a table",
     "security-alert": "Reports a new sign-in",
     "digest": "Collects several updates in one email",
+    "activity-digest": "Lists the events of a digest, and who caused them",
 }
 """The templates that come with Tidings. A new template starts with their version 1, not a later one."""
 EMPTY: Final = ""

@@ -136,7 +136,7 @@ def _content(outbound: OutboundPush) -> bytes:
         "headings": {"en": title} if title else None,
         "contents": {"en": body},
         "data": app_data(outbound),
-        "url": content.link,
+        "url": content.link or None,
         "big_picture": content.image,
         "chrome_web_image": content.image,
         "ios_attachments": {"image": content.image} if content.image else None,

@@ -1,0 +1,3 @@
+title: '{{ count|number }} {{ "Neuigkeit" if count == 1 else "Neuigkeiten" }}{% if actor_count == 1 and actors and actors[0].name %} von {{ actors[0].name }}{% elif actor_count == 2 and actors|length == 2 and actors[0].name and actors[1].name %} von {{ actors[0].name }} und {{ actors[1].name }}{% elif actor_count > 1 %} von {{ actor_count|number }} Personen{% endif %}'
+body: '{% if events %}{% set text = events[-1].variables.text|text or events[-1].variables.title|text %}{{ text[:150] }}{% if text|length > 150 %}…{% endif %}{% endif %}'
+link: '{% if events %}{{ events[-1].variables.url|text }}{% endif %}'

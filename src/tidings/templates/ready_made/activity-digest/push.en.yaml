@@ -1,0 +1,3 @@
+title: '{{ count|number }} {{ "update" if count == 1 else "updates" }}{% if actor_count == 1 and actors and actors[0].name %} from {{ actors[0].name }}{% elif actor_count == 2 and actors|length == 2 and actors[0].name and actors[1].name %} from {{ actors[0].name }} and {{ actors[1].name }}{% elif actor_count > 1 %} from {{ actor_count|number }} people{% endif %}'
+body: '{% if events %}{% set text = events[-1].variables.text|text or events[-1].variables.title|text %}{{ text[:150] }}{% if text|length > 150 %}…{% endif %}{% endif %}'
+link: '{% if events %}{{ events[-1].variables.url|text }}{% endif %}'
