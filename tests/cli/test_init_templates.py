@@ -13,7 +13,7 @@ async def test_existing_templates_do_not_change(stack: Stack, tmp_path: Path) ->
     environ = {"TIDINGS_URL": stack.gateway, "TIDINGS_API_KEY_FILE": str(tmp_path / "key")}
     code, shown = await run_command("init", "templates", env=environ)
     assert code == 0, shown
-    assert len(shown.splitlines()) == shown.count(" kept") == 7
+    assert len(shown.splitlines()) == shown.count(" kept") == 8
     code, shown = await run_command("init", "templates", env={**environ, "TIDINGS_API_KEY": "tdg_live_no"})
     assert (code, "unknown_api_key" in shown) == (1, True), shown
     missing = {"TIDINGS_API_KEY_FILE": str(tmp_path / "none")}
@@ -28,4 +28,4 @@ async def test_templates_without_an_api_key(stack: Stack) -> None:
         "TIDINGS_SERVICE_SECRET": Home(stack.home).load_state().service_secret,
     }
     code, shown = await run_command("init", "templates", env=environ)
-    assert (code, shown.count(" kept")) == (0, 7), shown
+    assert (code, shown.count(" kept")) == (0, 8), shown
