@@ -60,9 +60,8 @@ class Stock:
             return example
         if name == "id" or name.endswith("_id"):
             return ids.get(name) or self._fresh(example)
-        if name in {"subject", "topic"}:
-            return self._fresh(example)
-        return {"email": fresh_address(), "url": self.url}.get(name, example)
+        unique = dict.fromkeys(("subject", "topic"), self._fresh(example))
+        return {**unique, "email": fresh_address(), "url": self.url}.get(name, example)
 
     def _fresh(self, text):
         return f"{text}-{next(self._numbers)}"
