@@ -141,7 +141,7 @@ async def test_preferences_of_a_recipient(installation):
 
 
 async def test_token_of_a_test_key_changes_no_preferences(installation):
-    """Preferences also apply to live notifications, so the token of a test key can only read them."""
+    """A recipient's choices also apply to live notifications, so test keys can only read them."""
     wanted = {"recipient": uuid4().hex, "preferences": True}
     test_key = {"Authorization": f"Bearer {TEST_API_KEY}"}
     issued = await installation.api.post("/v1/tokens", json=wanted, headers=test_key)
@@ -152,6 +152,11 @@ async def test_token_of_a_test_key_changes_no_preferences(installation):
         refused = await browser.post("/v1/inbox/mutes", json={"add": [{"topic": "issue:17"}]})
         assert (refused.status_code, refused.json()["code"]) == (403, "live_key_required")
         assert (await browser.get("/v1/inbox/mutes")).json()["mutes"] == []
+    unmute = {"remove": [{"topic": "issue:17"}]}
+    refused = await installation.api.post(
+        f"/v1/users/{wanted['recipient']}/mutes", json=unmute, headers=test_key
+    )
+    assert (refused.status_code, refused.json()["code"]) == (403, "live_key_required")
 
 
 @pytest.mark.parametrize(("method", "path"), [("POST", "mark"), ("PATCH", "preferences")])

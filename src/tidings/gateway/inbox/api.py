@@ -118,9 +118,6 @@ async def forward_mutes(
     forwarder: NamedDependency[Forwarder],
     tokens: NamedDependency[ServiceTokens],
 ) -> ASGIResponse:
-    if request.method == "POST" and request.user.sandbox:
-        message = "The token of a test key cannot change mutes, because they also apply to live notifications"
-        raise Forbidden(message, code="live_key_required")
     return await forwarder.forward(request, _to_users(request, f"mutes{query_of(request)}", tokens))
 
 

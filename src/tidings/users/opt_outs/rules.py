@@ -22,6 +22,8 @@ from tidings.contracts.users import (
     PushToken,
     StoredChoice,
 )
+from tidings.kit.auth import Principal
+from tidings.kit.errors import Forbidden
 
 BLOCK_BYTES = 64
 """The block size of SHA-256, to which HMAC pads its key (RFC 2104)."""
@@ -141,3 +143,17 @@ def _key(secret: str) -> bytes:
 def _padded(key: bytes) -> bytes:
     block = key.ljust(BLOCK_BYTES, b"\0")
     return bytes(byte ^ 0x36 for byte in block) + bytes(byte ^ 0x5C for byte in block)
+
+
+def refuse_test_key(caller: Principal) -> None:
+    """Check that the caller can change a recipient's own choices.
+
+    Raises:
+        Forbidden: `live_key_required`.
+    """
+    if caller.sandbox:
+        message = (
+            "A test key and its tokens cannot choose for a recipient, because the choice would also "
+            "apply to live notifications. Use a live key"
+        )
+        raise Forbidden(message, code="live_key_required")

@@ -20,11 +20,10 @@ from tidings.contracts.users import (
     StoredQuietHours,
 )
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
-from tidings.kit.errors import Forbidden
 from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
-from tidings.users.opt_outs.rules import choices_in
+from tidings.users.opt_outs.rules import choices_in, refuse_test_key
 from tidings.users.people.store import USER
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
@@ -109,12 +108,7 @@ async def change_preferences(
     """
     person, actor, edit = USER.id_of(user_id), request.user.owner, partial(patched, patch=data)
     if by == "recipient":
-        if request.user.sandbox:
-            message = (
-                "A test key and its tokens cannot choose for a recipient, because the choice would also "
-                "apply to live notifications. Use a live key"
-            )
-            raise Forbidden(message, code="live_key_required")
+        refuse_test_key(request.user)
         changed = await preferences_store.choose(
             person, lambda _: choices_in(data), edit=edit, actor=actor, if_match=if_match
         )

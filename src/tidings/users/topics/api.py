@@ -30,6 +30,7 @@ from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, positi
 from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.categories.store import CategoryStore
+from tidings.users.opt_outs.rules import refuse_test_key
 from tidings.users.people.store import UserStore
 from tidings.users.topics.followers import FollowerStore
 from tidings.users.topics.mutes import MuteStore, key_of
@@ -168,7 +169,7 @@ async def list_mutes(
     operation_class=example_of(
         request=MuteChanges(add=[Mute(topic=TOPIC)]), answer=ChangedMutes(added=1, removed=0)
     ),
-    errors={**OF_USER, 409: "`too_many_mutes`"},
+    errors={**OF_USER, 403: "`missing_scope` or `live_key_required`", 409: "`too_many_mutes`"},
 )
 async def change_mutes(
     *,
@@ -183,6 +184,7 @@ async def change_mutes(
 
     To remove a mute, name it as it was added: with the same `topic`, `category` and `channel`.
     """
+    refuse_test_key(request.user)
     person = await store.id_of(user_id)
     if any(mute.category for mute in data.add):
         refuse(list(_without_effect(data, await category_store.all())))
