@@ -26,7 +26,8 @@ from tidings.gateway.callbacks.subscriptions import Subscriptions
 from tidings.gateway.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.dead_letters.store import DeadLetterStore, FailedMessage
 from tidings.gateway.outbox.dispatch_store import DispatchStore
-from tidings.gateway.outbox.store import NewRow, add_notifications
+from tidings.gateway.outbox.resolved import NewRow
+from tidings.gateway.outbox.store import add_notifications
 from tidings.gateway.retention.erasures import HistoryErasures
 from tidings.gateway.retention.redaction import RedactionStore
 from tidings.gateway.retention.secrets import SecretsStore

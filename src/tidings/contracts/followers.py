@@ -91,7 +91,11 @@ class ParticipantQuery(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class Participants(Outgoing, frozen=True, kw_only=True):
-    """The actor, unless no user has that id, and all followers at one moment, whatever they have muted."""
+    """The actor, unless no user has that id, and all followers at one moment, whatever they have muted.
+
+    `muting` are the followers with a mute that covers the topic, for any category or channel.
+    """
 
     actor_id: UUID | None = None
     followers: list[UUID] = []
+    muting: list[UUID] = []

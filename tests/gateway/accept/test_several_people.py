@@ -199,7 +199,8 @@ async def test_large_events(gateway: Gateway, world: World, admin: asyncpg.Conne
     """Events for more than 1,000 followers are committed whole, one after the other."""
     crowd = await add_crowd(world, 0)
     added = await admin.fetch(
-        "insert into users.users (id) select gen_random_uuid() from generate_series(1, 1100) returning id::text"
+        "insert into users.users (id) select gen_random_uuid() from generate_series(1, 1100)"
+        " returning id::text"
     )
     for part in (added[:1_000], added[1_000:]):
         changes = {"add": [row["id"] for row in part]}

@@ -16,7 +16,8 @@ from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.statistics import Split
 from tidings.gateway.cancel.store import CancelTerms
 from tidings.gateway.dead_letters.store import FailedMessage
-from tidings.gateway.outbox.store import NewRow, add_notifications
+from tidings.gateway.outbox.resolved import NewRow
+from tidings.gateway.outbox.store import add_notifications
 from tidings.gateway.statistics.store import StatisticsQuery
 from tidings.kit.ids import new_id, now
 from tidings.kit.migrations import migrate

@@ -22,15 +22,8 @@ from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.limits.usage import CountedEvent, CountedNotifications, RateLimitUsage, count_together
 from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.store import (
-    ROWS_AT_ONCE,
-    AcceptReceipt,
-    KeyTaken,
-    NewRow,
-    OutboxStore,
-    Reach,
-    ResolvedRequest,
-)
+from tidings.gateway.outbox.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
+from tidings.gateway.outbox.store import ROWS_AT_ONCE, KeyTaken, OutboxStore
 from tidings.kit.auth import Principal
 from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unprocessable, invalid_field
 from tidings.kit.ids import in_one_form

@@ -21,7 +21,8 @@ from tidings.gateway.accept.room import Room
 from tidings.gateway.accept.warnings import OTHER_RECIPIENT
 from tidings.gateway.explain.explanation import INLINE, step_of
 from tidings.gateway.limits.usage import RateLimitUsage
-from tidings.gateway.outbox.store import AcceptReceipt, NewRow, OutboxStore, Reach, ResolvedRequest
+from tidings.gateway.outbox.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
+from tidings.gateway.outbox.store import OutboxStore
 from tidings.kit.auth import Principal
 from tidings.kit.errors import (
     ContentTooLarge,

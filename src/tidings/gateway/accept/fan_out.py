@@ -15,10 +15,10 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import LeftOut, NewNotification
 from tidings.contracts.users import Contact
 from tidings.gateway.accept.ids import GROUP_BITS, sibling_id
-from tidings.gateway.accept.recipients import DEFAULT_ZONE, People, Person, RecipientFinder, zone_in
+from tidings.gateway.accept.recipients import DEFAULT_ZONE, Participant, People, RecipientFinder, zone_in
 from tidings.gateway.accept.room import Room
 from tidings.gateway.accept.timing import Timing, timing_of
-from tidings.gateway.outbox.store import NewRow
+from tidings.gateway.outbox.resolved import NewRow
 
 AT_ONCE: Final = 200
 """How many people get their notifications before other requests get a turn: that takes about 5 ms."""
@@ -75,10 +75,11 @@ class FanOut:
         return self.build([unsent], Timing(None, None), group_id)
 
     async def _read_contacts(
-        self, part: Sequence[Person], people: People, contacts: dict[str, Contact]
+        self, part: Sequence[Participant], people: People, contacts: dict[str, Contact]
     ) -> None:
         """Add the missing `contacts`, and leave out those who have muted the event or were just erased."""
-        stored = await self.recipients.contacts([one.user_id for one in part if one.user_id not in contacts])
+        needed = (one.user_id for one in part if one.may_have_muted or self.request.send_at_local)
+        stored = await self.recipients.contacts([one for one in needed if one not in contacts])
         contacts |= {user_id: contact for user_id, contact in stored.items() if contact}
         for one in part:
             contact = contacts.get(one.user_id)
@@ -96,7 +97,7 @@ class FanOut:
     async def _rows(
         self,
         common: Sequence[DeliveryMessage],
-        part: Sequence[Person],
+        part: Sequence[Participant],
         contacts: Mapping[str, Contact],
         group_id: UUID,
         *,

@@ -42,12 +42,13 @@ T = TypeVar("T")
 log = structlog.get_logger(__name__)
 
 
-class Person(NamedTuple):
+class Participant(NamedTuple):
     """A recipient of an event, with their index in `to` and the addresses that it names."""
 
     user_id: str
     place: int | None = None
     named: FoundRecipient = _UNNAMED
+    may_have_muted: bool = True
 
 
 @dataclass(slots=True)
@@ -55,10 +56,10 @@ class People:
     """The people of an event: those who get it, in order and by id, and the others."""
 
     actor_id: str | None
-    wanted: dict[str, Person] = field(default_factory=dict)
+    wanted: dict[str, Participant] = field(default_factory=dict)
     left_out: list[LeftOut] = field(default_factory=list)
 
-    def add(self, person: Person) -> None:
+    def add(self, person: Participant) -> None:
         """Add a person, unless they are the actor or were added before."""
         if person.user_id in self.wanted or person.user_id == self.actor_id:
             reason: Literal["actor", "repeated"] = "actor" if person.user_id == self.actor_id else "repeated"
@@ -120,8 +121,9 @@ class RecipientFinder:
             query = ParticipantQuery(actor=request.actor, topic=request.topic)
             found = await _asked(self._users.participants(query), "the followers")
             people = People(str(found.actor_id) if found.actor_id else None)
+            muting = set(found.muting)
             for number, user_id in enumerate(found.followers, start=1):
-                people.add(Person(id_text(user_id)))
+                people.add(Participant(id_text(user_id), may_have_muted=user_id in muting))
                 if number % 1_000 == 0:
                     await asyncio.sleep(0)
             return people
@@ -129,7 +131,7 @@ class RecipientFinder:
             named = await self._find_listed(_wanted(request, caller), dry_run=dry_run)
         else:
             only, addresses = await self.find(request, caller, dry_run=dry_run)
-            named = [Person(only, None, addresses)]
+            named = [Participant(only, None, addresses)]
         # After the recipients, because `to` may just have stored the actor.
         actor = (
             await _asked(self._actors.submit(request.actor), "the actor") if request.actor else Participants()
@@ -145,7 +147,7 @@ class RecipientFinder:
     async def contacts(self, user_ids: Sequence[str]) -> dict[str, Contact | None]:
         """The contacts by id, None for unknown users. Empty if the user service is not responding."""
         try:
-            return dict(zip(user_ids, await self._users.contacts(user_ids), strict=True))
+            return dict(zip(user_ids, await self._users.contacts(user_ids) if user_ids else (), strict=True))
         except (RemoteUnavailable, RemoteProblem) as error:
             log.warning("accepted_unchecked", what="mutes", error=str(error))
             return {}
@@ -178,7 +180,7 @@ class RecipientFinder:
         contact = await _asked(self._users.contact(user_id), "the recipient's time zone")
         return zone_in(_found(contact, user_id))
 
-    async def _find_listed(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[Person]:
+    async def _find_listed(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[Participant]:
         """A person for each entry of a list. Unknown users have an empty id."""
         found: list[FoundRecipient] = []
         for start in range(0, len(wanted), AT_ONCE):
@@ -187,7 +189,8 @@ class RecipientFinder:
         if faults := [fault for index, one in enumerate(found) for fault in _faults(one, f"$.to[{index}]")]:
             raise invalid_fields(faults)
         return [
-            Person(id_text(one.user_id) if one.user_id else "", index, one) for index, one in enumerate(found)
+            Participant(id_text(one.user_id) if one.user_id else "", index, one)
+            for index, one in enumerate(found)
         ]
 
     async def _find_actors(self, actors: list[str]) -> Sequence[Participants]:

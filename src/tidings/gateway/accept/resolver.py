@@ -31,7 +31,7 @@ from tidings.gateway.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.accept.timing import Timing, check_expiry, timing_of
 from tidings.gateway.accept.warnings import UNKNOWN_ACTOR, content_warnings
 from tidings.gateway.outbox.business_keys import BusinessKeyClaim
-from tidings.gateway.outbox.store import NewRow, Reach, ResolvedRequest
+from tidings.gateway.outbox.resolved import NewRow, Reach, ResolvedRequest
 from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, invalid_fields
 from tidings.kit.ids import new_id, now

@@ -35,8 +35,9 @@ from tidings.gateway.broadcasts.rules import (
 from tidings.gateway.broadcasts.speed import WorkerSpeed
 from tidings.gateway.broadcasts.watching import WATCHED, pause_automatically
 from tidings.gateway.callbacks.outbox import CallbackOutbox
+from tidings.gateway.outbox.resolved import NewRow
 from tidings.gateway.outbox.short_rows import short_rows
-from tidings.gateway.outbox.store import NewRow, add_notifications
+from tidings.gateway.outbox.store import add_notifications
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now

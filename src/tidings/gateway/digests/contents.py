@@ -13,7 +13,7 @@ from tidings.contracts.digests import MOST_LISTED, DigestedEvent, DigestVariable
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.digests.holding import category_of
 from tidings.gateway.outbox.id_spans import span_of
-from tidings.gateway.outbox.store import NewRow
+from tidings.gateway.outbox.resolved import NewRow
 from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
 

@@ -21,7 +21,7 @@ from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.accept.templates import TemplateChecks
 from tidings.gateway.digests.timing import due_time, period_of
-from tidings.gateway.outbox.store import NewRow
+from tidings.gateway.outbox.resolved import NewRow
 
 REFRESH_LIMIT: Final = 0.25
 """How long requests wait for changes of the categories, before the known ones count."""

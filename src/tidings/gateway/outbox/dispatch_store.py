@@ -13,7 +13,8 @@ from tidings.gateway.outbox.business_keys import (
     drop_expired,
 )
 from tidings.gateway.outbox.id_spans import span_of
-from tidings.gateway.outbox.store import BATCH_TIMEOUT, DISPATCH_GRACE, NewRow
+from tidings.gateway.outbox.resolved import NewRow
+from tidings.gateway.outbox.store import BATCH_TIMEOUT, DISPATCH_GRACE
 from tidings.kit.database import Database
 from tidings.kit.ids import now
 

@@ -18,7 +18,8 @@ import msgspec
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Step
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
-from tidings.gateway.outbox.store import BATCH_TIMEOUT, NewRow
+from tidings.gateway.outbox.resolved import NewRow
+from tidings.gateway.outbox.store import BATCH_TIMEOUT
 from tidings.kit.database import Connection, Database
 
 WHOLE_MESSAGE: Final = "whole_message({row}.message, {row}.shared_part, {row}.id, {row}.user_id)"

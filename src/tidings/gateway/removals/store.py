@@ -10,7 +10,8 @@ from tidings.contracts.codes import Channel, Status
 from tidings.gateway.cancel.store import CANCEL_MANY_TIMEOUT
 from tidings.gateway.digests.contents import digests_of
 from tidings.gateway.outbox.id_spans import span_of
-from tidings.gateway.outbox.store import NewRow, add_notifications
+from tidings.gateway.outbox.resolved import NewRow
+from tidings.gateway.outbox.store import add_notifications
 from tidings.gateway.retention.redaction import redact
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now

@@ -26,7 +26,7 @@ from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.gateway.outbox.attachments import with_own_files
 from tidings.gateway.outbox.dispatch_store import Dispatch
 from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.store import NewRow
+from tidings.gateway.outbox.resolved import NewRow
 from tidings.gateway.resend.addresses import readdressed
 from tidings.gateway.resend.store import ResendStore, StoredNotification
 from tidings.gateway.search.store import NOTIFICATION

@@ -11,8 +11,9 @@ from tidings.contracts.codes import Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.outbox.attachments import copy_files
 from tidings.gateway.outbox.recipients import RECIPIENT
+from tidings.gateway.outbox.resolved import NewRow
 from tidings.gateway.outbox.short_rows import WHOLE_MESSAGE
-from tidings.gateway.outbox.store import ATTACHMENTS_TIMEOUT, NewRow, add_notifications
+from tidings.gateway.outbox.store import ATTACHMENTS_TIMEOUT, add_notifications
 from tidings.gateway.retention.secrets import end_secrets
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import Database

@@ -13,7 +13,7 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.resolver import RequestResolver
 from tidings.gateway.accept.timing import LONGEST_AHEAD, too_far_ahead
-from tidings.gateway.outbox.store import ResolvedRequest
+from tidings.gateway.outbox.resolved import ResolvedRequest
 from tidings.gateway.schedules.due import first_after
 from tidings.gateway.schedules.occurrences import Occurrence, Recurrence
 from tidings.gateway.schedules.rule import Rule, parse_rule

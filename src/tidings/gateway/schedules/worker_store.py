@@ -11,7 +11,8 @@ import msgspec
 
 from tidings.contracts.schedules import ScheduleProblem, ScheduleStatus
 from tidings.gateway.limits.usage import CountedNotifications
-from tidings.gateway.outbox.store import BATCH_TIMEOUT, NewRow, add_notifications
+from tidings.gateway.outbox.resolved import NewRow
+from tidings.gateway.outbox.store import BATCH_TIMEOUT, add_notifications
 from tidings.gateway.schedules.occurrences import Occurrence
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.database import Connection, Database

@@ -49,7 +49,12 @@ _FOLLOWERS = f"""
     ) as page join users on id = user_id
     order by user_id
 """  # noqa: S608 - a constant of ours
-_ALL = "select array(select user_id from followers where topic = $1 order by user_id)"
+_ALL = """
+    select array(select user_id from followers where topic = $1 order by user_id), array(
+        select user_id from followers f
+        where topic = $1 and (select true from mutes where user_id = f.user_id and topic = any($2) limit 1)
+    )
+"""
 
 
 class FollowerStore:
@@ -110,5 +115,9 @@ class FollowerStore:
         """The actor of an event, and the followers of its topic."""
         async with self._database.connection() as connection:
             actor_id = (await find_users(connection, [query.actor]))[query.actor] if query.actor else None
-            followers = await connection.fetchval(_ALL, query.topic) if query.topic else []
-        return Participants(actor_id=actor_id, followers=followers)
+            if query.topic is None:
+                return Participants(actor_id=actor_id)
+            ((followers, muting),) = await connection.fetch(
+                _ALL, query.topic, [query.topic, *prefixes_of(query.topic)]
+            )
+        return Participants(actor_id=actor_id, followers=followers, muting=muting)

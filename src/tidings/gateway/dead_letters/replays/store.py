@@ -17,7 +17,8 @@ from tidings.gateway.dead_letters.filters import LETTERS, conditions
 from tidings.gateway.dead_letters.store import BATCH_TIMEOUT, StoredDeadLetter
 from tidings.gateway.outbox.attachments import copy_files
 from tidings.gateway.outbox.id_spans import PLAN_ONCE
-from tidings.gateway.outbox.store import NewRow, add_notifications
+from tidings.gateway.outbox.resolved import NewRow
+from tidings.gateway.outbox.store import add_notifications
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.ids import new_id, now
