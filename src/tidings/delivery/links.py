@@ -1,0 +1,49 @@
+"""The links with which a recipient unsubscribes, mutes a topic or changes their preferences."""
+
+from collections.abc import Collection
+from uuid import UUID
+
+from tidings.client.internal.links import mute_path, preferences_path, unsubscribe_path
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.senders import DEFAULT_SENDER
+from tidings.contracts.templates import MUTE_URL
+from tidings.contracts.users import Category
+
+
+class RecipientLinks:
+    """Creates links below the gateway's public address, signed with the service secret."""
+
+    def __init__(self, public_url: str, secret: str) -> None:
+        self._public_url = public_url.rstrip("/")
+        self._secret = secret
+
+    def of(
+        self,
+        user_id: UUID,
+        category: Category,
+        sender: str,
+        message: DeliveryMessage,
+        address: str | None,
+        *,
+        named: Collection[str],
+    ) -> dict[str, str]:
+        """The value of `unsubscribe_url` for a message of this `sender` to `address`, and the `named` links.
+
+        If recipients cannot turn off the category, `unsubscribe_url` leads to the preferences, and there is
+        no `mute_url`.
+        """
+        brand = None if sender == DEFAULT_SENDER and category.sender is None else sender
+        secret, channel, topic, links = self._secret, message.channel, message.topic, {}
+        if "preferences_url" in named or category.required:
+            path = preferences_path(secret, user_id, brand, channel=channel, address=address)
+            links["unsubscribe_url"] = links["preferences_url"] = self._public_url + path
+        if category.required:
+            return links
+        path = unsubscribe_path(
+            secret, user_id, category.id, brand, channel=channel, address=address, topic=topic
+        )
+        links["unsubscribe_url"] = self._public_url + path
+        if topic is not None and MUTE_URL in named:
+            path = mute_path(secret, user_id, topic, brand, channel=channel, address=address)
+            links[MUTE_URL] = self._public_url + path
+        return links
