@@ -10,6 +10,7 @@ import msgspec
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Channel, Status
+from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.email_options import Enclosed
@@ -102,10 +103,17 @@ class Acceptance:
     """Admits, resolves and commits requests, and hands what is due now to the dispatcher.
 
     Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
-    to the earliest.
+    to the earliest. `catch_up` cancels committed events for followers who were removed meanwhile.
     """
 
-    def __init__(self, store: OutboxStore, dispatcher: Dispatcher, resolver: RequestResolver) -> None:
+    def __init__(
+        self,
+        store: OutboxStore,
+        dispatcher: Dispatcher,
+        resolver: RequestResolver,
+        catch_up: Callable[[Sequence[DeliveryMessage]], Awaitable[None]],
+    ) -> None:
+        self._catch_up = catch_up
         self._store = store
         self._dispatcher = dispatcher
         self._resolver = resolver
@@ -242,6 +250,8 @@ class Acceptance:
                     await _add_receipts(ready, self._store.commit(resolved))
                 elif len(ready) == len(submissions):
                     await self._commit_together(ready, resolved)
+            if events := [one.first for one in resolved if one.reach and one.first.topic]:
+                await self._catch_up(events)
         finally:
             for one in submissions:
                 made = one.receipt.stored or one.resolved if one.receipt and one.receipt.made else None

@@ -49,9 +49,8 @@ class RemovalStore:
         row = await self._database.fetchrow(_TAKE, now(), FIRST_PAUSE, LONGEST_PAUSE)
         return Removal(**row) if row else None
 
-    async def since(self, topic: str, moment: datetime) -> list[Removal]:
-        """The removals from a topic or one of its prefixes, from that time on."""
-        return [Removal(**row) for row in await self._database.fetch(_SINCE, topic, moment)]
+    async def since(self, moment: datetime) -> list[Removal]:
+        return [Removal(**row) for row in await self._database.fetch(_SINCE, moment)]
 
     async def delete(self, removal: Removal) -> None:
         await self._database.execute("delete from removals where id = $1", removal.id)
@@ -108,7 +107,7 @@ where id = (
 )
 returning {_COLUMNS}
 """  # noqa: S608 - constants of ours
-_SINCE = f"select {_COLUMNS} from removals where removed_at >= $2 and {_covers('topic', '$1::text')}"  # noqa: S608 - ours
+_SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"  # noqa: S608 - ours
 # Each part of the union fits an index (migrations/indexes.sql).
 _WAITING = f"""
 with of_users as (

@@ -6,11 +6,13 @@ and then looks for the other, so at least one of them finds it. If that gateway 
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from datetime import datetime, timedelta
+from datetime import timedelta
 from typing import Final
 from uuid import UUID
 
 from tidings.contracts.cancels import MAX_CANCELS, CancelItem
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.topics import covers
 from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.cancel.store import CancelTerms
 from tidings.gateway.outbox.dispatch_store import Dispatch
@@ -43,14 +45,15 @@ class Removals:
         await self._store.add(removal)
         return sum(item.problem is None for item in await self._cancel(removal))
 
-    async def catch_up(self, topic: str, accepted_at: datetime) -> None:
-        """Apply the removals that an event has missed. Call it between its commit and its publishing.
+    async def catch_up(self, events: Sequence[DeliveryMessage]) -> None:
+        """Apply the removals that events have missed. Call it between their commit and their publishing.
 
-        It raises nothing during an outage, because the event is accepted. The job then applies them.
+        It raises nothing during an outage, because the events are accepted. The job then applies them.
         """
         with suppress(Unavailable):
-            for removal in await self._store.since(topic, accepted_at):
-                await self._cancel(removal)
+            for removal in await self._store.since(min(event.accepted_at for event in events)):
+                if any(covers(removal.topic, event.topic or "") for event in events):
+                    await self._cancel(removal)
 
     async def look_again(self) -> bool:
         """Apply the next removal that is due; returns whether there was one."""
@@ -66,12 +69,16 @@ class Removals:
     async def _cancel(self, removal: Removal) -> list[CancelItem]:
         terms = CancelTerms(REASON, removal.only_tests, removal.actor, "followers")
         items: list[CancelItem] = []
-        # Until nothing is found, because an event may go into a digest just before it is cancelled.
-        while waiting := await self._store.waiting(removal, without=[one.id for one in items if one.problem]):
+        # Until nothing is found, because an event may go into a digest just before it is cancelled. Replacing
+        # comes first: it waits for another gateway that is replacing a digest and does not know this removal.
+        while True:
+            for digest in await self._store.replace_digests(removal):
+                self._hand_over(Dispatch.of(digest))
+            waiting = await self._store.waiting(removal, without=[one.id for one in items if one.problem])
+            if not waiting:
+                break
             for start in range(0, len(waiting), MAX_CANCELS):
                 items += await self._canceller.cancel_each(waiting[start : start + MAX_CANCELS], terms)
-        for digest in await self._store.replace_digests(removal):
-            self._hand_over(Dispatch.of(digest))
         for problem in (item.problem for item in items):
             if problem and problem.status == Unavailable.status:
                 raise Unavailable(f"The user was removed. {problem.detail}", code=problem.code)

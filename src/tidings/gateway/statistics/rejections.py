@@ -144,8 +144,10 @@ def _suggestion(field: str, sent: Counter[str], names: set[str]) -> str | None:
 # The limit includes notifications that cannot be checked. There may be a million of them after each other.
 _READ: Final = f"""
 select id, channel, checkable,
-    case when checkable then coalesce({WHOLE_MESSAGE.format(row="newest")} -> 'variables', '{{}}') end
-        as variables,
+    case when checkable then coalesce({WHOLE_MESSAGE.format(row="newest")} -> 'variables', '{{}}')
+        -- Workers add this to the variables of a digest.
+        || case when message @> '{{"is_digest": true}}' then '{{"actors": []}}'::jsonb else '{{}}' end
+    end as variables,
     case when checkable then coalesce(message -> 'secrets', '[]') end as secrets
 from (
     select id, channel, message, shared_part, user_id, redacted_at is null and {SIZE_OF_MESSAGE} < $4

@@ -1,0 +1,111 @@
+"""A user who is removed from a topic gets nothing that was waiting."""
+
+import asyncio
+from datetime import timedelta
+
+from support.polling import eventually
+from tidings.kit.ids import now
+
+IS_BLOCKED = (
+    "select exists (select from pg_locks where relation = 'stored_responses'::regclass and not granted)"
+)
+
+
+async def leave(discussion, user_id, topic=""):
+    return await discussion.call("DELETE", f"users/{user_id}/topics", topic=discussion.prefix + topic)
+
+
+async def test_removal_from_a_prefix(discussion):
+    """Held, scheduled and parked notifications are cancelled, but not those of other people or topics."""
+    ada, grace = await discussion.person("a/1"), await discussion.person()
+    await discussion.sleep(ada)
+    later = (now() + timedelta(days=1)).isoformat()
+    gone = [
+        await discussion.comment("a/1"),
+        await discussion.comment("a/2", user_id=ada, send_at=later),
+        await discussion.comment("a/1", template_id="mention"),
+    ]
+    kept = [await discussion.comment("a1", user_id=ada), await discussion.comment("a/1", user_id=grace)]
+    await discussion.wait_for(gone[2], "parked")
+    changed = await leave(discussion, ada, "a/")
+    assert (changed["removed"], changed["cancelled"]) == (1, 3)
+    assert await discussion.states(*gone, *kept) == ["cancelled"] * 3 + ["scheduled"] * 2
+    assert "removed from the topic" in (await discussion.read(gone[0], "/explain"))["summary"]
+
+
+async def test_removal_is_repeated_after_a_crash(discussion):
+    """If only the user service got the first request, the second one cancels."""
+    ada = await discussion.person("1")
+    event = await discussion.comment("1")
+    path = f"topics/{discussion.prefix}1/followers"
+    (await discussion.world.users.http.post(f"/{path}", json={"remove": [ada]})).raise_for_status()
+    answers = [await discussion.call("POST", path, {"remove": [ada]}) for _ in range(2)]
+    assert [(one["removed"], one["cancelled"]) for one in answers] == [(0, 1), (0, 0)]
+    assert await discussion.states(event) == ["cancelled"]
+
+
+async def test_event_that_is_committed_after_the_removal(discussion, admin):
+    """It has read the followers before, and is cancelled before it is published."""
+    ada = await discussion.person("1")
+    async with admin.transaction():
+        await admin.execute("lock table stored_responses in share mode")
+        sending = asyncio.create_task(discussion.comment("1", template_id="mention"))
+        await eventually(lambda: admin.fetchval(IS_BLOCKED))
+        assert (await leave(discussion, ada))["cancelled"] == 0
+    event = await discussion.read(await sending)
+    assert (event["user_id"], event["status"]) == (ada, "cancelled")
+
+
+async def test_late_event_of_a_gateway_that_died(discussion, admin):
+    """A job cancels it, but not an event from after the removal. Then the removal is forgotten."""
+    ada = await discussion.person("1")
+    await leave(discussion, ada)
+    late, new = [await discussion.comment("1", user_id=ada) for _ in range(2)]
+    earlier = "update notifications set accepted_at = now() - interval '1 hour' where id = $1"
+    await admin.execute(earlier, late)
+    await admin.execute(
+        "update removals set removed_at = removed_at - interval '1 minute', look_again_at = '-infinity'"
+    )
+    await eventually(lambda: admin.fetchval("select not exists (select from removals)"))
+    assert await discussion.states(late, new) == ["cancelled", "scheduled"]
+
+
+async def test_closed_digest_is_replaced(discussion):
+    """The other events get one new digest, also after two removals at once. The old one cannot be sent."""
+    ada = await discussion.person("1", "2", "3")
+    await discussion.sleep(ada)
+    events = [await discussion.comment(topic, f"on{topic}") for topic in "1233"]
+    old = await discussion.close(*events)
+    await discussion.wait_for(old, "parked")
+    await asyncio.gather(leave(discussion, ada, "1"), leave(discussion, ada, "2"))
+    new = (await discussion.read(events[2]))["digest_id"]
+    await discussion.wait_for(new, "parked")
+    assert await discussion.find(user_id=ada, status=["accepted", "queued", "parked"]) == [new]
+    assert await discussion.find(digest_id=new) == events[2:]
+    assert (await discussion.read(new, "/content"))["email"]["text"].strip() == "2: on3 on3"
+    summary = (await discussion.read(events[0], "/explain"))["summary"]
+    assert summary.endswith("The digest was cancelled: The user was removed from the topic.")
+    assert (await discussion.gateway.post(f"/v1/notifications/{old}/repeat", json={})).status_code == 410
+
+
+async def test_replacing_a_digest_survives_a_crash(discussion, admin):
+    """If the digest was cancelled, but not replaced, a repeated request replaces it."""
+    ada = await discussion.person("1", "2")
+    await discussion.sleep(ada)
+    events = [await discussion.comment(topic) for topic in "122"]
+    old = await discussion.close(*events)
+    await admin.execute("insert into withdrawn_digests values ($1, $2)", old, ada)
+    await discussion.call("POST", f"notifications/{old}/cancel")
+    await leave(discussion, ada, "1")
+    new = (await discussion.wait_for(events[1], "suppressed"))["digest_id"]
+    assert [await discussion.find(digest_id=one) for one in (old, new)] == [events[:1], events[1:]]
+
+
+async def test_sent_digest_stays(discussion):
+    """A removal changes nothing about a digest that was sent."""
+    ada = await discussion.person("1", "2")
+    events = [await discussion.comment(topic) for topic in "12"]
+    digest = await discussion.close(*events)
+    await discussion.wait_for(digest, "sent")
+    assert (await leave(discussion, ada, "1"))["cancelled"] == 0
+    assert await discussion.find(user_id=ada) == [*events, digest]
