@@ -23,7 +23,7 @@ from tidings.gateway.dead_letters.store import DeadLetterStore
 from tidings.gateway.explain.store import ExplanationStore
 from tidings.gateway.monitoring.store import MonitoringStore
 from tidings.gateway.outbox.dispatch_store import next_dispatch
-from tidings.gateway.removals.store import NEXT_REMOVAL, Removal, RemovalStore
+from tidings.gateway.removals.store import NEXT_REMOVAL, FollowerRemoval, RemovalStore
 from tidings.gateway.retention.actors import caused_by, forget_actor
 from tidings.gateway.retention.erasures import NEXT_ERASURE
 from tidings.gateway.retention.secrets import NEXT_SECRET
@@ -189,7 +189,9 @@ async def test_topics_and_actors(watched):
     watched.forget()
     for wanted in ({"topic": "team:4/"}, {"topic": "team:4/issue:17"}, {"digest_id": BROADCAST}):
         await SearchStore(watched).page(NotificationFilter(**wanted), before=None, limit=50, only_tests=False)
-    removal = Removal(BROADCAST, [str(BUSY_PERSON)], "team:4/", only_tests=False, actor="", removed_at=now())
+    removal = FollowerRemoval(
+        BROADCAST, [str(BUSY_PERSON)], "team:4/", only_tests=False, actor="", removed_at=now()
+    )
     await RemovalStore(watched).waiting(removal, without=[])
     async with watched.transaction() as connection:
         await caused_by(connection, BUSY_PERSON, limit=500)

@@ -23,7 +23,7 @@ class Wait:
 
 
 @dataclass(frozen=True, slots=True)
-class Held(Wait):
+class HeldWait(Wait):
     """The same for notifications that are on hold or being retried, with the reason."""
 
     status: str
@@ -41,11 +41,11 @@ class MonitoringStore:
         rows = await self._database.fetch(_WAITS, OLDEST, list(Priority))
         return [Wait(Channel(row["channel"]), Priority(row["priority"]), row["seconds"]) for row in rows]
 
-    async def held(self) -> list[Held]:
+    async def held(self) -> list[HeldWait]:
         """The longest wait of each priority, state and reason, for notifications on hold or being retried."""
         rows = await self._database.fetch(_HELD, OLDEST, list(Reason))
         return [
-            Held(
+            HeldWait(
                 Channel(one["channel"]),
                 Priority(one["priority"]),
                 one["seconds"],

@@ -24,7 +24,7 @@ MOST_SELECTED: Final = 10_000
 
 
 @dataclass(frozen=True, slots=True)
-class Removal:
+class FollowerRemoval:
     """Users who no longer follow a topic or prefix. `only_tests`: the `actor` is a test key."""
 
     id: UUID
@@ -41,21 +41,21 @@ class RemovalStore:
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def add(self, removal: Removal) -> None:
+    async def add(self, removal: FollowerRemoval) -> None:
         await self._database.execute(_ADD, *astuple(removal), removal.removed_at + FIRST_PAUSE)
 
-    async def take_due(self) -> Removal | None:
+    async def take_due(self) -> FollowerRemoval | None:
         """The next removal to look at again. Its pauses double."""
         row = await self._database.fetchrow(_TAKE, now(), FIRST_PAUSE, LONGEST_PAUSE)
-        return Removal(**row) if row else None
+        return FollowerRemoval(**row) if row else None
 
-    async def since(self, moment: datetime) -> list[Removal]:
-        return [Removal(**row) for row in await self._database.fetch(_SINCE, moment)]
+    async def since(self, moment: datetime) -> list[FollowerRemoval]:
+        return [FollowerRemoval(**row) for row in await self._database.fetch(_SINCE, moment)]
 
-    async def delete(self, removal: Removal) -> None:
+    async def delete(self, removal: FollowerRemoval) -> None:
         await self._database.execute("delete from removals where id = $1", removal.id)
 
-    async def waiting(self, removal: Removal, *, without: Collection[UUID]) -> list[UUID]:
+    async def waiting(self, removal: FollowerRemoval, *, without: Collection[UUID]) -> list[UUID]:
         """Some of the notifications to cancel. The digests among them are noted as withdrawn."""
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             # A user's history or the backlog can be long, and a cached plan does not know which.
@@ -64,7 +64,7 @@ class RemovalStore:
             rows = await connection.fetch(_WAITING, *terms, list(Channel), list(without), MOST_SELECTED)
         return [row["id"] for row in rows]
 
-    async def replace_digests(self, removal: Removal) -> list[NewRow]:
+    async def replace_digests(self, removal: FollowerRemoval) -> list[NewRow]:
         """Store a new digest for the other events of each cancelled one; returns the new digests."""
         made = []
         for found in await self._database.fetch(_WITHDRAWN, removal.user_ids):

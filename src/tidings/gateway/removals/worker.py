@@ -16,7 +16,7 @@ from tidings.contracts.topics import covers
 from tidings.gateway.cancel.canceller import Canceller
 from tidings.gateway.cancel.store import CancelTerms
 from tidings.gateway.outbox.dispatch_store import Dispatch
-from tidings.gateway.removals.store import REASON, Removal, RemovalStore
+from tidings.gateway.removals.store import REASON, FollowerRemoval, RemovalStore
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
@@ -41,7 +41,9 @@ class Removals:
         Raises:
             Unavailable: PostgreSQL or Redis is not responding, so some may still be sent.
         """
-        removal = Removal(new_id(), list(map(str, user_ids)), topic, caller.sandbox, caller.owner, now())
+        removal = FollowerRemoval(
+            new_id(), list(map(str, user_ids)), topic, caller.sandbox, caller.owner, now()
+        )
         await self._store.add(removal)
         return sum(item.problem is None for item in await self._cancel(removal))
 
@@ -66,7 +68,7 @@ class Removals:
                 await self._store.delete(removal)
         return removal is not None
 
-    async def _cancel(self, removal: Removal) -> list[CancelItem]:
+    async def _cancel(self, removal: FollowerRemoval) -> list[CancelItem]:
         terms = CancelTerms(REASON, removal.only_tests, removal.actor, "followers")
         items: list[CancelItem] = []
         # Until nothing is found, because an event may go into a digest just before it is cancelled. Replacing
