@@ -56,9 +56,11 @@ export class Connection {
     await this.#identify().catch(() => {}); // the request that needs the token reports the error
   }
 
-  /** Requests about messages get the `topic`. The others name the person whom they are `about`, and no other gets them. */
+  /** Requests about messages get the `topic`. Others are only sent for the person whom they are `about`. */
   async send(path, { method = "GET", body, headers = {}, signal = AbortSignal.timeout(REQUEST_MS), about } = {}) {
-    const filter = this.#topic && !about ? `${path.includes("?") ? "&" : "?"}topic=${encodeURIComponent(this.#topic)}` : "";
+    const filter = this.#topic && !about
+      ? `${path.includes("?") ? "&" : "?"}topic=${encodeURIComponent(this.#topic)}`
+      : "";
     for (let isRepeated = false; ; isRepeated = true) {
       const pending = this.#identify();
       const { token, person } = await pending;

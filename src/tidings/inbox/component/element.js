@@ -4,16 +4,16 @@ import { tokenFrom } from "./connection.js";
 import { button, icon, iconButton, make } from "./dom.js";
 import { Inbox } from "./inbox.js";
 import { Mutes } from "./mutes.js";
+import { makePanel, placePanel } from "./panel.js";
 import { Preferences } from "./preferences.js";
 import { Row } from "./row.js";
-import { NARROW, styleSheet } from "./style.js";
+import { Rows } from "./rows.js";
+import { styleSheet } from "./style.js";
 import { languageOf, tabsIn } from "./texts.js";
 
 const MANY = 100; // the server counts no further
 const SWING = [0, 14, -12, 9, -6, 3, 0].map((degrees) => ({ rotate: `${degrees}deg` }));
 const MINUTE_MS = 60_000;
-/** The room that the list needs below the bell. With less, it opens above, if there is more. */
-const ENOUGH_PX = 400;
 
 /**
  * The bell, and the list that it opens.
@@ -34,11 +34,9 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   #language = null;
   #pageWatcher = null;
   #parts = {};
-  #rows = new Map();
+  #rows = null;
   #counts = null;
   #reported = null;
-  #watcher = null;
-  #sizes = null;
   #opened = null;
   #mutes = null;
   #preferences = null;
@@ -130,9 +128,7 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
   /** Remove the bell and the list. */
   #clear() {
     this.#close();
-    this.#watcher?.disconnect();
-    this.#sizes?.disconnect();
-    this.#rows.clear();
+    this.#rows?.end();
     this.shadowRoot?.replaceChildren();
   }
 
@@ -172,7 +168,6 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
       return tab;
     });
     const list = make("ul", { part: "list", "aria-labelledby": "heading" });
-    list.addEventListener("keydown", (event) => this.#move(event));
     const notice = make("div", { part: "notice", hidden: "" });
     const more = button("more", texts.more, () => this.#inbox.loadMore());
     const scroller = make("div", { part: "scroller" }, notice, list, more);
@@ -182,37 +177,17 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     const back = iconButton("back", "back", texts.back, () => this.#showPreferences(false));
     const settings = iconButton("settings", "preferences", texts.preferences, () => this.#showPreferences(true));
     back.hidden = true;
-    const panel = this.#panel([back, heading, readAll, settings], menus, problem, scroller);
+    const panel = makePanel(this.#language, [back, heading, readAll, settings], menus, problem, scroller);
+    panel.addEventListener("beforetoggle", (event) => this.#toggle(event.newState === "open"));
     const root = this.shadowRoot ?? this.attachShadow({ mode: "open" });
     root.adoptedStyleSheets = [styleSheet()];
     root.replaceChildren(bell, status, panel);
     const frame = { heading, back, settings, readAll, menus, tabs, filters, scroller };
     this.#parts = { bell, badge, status, problem, panel, list, notice, more, ...frame };
-    this.#watcher = new IntersectionObserver((entries) => this.#see(entries), { root: scroller, threshold: 0.5 });
-    this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.#rows.forEach((row) => row.measure())));
-    this.#sizes.observe(list);
-  }
-
-  #panel(header, ...content) {
-    const { texts: { close }, locale, isRtl } = this.#language;
-    const panel = make(
-      "div",
-      { part: "panel", id: "panel", popover: "", role: "dialog", "aria-labelledby": "heading" },
-      make(
-        "div",
-        { part: "header" },
-        ...header,
-        make("button", { part: "close", type: "button", popovertarget: "panel", "aria-label": close }, icon("close")),
-      ),
-      ...content,
-    );
-    panel.lang = locale;
-    if (isRtl) panel.dir = "rtl";
-    panel.tabIndex = -1;
-    panel.autofocus = true;
-    panel.addEventListener("beforetoggle", (event) => this.#toggle(event.newState === "open"));
-    panel.addEventListener("keydown", (event) => this.#keepFocus(event));
-    return panel;
+    this.#rows = new Rows(list, scroller, {
+      rowOf: (item) => this.#rowOf(item),
+      onSeen: (ids) => this.#inbox?.markSeen(ids).catch(() => {}), // they are seen again when the list opens
+    });
   }
 
   #toggle(isOpen) {
@@ -227,10 +202,10 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     const clock = setInterval(() => this.#rows.forEach((row) => row.showTime()), MINUTE_MS);
     signal.addEventListener("abort", () => clearInterval(clock));
     for (const name of ["scroll", "resize"]) {
-      globalThis.addEventListener(name, () => this.#place(), { signal, capture: true, passive: true });
+      globalThis.addEventListener(name, () => placePanel(this.#parts), { signal, capture: true, passive: true });
     }
     globalThis.addEventListener("popstate", () => this.#close(), { signal });
-    this.#place();
+    placePanel(this.#parts);
     this.#open({});
   }
 
@@ -290,47 +265,19 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.#inbox.close();
   }
 
-  /** If the list covers the page, Tab stays in the list. */
-  #keepFocus(event) {
-    if (event.key !== "Tab" || !matchMedia(NARROW).matches) return;
-    const { panel } = this.#parts;
-    const stops = [...panel.querySelectorAll("a, :is(button, input, select):enabled")].filter((one) => one.checkVisibility());
-    const [from, to] = event.shiftKey ? [[panel, stops[0]], stops.at(-1)] : [[stops.at(-1)], stops[0]];
-    if (!from.includes(event.target)) return;
-    event.preventDefault();
-    to.focus();
-  }
-
-  /** Put the list below the bell, or above if there is more room. The style sheet keeps it on the screen. */
-  #place() {
-    const { bell, panel } = this.#parts;
-    const { left, right, top, bottom } = bell.getBoundingClientRect();
-    const [below, above] = [innerHeight - bottom - 16, top - 16];
-    const isBelow = below >= Math.min(ENOUGH_PX, above);
-    const isRtl = getComputedStyle(this).direction === "rtl";
-    const position = {
-      "--x": isRtl ? `${left}px` : `calc(${right}px - var(--width))`,
-      "--top": isBelow ? `${bottom + 8}px` : "auto",
-      "--bottom": isBelow ? "auto" : `${innerHeight - top + 8}px`,
-      "--space": `${isBelow ? below : above}px`,
-    };
-    for (const [name, value] of Object.entries(position)) panel.style.setProperty(name, value);
-  }
-
   #show(state) {
     this.#report(state.error);
     const focused = this.shadowRoot.activeElement;
-    const rows = [...this.#parts.list.children];
+    const place = this.#rows.placeOf(focused);
     if (state.counts.revision < 0 && this.#counts?.revision >= 0) this.#forgetPreferences();
     if (this.#opened && !this.#mutes && state.hasPreferences && state.items?.some((item) => item.topic)) {
       this.#ownMutes().load().catch(() => {}); // muting tries again, and shows the error
     }
     this.#showBadge();
     this.#showFrame(state);
-    this.#showItems(state.items ?? []);
-    if (focused && !focused.checkVisibility()) {
-      this.#focusAfter(focused, rows.findIndex((row) => row.contains(focused)));
-    }
+    this.#rows.show(state.items ?? []);
+    if (this.#opened) this.#rows.forEach((row) => row.measure());
+    if (focused && !focused.checkVisibility()) (this.#rows.buttonNear(place, focused.name) ?? this.#parts.panel).focus();
     this.#announce(state.counts);
   }
 
@@ -397,26 +344,8 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     return [make("p", {}, failed), button("retry", retry, () => this.#inbox.retry())];
   }
 
-  #showItems(items) {
-    const { list } = this.#parts;
-    const gone = new Map(this.#rows);
-    items.forEach((item, index) => {
-      const row = this.#rows.get(item.id) ?? this.#add(item);
-      gone.delete(item.id);
-      row.show(item);
-      // An element that is moved loses the focus.
-      if (list.children[index] !== row.element) list.insertBefore(row.element, list.children[index] ?? null);
-    });
-    for (const [id, { element }] of gone) {
-      this.#watcher.unobserve(element);
-      this.#rows.delete(id);
-      element.remove();
-    }
-    if (this.#opened) this.#rows.forEach((row) => row.measure());
-  }
-
-  #add(item) {
-    const row = new Row(item, this.#language, {
+  #rowOf(item) {
+    return new Row(item, this.#language, {
       isFiltered: () => this.#inbox.getState().status === "unread",
       change: (changes) => this.#try(this.#inbox.change(item.id, changes)),
       canMute: () => Boolean(item.topic && this.#inbox.getState().hasPreferences),
@@ -424,36 +353,6 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
       mute: (isMuted) => this.#try(this.#mute(item.topic, isMuted)),
       follow: (event, action) => this.#follow(event, item, action),
     });
-    this.#rows.set(item.id, row);
-    this.#watcher.observe(row.element);
-    return row;
-  }
-
-  /** After an item was archived with the keyboard, the same button of the next one gets the focus. */
-  #focusAfter(focused, place) {
-    const { list, panel } = this.#parts;
-    const next = place < 0 ? null : list.children[Math.min(place, list.children.length - 1)];
-    const same = next?.querySelector(`[name="${focused.name}"]:not([hidden])`);
-    (same ?? panel).focus();
-  }
-
-  /** The arrow keys lead from item to item, past the buttons in between. */
-  #move(event) {
-    const rows = [...this.#parts.list.children];
-    const current = rows.findIndex((row) => row.contains(event.target));
-    const index = { ArrowDown: current + 1, ArrowUp: current - 1, Home: 0, End: rows.length - 1 }[event.key];
-    if (index === undefined || !rows[index]) return;
-    event.preventDefault();
-    rows[index].querySelector('[part~="link"]').focus();
-  }
-
-  /** Items count as seen once half of them has been on the screen. */
-  #see(entries) {
-    const items = new Map(this.#inbox?.getState().items?.map((item) => [item.id, item]));
-    const seen = entries
-      .filter(({ isIntersecting, target }) => isIntersecting && items.get(target.id)?.seen_at === null)
-      .map(({ target }) => target.id);
-    if (seen.length > 0) this.#inbox.markSeen(seen).catch(() => {}); // they are seen again when the list opens
   }
 
   #follow(event, item, action) {

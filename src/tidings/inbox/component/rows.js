@@ -1,0 +1,79 @@
+// The messages in the list.
+
+/** Keeps a row for each item in `list`. `onSeen` gets the ids of unseen items that appear in `scroller`. */
+export class Rows {
+  #list;
+  #rowOf;
+  #rows = new Map();
+  #unseen = new Set();
+  #watcher;
+  #sizes;
+
+  constructor(list, scroller, { rowOf, onSeen }) {
+    this.#list = list;
+    this.#rowOf = rowOf;
+    // Items count as seen once half of them has been on the screen.
+    this.#watcher = new IntersectionObserver((entries) => {
+      const seen = entries.filter(({ isIntersecting, target }) => isIntersecting && this.#unseen.has(target.id));
+      if (seen.length > 0) onSeen(seen.map(({ target }) => target.id));
+    }, { root: scroller, threshold: 0.5 });
+    this.#sizes = new ResizeObserver(() => requestAnimationFrame(() => this.forEach((row) => row.measure())));
+    this.#sizes.observe(list);
+    list.addEventListener("keydown", (event) => this.#move(event));
+  }
+
+  end() {
+    this.#watcher.disconnect();
+    this.#sizes.disconnect();
+    this.#rows.clear();
+    this.#unseen.clear();
+  }
+
+  forEach(action) {
+    this.#rows.forEach(action);
+  }
+
+  show(items) {
+    const [list, gone] = [this.#list, new Map(this.#rows)];
+    this.#unseen = new Set(items.filter((item) => item.seen_at === null).map((item) => item.id));
+    items.forEach((item, index) => {
+      const row = this.#rows.get(item.id) ?? this.#add(item);
+      gone.delete(item.id);
+      row.show(item);
+      // An element that is moved loses the focus.
+      if (list.children[index] !== row.element) list.insertBefore(row.element, list.children[index] ?? null);
+    });
+    for (const [id, { element }] of gone) {
+      this.#watcher.unobserve(element);
+      this.#rows.delete(id);
+      element.remove();
+    }
+  }
+
+  /** The position of the row that contains an element, or -1. */
+  placeOf(element) {
+    return [...this.#list.children].findIndex((row) => row.contains(element));
+  }
+
+  /** After an item was archived with the keyboard, the same button of the next one gets the focus. */
+  buttonNear(place, name) {
+    const { children } = this.#list;
+    return children[Math.min(place, children.length - 1)]?.querySelector(`[name="${name}"]:not([hidden])`);
+  }
+
+  #add(item) {
+    const row = this.#rowOf(item);
+    this.#rows.set(item.id, row);
+    this.#watcher.observe(row.element);
+    return row;
+  }
+
+  /** The arrow keys lead from item to item, past the buttons in between. */
+  #move(event) {
+    const [rows, current] = [this.#list.children, this.placeOf(event.target)];
+    const index = { ArrowDown: current + 1, ArrowUp: current - 1, Home: 0, End: rows.length - 1 }[event.key];
+    if (index === undefined || !rows[index]) return;
+    event.preventDefault();
+    rows[index].querySelector('[part~="link"]').focus();
+  }
+}
