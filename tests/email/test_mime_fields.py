@@ -17,9 +17,8 @@ from tidings.email.mime import addresses, ascii_address
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.senders.sender import EmailSenders
 from tidings.kit.ids import now
-from tidings.kit.mail.addresses import ascii_domain, check_address
+from tidings.kit.mail.addresses import NamedAddress, ascii_domain, check_address
 from tidings.kit.mail.headers import CONTROLS, allowed_header, check_headers
-from tidings.kit.mail.named_addresses import NamedAddress
 
 URL = "https://notify.example.com/u/" + "t" * 200
 

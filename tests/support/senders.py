@@ -6,7 +6,7 @@ from tidings.contracts.email import RenderedEmail
 from tidings.email.composed_email import AttachedFile, ComposedEmail
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.senders.sender import EmailSender, EmailSenders
-from tidings.kit.mail.named_addresses import sender_address
+from tidings.kit.mail.addresses import sender_address
 
 SENDER = "Tidings <hello@mail.example.com>"
 

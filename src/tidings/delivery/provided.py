@@ -15,7 +15,7 @@ from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Retry
-from tidings.kit.mail.named_addresses import NamedAddress
+from tidings.kit.mail.addresses import NamedAddress
 
 Variables = Mapping[str, Any]
 

@@ -6,8 +6,7 @@ from msgspec import Meta
 
 from tidings.contracts.codes import Priority
 from tidings.contracts.queues import RETRY_DELAYS, RetryDelays
-from tidings.kit.mail.addresses import UnusableAddress
-from tidings.kit.mail.named_addresses import NamedAddress, sender_address
+from tidings.kit.mail.addresses import NamedAddress, UnusableAddress, sender_address
 from tidings.kit.production import fault_of_link
 from tidings.kit.settings import BrokerUrl, CacheUrl, HttpSettings, TemplatesUrl, UsersUrl
 

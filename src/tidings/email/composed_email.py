@@ -10,7 +10,7 @@ from msgspec import structs
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.channel import OutboundMessage, Provider
 from tidings.email.senders.sender import EmailSender
-from tidings.kit.mail.named_addresses import NamedAddress
+from tidings.kit.mail.addresses import NamedAddress
 
 
 @dataclass(frozen=True, slots=True)

@@ -13,8 +13,7 @@ from tidings.email.providers.registry import EMAIL_KINDS
 from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.senders.domains import EmailDomainConfig, open_domain
 from tidings.email.senders.sender import EmailSenders
-from tidings.kit.mail.addresses import UnusableAddress, ascii_domain
-from tidings.kit.mail.named_addresses import sender_address
+from tidings.kit.mail.addresses import UnusableAddress, ascii_domain, sender_address
 from tidings.kit.production import is_reserved
 from tidings.kit.settings import SECRET, Port, SettingsError
 

@@ -6,9 +6,8 @@ from tidings.email.composed_email import OutboundEmail, parts_of
 from tidings.email.mime import automatic_headers
 from tidings.email.providers.references import write_reference
 from tidings.email.return_path import ReturnPath
-from tidings.kit.mail.addresses import UnusableAddress, ascii_address
+from tidings.kit.mail.addresses import NamedAddress, UnusableAddress, ascii_address
 from tidings.kit.mail.headers import check_header, on_one_line
-from tidings.kit.mail.named_addresses import NamedAddress
 
 
 class Unaddressable(ValueError):

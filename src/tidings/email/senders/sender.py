@@ -6,9 +6,8 @@ from uuid import UUID
 
 from tidings.contracts.senders import Sender
 from tidings.email.senders.domains import SendingDomain
-from tidings.kit.mail.addresses import ascii_address, ascii_domain
+from tidings.kit.mail.addresses import NamedAddress, ascii_address, ascii_domain
 from tidings.kit.mail.headers import on_one_line
-from tidings.kit.mail.named_addresses import NamedAddress
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,8 +32,7 @@ from tidings.email.providers.recipients import (
     subject_of,
 )
 from tidings.email.providers.resources import EmailResources
-from tidings.kit.mail.addresses import ascii_address
-from tidings.kit.mail.named_addresses import NamedAddress
+from tidings.kit.mail.addresses import NamedAddress, ascii_address
 
 _NAMES_THE_PERSON = re.compile(r"personalizations\.0\.to\b")
 _NAMING_FIELDS = {HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN}
