@@ -4,6 +4,8 @@ from collections.abc import Container, Mapping, Sequence
 from dataclasses import dataclass, field
 from uuid import UUID
 
+from prometheus_client import Counter
+
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
@@ -23,6 +25,8 @@ from tidings.kit.ids import now
 
 CLOSING_TIMEOUT = 60.0
 """No caller waits for it, and a digest that took too long would never be closed."""
+
+EVENTS = Counter("tidings_digest_events_total", "Events of due digests, by outcome", ["outcome"])
 
 _LEFT_OUT = {
     Reason.USER_ERASED: (Status.CANCELLED, "The user was erased, or has never existed"),
@@ -94,6 +98,9 @@ class DigestCloser:
         self._outbox.announce()
         for dispatch in dispatches:
             self._dispatcher.hand_over(dispatch)
+        EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
+        EVENTS.labels("alone").inc(len(plan.alone))
+        EVENTS.labels("left_out").inc(len(plan.left_out))
         return bool(locked)
 
     async def _apply(self, connection: Connection, plan: _Plan) -> list[Dispatch]:

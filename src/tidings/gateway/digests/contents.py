@@ -80,9 +80,10 @@ def _event(message: DeliveryMessage) -> DigestedEvent:
     )
 
 
+# Each row is read by its id. With old statistics, a join could compare all ids with all rows.
 _EVENTS = """
-unnest($1::uuid[], $4::int[]) as wanted (id, place)
-join (select * from notifications where id = any($1::uuid[]) and id between $2 and $3) as n using (id)
+unnest($1::uuid[], $4::int[]) as wanted (event_id, place)
+cross join lateral (select * from notifications where id = event_id and id between $2 and $3 offset 0) as n
 """
 _SUMMARIES = f"""
 select place, count(*), count(distinct actor_id) as actor_count,

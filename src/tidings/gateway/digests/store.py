@@ -167,7 +167,7 @@ with endings as (
 ), ended as (
     update notifications n
     set status = e.status, reason = e.reason, digest_id = e.digest_id, dispatch_at = null, updated_at = $8
-    from endings e where n.id = e.id and n.id = any($1::uuid[]) and n.id between $2 and $3
+    from endings e where n.id = e.id and n.id between $2 and $3
 )
 insert into events (notification_id, attempt, status, at, reason, detail)
 select id, 0, status, $8, reason, detail from endings
@@ -176,8 +176,7 @@ on conflict do nothing
 _SHIFT = """
 update notifications n set send_at = send_at + shift, dispatch_at = send_at + shift, updated_at = $5
 from unnest($1::uuid[], $4::interval[]) as moved (id, shift)
-where n.id = moved.id and n.id = any($1::uuid[]) and n.id between $2 and $3
-    and status = 'scheduled' and dispatch_at = send_at
+where n.id = moved.id and n.id between $2 and $3 and status = 'scheduled' and dispatch_at = send_at
 """
 _FORGET_KEYS = (
     "update notifications set digest_key = null where id = any($1::uuid[]) and id between $2 and $3"
