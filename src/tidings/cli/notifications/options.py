@@ -101,7 +101,7 @@ def _addressed_fields(
     people: list[To] = [*to, *(Recipient(external_id=one) for one in external_ids)]
     if channel is None:
         # Commands that sent emails before templates had channels still do, whatever their template says.
-        is_event = len(people) > 1 or rest["topic"] is not None or rest["actor"] is not None
+        is_event = len(people) > 1 or rest["topic"] is not None or rest.get("actor") is not None
         channel = OF_TEMPLATE if is_event and rest["template_id"] is not None else "email"
     others = [Channel(one) for one in (*also, fallback) if one is not None]
     fields = notification_fields(others, channel=channel, **rest)
@@ -195,8 +195,8 @@ _RECIPIENT = [
     click.option(
         "--channel",
         type=click.Choice([*CHANNELS.choices, OF_TEMPLATE]),
-        help="Channel to send on, or those of the template. [default: email; the template's with several "
-        "recipients, --topic or --actor]",
+        help="Channel to send on, or those of the template. [default: email; the template's for an "
+        "event with a topic, an actor or several recipients]",
     ),
     click.option(
         "--to",
@@ -212,9 +212,6 @@ _RECIPIENT = [
         help="Your own id of a recipient. Can be repeated.",
     ),
     click.option("--user", "user_id", metavar="ID", help="Id of a stored user. Use either --to or --user."),
-    click.option(
-        "--actor", metavar="USER", help="Id or external id of the user who caused it and gets nothing."
-    ),
 ]
 _PERSONAL_CONTENT = [
     click.option(
@@ -254,6 +251,9 @@ _DELIVERY = [
     ),
 ]
 _ONCE = [
+    click.option(
+        "--actor", metavar="USER", help="Id or external id of the user who caused it and gets nothing."
+    ),
     click.option(
         "--send-at",
         metavar="TIME",
