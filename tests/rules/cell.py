@@ -29,6 +29,7 @@ class Cell:
         self.system, self.channel, self.way, self.traits = system, channel, way, traits_of(channel)
         number = next(system.numbers)
         self.word, self.code, self.external_id = (f"{kind}{number:05}" for kind in ("word", "code", "person"))
+        self.topic = f"project:{number}/issue:1"
         self.address = self.new_address()
         self.has_address = True
         self.user_id = self.id = ""
@@ -40,7 +41,7 @@ class Cell:
         self._token = ""  # with which the person reads their inbox
 
         self.key, self.category = "live", "news"
-        self.secret = self.own_content = self.by_address = False
+        self.secret = self.own_content = self.by_address = self.has_topic = False
         self.variables: dict[str, Any] = {"word": self.word, "code": self.code, "parts": 1}
         self.options: dict[str, Any] = {}
 
@@ -112,6 +113,7 @@ class Cell:
             what |= {"confidential": True} if self.secret else {}
         else:
             what = {"template_id": self.category + "-secret" * self.secret, "variables": self.variables}
+        what |= {"topic": self.topic} if self.has_topic else {}
         return {"channel": channels[0], "metadata": {"order": self.word}, **what, **self.options}
 
     async def post(self, path: str, body: object = None) -> Any:

@@ -62,6 +62,11 @@ TRAITS = {
 }
 
 
+def other_than(channel: Channel) -> Channel:
+    """A channel on which the person of a cell has no address."""
+    return Channel.EMAIL if channel is Channel.PUSH else Channel.PUSH
+
+
 def traits_of(channel: Channel) -> Traits:
     """The traits of a channel. For a new one, the test fails and says what to add."""
     assert channel in TRAITS, (

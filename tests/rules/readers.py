@@ -1,5 +1,6 @@
 """Every place in which someone other than the recipient can read about a cell's notifications."""
 
+import json
 from collections.abc import Iterable, Mapping
 
 from rules.cell import SENT, Cell
@@ -63,7 +64,8 @@ async def callbacks(cell: Cell) -> dict[str, str]:
     """The callbacks about the last notification, as soon as there is one."""
 
     def received() -> list[str]:
-        return [got.body.decode() for got in cell.system.callbacks.got if cell.id.encode() in got.body]
+        bodies = [got.body.decode() for got in cell.system.callbacks.got if cell.id.encode() in got.body]
+        return [body for body in bodies if json.loads(body)["data"].get("digest_id") != cell.id]
 
     await eventually(lambda: bool(received()))
     return {"callbacks": "".join(received())}

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 import aiohttp
 import asyncpg
 
-from rules.channels import traits_of
+from rules.channels import other_than, traits_of
 from rules.readings import SharedReading
 from simulator.receiver import Receiver
 from support.stack import Stack
@@ -28,6 +28,10 @@ SOURCE = "{{ code }} for {{ word }}, part {{ 1 // parts }}"
 """The text of every template. With 0 `parts`, it is accepted, but cannot be rendered."""
 SOURCES = {"offers": SOURCE + " {{ unsubscribe_url }}"}
 """The categories whose templates say more."""
+DIGEST_SOURCE = "{% set word, code = events[0].variables.word, events[1].variables.code %}{% set parts = 1 %}"
+"""Written before a source, it takes the variables from both events of a digest."""
+COLLEAGUE = "colleague"
+"""The external id of the actor of events."""
 
 
 class NotSent(Exception):
@@ -71,16 +75,18 @@ class System:
             brand = {"address": f"{sender}@tidings.example", "name": name, "sms": {"default": name}}
             await self.call("PUT", f"/v1/senders/{sender}", brand)
         for category, sender in CATEGORIES.items():
-            await self.call("PUT", f"/v1/categories/{category}", {"name": category, "sender": sender})
+            digest = {"template_id": f"{category}-digest", "every": "now"}  # until a person chooses
+            fields = {"name": category, "sender": sender, "digest": digest}
+            await self.call("PUT", f"/v1/categories/{category}", fields)
+            await self._publish(digest["template_id"], category, DIGEST_SOURCE)
         for category, secret in product(CATEGORIES, (False, True)):
-            source = SOURCES.get(category, SOURCE)
-            template = {
-                "id": f"{category}-secret" if secret else category,
-                "category": category,
-                "content": {"en": {channel: traits_of(channel).content(source) for channel in Channel}},
-                "schema": {"properties": {"code": {"type": "string", "writeOnly": secret}}},
-            }
-            await self.call("POST", "/v1/templates", template)
+            name = category + "-secret" * secret
+            schema = {"properties": {"code": {"type": "string", "writeOnly": secret}}}
+            await self._publish(name, category, schema=schema)
+            for channel in Channel:
+                chosen = [other_than(channel), channel]
+                await self._publish(f"{name}-by-{channel}", category, schema=schema, channels=chosen)
+        await self.call("PUT", f"/v1/users/external/{COLLEAGUE}", {"name": "Grace"})
         for name, senders in (("bakery", ["bakery"]), ("hooked", None)):
             key = {"name": name, "scopes": ["*"], "senders": senders}
             self.keys[name] = (await self.call("POST", "/v1/api-keys", key))["key"]
@@ -88,6 +94,12 @@ class System:
         form, origin = {"key": self.keys["live"]}, {"Origin": self.console}
         async with self.http.post(f"{self.console}/sign-in", data=form, headers=origin) as answer:
             assert answer.ok, await answer.text()
+
+    async def _publish(self, template_id: str, category: str, before: str = "", **fields: object) -> None:
+        source = before + SOURCES.get(category, SOURCE)
+        content = {"en": {channel: traits_of(channel).content(source) for channel in Channel}}
+        template = {"id": template_id, "category": category, "content": content}
+        await self.call("POST", "/v1/templates", template | fields)
 
     @property
     def console(self) -> str:

@@ -37,8 +37,8 @@ class Case:
 
     def exception(self, channel: Channel, way: Way) -> str | None:
         """The reason why this cell does not apply."""
-        if way.only not in {None, channel}:
-            return f"this way only sends {way.only}"
+        if channel not in way.channels:
+            return f"this way only sends {', '.join(way.channels)}"
         return self.unless.get((channel, way.name)) or self.unless.get(way.name) or self.unless.get(channel)
 
 

@@ -45,6 +45,11 @@ async def suppress(cell: Cell, address: str | None = None) -> None:
     await cell.system.call("POST", "/v1/suppressions", entry)
 
 
+def in_turn(cell: Cell, choices: list[dict]) -> dict:
+    """One of the choices. The cells take turns, so that each channel meets every choice in several ways."""
+    return choices[(list(TRAITS).index(cell.channel) + WAYS.index(cell.way)) % len(choices)]
+
+
 # This test reads every table, so it is cheapest as the first one.
 async def test_export_and_erasure(system):
     """The export has a person's data. Erasure stops a waiting notification, and no table keeps the data."""
@@ -98,8 +103,8 @@ async def test_secrets(system):
                 assert await cell.outcome() == "content_refused"
         assert_hidden(await readers.everything(cell), cell.code)
 
-    no_mark = {"SMTP": "an email cannot mark a secret"}
-    no_content = {"template test": "it sends a template"}
+    no_mark = {"SMTP": "an email cannot mark a secret", "digest": "secrets are never held back"}
+    no_content = dict.fromkeys(("template test", "followers"), "it sends a template")
     no_content |= {(one, "replay"): "own content cannot fail without a provider" for one in NO_PROVIDER}
     await holds_everywhere(
         system,
@@ -158,8 +163,7 @@ async def test_opt_outs_and_suppressions(system):
     async def is_turned_off(cell):
         off = {cell.channel: False}
         choices = [off, {"categories": {"bank-news": off}}, {"categories": {"sender:bank": off}}]
-        # The cells take turns, so that each channel meets every choice in several ways.
-        await cell.prefer(**choices[(list(TRAITS).index(cell.channel) + WAYS.index(cell.way)) % len(choices)])
+        await cell.prefer(**in_turn(cell, choices))
         await is_stopped(cell, "channel_switched_off", "category_switched_off")
 
     async def is_suppressed(cell):
@@ -170,6 +174,28 @@ async def test_opt_outs_and_suppressions(system):
         system,
         Case("opt-out", is_turned_off, NO_PREFERENCES, category="bank-news"),
         Case("suppression", is_suppressed, NO_ADDRESS),
+    )
+
+
+async def test_mutes_and_actors(system):
+    """Nothing arrives about a topic that a person has muted, or about their own action."""
+
+    async def is_muted(cell):
+        project = cell.topic.removesuffix("issue:1")
+        mutes = [{"topic": cell.topic}, {"topic": project, "channel": cell.channel}]
+        mutes += [{"topic": project, "category": cell.category}]
+        await system.call("POST", f"/v1/users/{cell.user_id}/mutes", {"add": [in_turn(cell, mutes)]})
+        await is_stopped(cell, "muted", "topic_muted")
+
+    async def is_left_out(cell):
+        cell.options = {"actor": cell.external_id}
+        await is_stopped(cell, "actor")
+
+    no_topic = dict.fromkeys(("template test", "SMTP"), "it has no `topic`")
+    no_actor = dict.fromkeys((*no_topic, *BROADCASTS, "schedule"), "it has no `actor`")
+    no_actor |= dict.fromkeys(("repeat", "replay", "digest"), "the actor has no notification to begin with")
+    await holds_everywhere(
+        system, Case("muted", is_muted, no_topic, has_topic=True), Case("actor", is_left_out, no_actor)
     )
 
 
@@ -216,6 +242,7 @@ async def test_expiry(system):
         assert await cell.arrived() == []
 
     unless = dict.fromkeys(("schedule", *BROADCASTS, "template test", "SMTP"), "it has no `expires_at`")
+    unless["digest"] = "a notification that expires is never held back"
     options = {"expires_at": tomorrow.isoformat()}
     await holds_everywhere(system, Case("expired", is_not_sent, unless, options=options))
 
@@ -320,7 +347,7 @@ async def test_address_of_record(system):
         assert await cell.arrived() == []
 
     unless = NO_NOTIFICATION | NO_ADDRESS
-    named = unless | {"broadcast": "it names an audience"}
+    named = unless | {"broadcast": "it names an audience", "followers": "it names a topic"}
     named |= {one: "a request names its user" for one, traits in TRAITS.items() if not traits.is_named}
     await holds_everywhere(
         system,

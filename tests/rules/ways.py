@@ -2,7 +2,7 @@
 
 import asyncio
 import smtplib
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from email.message import EmailMessage
@@ -10,7 +10,9 @@ from functools import partial
 from typing import Any
 
 from rules.cell import SENT, Cell
-from rules.system import NotSent
+from rules.channels import TRAITS, other_than
+from rules.system import COLLEAGUE, NotSent
+from support.digests import close_digest
 from support.polling import eventually
 from tidings.contracts.codes import Channel
 
@@ -35,7 +37,7 @@ class Way:
     prepare: Callable[[Cell], Awaitable[None]] = _nothing
     dry_run: Callable[[Cell], Awaitable[str]] | None = None
     is_recorded: bool = True
-    only: Channel | None = None
+    channels: Collection[Channel] = tuple(Channel)
 
 
 def _request_id(cell: Cell) -> dict[str, str]:
@@ -47,9 +49,35 @@ def _request(cell: Cell, *, second: str | None = None) -> dict[str, Any]:
     request = _request_id(cell) | cell.recipient
     if second is None:
         return request | cell.message()
-    first = Channel.EMAIL if cell.channel is Channel.PUSH else Channel.PUSH
     named = [cell.channel] if second == "also" else {"channel": cell.channel}
-    return request | cell.message(first) | {second: named}
+    return request | cell.message(other_than(cell.channel)) | {second: named}
+
+
+def _to_list(cell: Cell) -> dict[str, Any]:
+    """The list has the actor, and the person twice."""
+    person = cell.recipient.get("to", {"external_id": cell.external_id})
+    actor = cell.options.get("actor", COLLEAGUE)
+    return (
+        _request_id(cell) | {"to": [{"external_id": actor}, person, person], "actor": actor} | cell.message()
+    )
+
+
+def _to_followers(cell: Cell) -> dict[str, Any]:
+    """A template chooses the cell's channel, after one on which the person has no address."""
+    request = _request_id(cell) | {"topic": cell.topic, "actor": COLLEAGUE} | cell.message()
+    if not cell.own_content:
+        request["template_id"] += f"-by-{request.pop('channel')}"
+    return request
+
+
+async def _follow(cell: Cell) -> None:
+    await cell.system.call("POST", f"/v1/topics/{cell.topic}/followers", {"add": [cell.user_id]})
+
+
+def _raise_if_left_out(cell: Cell, accepted: dict[str, Any]) -> None:
+    if accepted.get("recipients") == 0:
+        own = [one for one in accepted["left_out"] if one.get("user_id") == cell.user_id]
+        raise NotSent(min(one["reason"] for one in own), accepted)  # any other is before `repeated`
 
 
 def _expected(cell: Cell, dry_run: dict[str, Any]) -> str:
@@ -57,12 +85,31 @@ def _expected(cell: Cell, dry_run: dict[str, Any]) -> str:
     return dry_run["code"] or own["reason"] or SENT
 
 
-async def _single(cell: Cell, second: str | None = None) -> None:
-    await cell.post("/v1/notifications", _request(cell, second=second))
+def _one_request(name: str, request: Callable[[Cell], dict[str, Any]], **traits: Any) -> Way:
+    async def send(cell: Cell) -> None:
+        _raise_if_left_out(cell, await cell.post("/v1/notifications", request(cell)))
+
+    async def dry_run(cell: Cell) -> str:
+        return _expected(cell, await cell.post("/v1/notifications?dry_run=true", request(cell)))
+
+    return Way(name, send, dry_run=dry_run, **traits)
 
 
-async def _dry_single(cell: Cell, second: str | None = None) -> str:
-    return _expected(cell, await cell.post("/v1/notifications?dry_run=true", _request(cell, second=second)))
+async def _digest(cell: Cell) -> None:
+    """Two events that wait for a digest, which is made due."""
+    await cell.prefer(categories={cell.category: {"every": "week"}})
+    events = []
+    for _ in range(2):
+        accepted = await cell.post("/v1/notifications", _request(cell))
+        _raise_if_left_out(cell, accepted)
+        assert accepted["status"] == "scheduled", accepted
+        events.append(accepted["id"])
+    await close_digest(cell.system.database, events[0])
+    await cell.prefer(categories={cell.category: {"every": None}})
+    last = await cell.system.call("GET", f"/v1/notifications/{events[1]}")
+    if last["reason"] != "digested":
+        raise NotSent(last["reason"], last)
+    cell.ids += events
 
 
 def _batch_of(cell: Cell) -> dict[str, Any]:
@@ -73,6 +120,7 @@ async def _batch(cell: Cell) -> None:
     (item,) = (await cell.post("/v1/notifications/batch", _batch_of(cell)))["items"]
     if "problem" in item:
         raise NotSent(item["problem"]["code"], item)
+    _raise_if_left_out(cell, item)
 
 
 async def _dry_batch(cell: Cell) -> str:
@@ -125,7 +173,8 @@ async def _dry_broadcast(cell: Cell) -> str:
 
 
 async def _broadcast_test(cell: Cell) -> None:
-    await cell.post("/v1/broadcasts/test", cell.recipient | {"notification": cell.message()})
+    test = cell.recipient | {"notification": cell.message()}
+    _raise_if_left_out(cell, await cell.post("/v1/broadcasts/test", test))
 
 
 def _not_sent(words: str) -> NotSent:
@@ -187,17 +236,20 @@ async def _smtp(cell: Cell) -> None:
         raise _not_sent(refusal.smtp_error.decode()) from refusal
 
 
-SINGLE = Way("single", _single, dry_run=_dry_single)
+SINGLE = _one_request("single", _request)
 WAYS = (
     SINGLE,
     Way("batch", _batch, dry_run=_dry_batch),
-    Way("also", partial(_single, second="also"), dry_run=partial(_dry_single, second="also")),
-    Way("fallback", partial(_single, second="fallback"), dry_run=partial(_dry_single, second="fallback")),
+    _one_request("also", partial(_request, second="also")),
+    _one_request("fallback", partial(_request, second="fallback")),
+    _one_request("list", _to_list),
+    _one_request("followers", _to_followers, prepare=_follow),
+    Way("digest", _digest, channels=[one for one, traits in TRAITS.items() if traits.address]),
     Way("schedule", _schedule),
     Way("broadcast", _broadcast, prepare=_audience, dry_run=_dry_broadcast),
     Way("broadcast test", _broadcast_test),
-    Way("template test", _template_test, is_recorded=False, only=Channel.EMAIL),
+    Way("template test", _template_test, is_recorded=False, channels=[Channel.EMAIL]),
     Way("repeat", _repeat, prepare=_original),
     Way("replay", _replay, prepare=_dead_letter),
-    Way("SMTP", _smtp, only=Channel.EMAIL),
+    Way("SMTP", _smtp, channels=[Channel.EMAIL]),
 )
