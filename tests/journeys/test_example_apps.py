@@ -9,11 +9,14 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import asyncpg
 import httpx
 import jwt
 import pytest
 
 from docs.markdown import ROOT
+from support.commands import run_command
+from support.digests import close_digest
 from support.polling import eventually
 from support.ports import free_port
 from support.stack import Stack
@@ -83,9 +86,42 @@ def _owner_of(token: str) -> str:
     return str(jwt.decode(token, options={"verify_signature": False})["sub"])
 
 
+async def _discuss(http: httpx.AsyncClient, stack: Stack, folder: Path, address: str) -> None:
+    """Ada, who is signed in, gets one email about Bo's comments, and none after she mutes the product."""
+    assert await (await _start(folder, stack, ("app.py",))).wait() == 0
+    pushed = await run_command(
+        "templates", "push", "--folder", f"{folder}/templates", "--home", str(stack.home)
+    )
+    assert pushed[0] == 0, pushed
+    product = secrets.token_hex(4)
+    path = f"/products/{product}"
+
+    async def told(author: httpx.AsyncClient, text: str) -> int:
+        return (await author.post(f"{path}/comments", json={"text": text})).json()["told"]
+
+    async with httpx.AsyncClient(base_url=http.base_url, timeout=60) as bo:
+        await bo.post("/signup", json={"email": f"bo-{address}", "name": "Bo"})
+        assert [await told(http, "Does it drip?"), await told(bo, "No."), await told(bo, "Never.")] == [
+            0,
+            1,
+            1,
+        ]
+        query = {"topic": f"product:{product}", "channel": "email"}
+        found = (await stack.http.get(f"{stack.gateway}/v1/notifications", params=query)).json()
+        async with asyncpg.create_pool(stack.ready["database"], min_size=1) as database:
+            await close_digest(database, found["notifications"][0]["id"])
+        digest = await email_to(stack, address, f"2 new comments on the {product}")
+        assert digest.splitlines()[:2] == ["Bo: No.", "Bo: Never."]
+        await http.post(f"{path}/mute")
+        assert [await told(http, "Thanks."), await told(bo, "You are welcome.")] == [1, 0]
+        await http.post(f"{path}/follow")
+        assert await told(bo, "Welcome back.") == 1
+    await run_command("cancel", "--topic", f"product:{product}", "--home", str(stack.home))
+
+
 @pytest.mark.parametrize("name", COMMANDS)
 async def test_example_application(stack: Stack, name: str, tmp_path: Path) -> None:
-    """New customers are welcomed by email and at the bell. Django also sends password resets by email."""
+    """New customers are welcomed by email and at the bell. FastAPI has comments, Django password resets."""
     form = "json" if name == "fastapi" else "data"
     address = f"{secrets.token_hex(6)}@example.com"
     async with running(name, tmp_path, stack) as http:
@@ -101,6 +137,8 @@ async def test_example_application(stack: Stack, name: str, tmp_path: Path) -> N
         assert "/inbox/tidings-inbox.js" in (await http.get("/")).text
         token = (await http.get("/inbox-token")).json()["access_token"]
         await eventually(lambda: _is_welcomed(stack, token))
+        if name == "fastapi":
+            await _discuss(http, stack, tmp_path, address)
         if name != "django":
             http.cookies.clear()
             await http.post("/signup", **{form: ada})

@@ -1,0 +1,2 @@
+title: '{{ actor.name if actor else "Someone" }} commented on the {{ product }}'
+body: '{{ text }}'
