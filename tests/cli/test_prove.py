@@ -104,6 +104,47 @@ async def test_proof_of_push_and_inbox(folder: Path) -> None:
     assert " ".join(channels) in report["command"]
 
 
+async def test_proof_of_digests(folder: Path) -> None:
+    """With every process killed, followers find each event in exactly one email, and actors in none."""
+    files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
+    code, shown = await prove(folder, "--digests", *FEW, *ON_DATABASE, "--kills", "1", *files)
+    assert code == 0, shown
+    report = report_of(folder)
+    assert len(report["kills"]) == 6
+    assert_each_event_arrived_once(report, 120)
+    assert report["summary"] in (folder / "report.html").read_text()
+
+
+@pytest.mark.long
+@pytest.mark.rabbitmq
+async def test_proof_of_digests_on_rabbitmq(folder: Path) -> None:
+    """With everything killed twice, each of 500 events reaches each follower in exactly one email."""
+    arguments = (
+        "--digests",
+        "--notifications",
+        "2000",
+        "--kills",
+        "2",
+        "--json",
+        str(folder / "report.json"),
+    )
+    code, shown = await prove(folder, *arguments)
+    assert code == 0, shown
+    report = report_of(folder)
+    assert (report["broker"], len(report["kills"])) == ("RabbitMQ", 14)
+    assert_each_event_arrived_once(report, 2_000)
+
+
+def assert_each_event_arrived_once(report: dict[str, Any], notifications: int) -> None:
+    """The emails contain all notifications, and some of the emails are digests."""
+    found, digests = report["findings"], report["findings"]["digests"]
+    assert (found["accepted"], found["arrived"], digests["digested"] + digests["alone"]) == (
+        notifications,
+    ) * 3
+    assert digests["digests"] > 0
+    assert digests["wrong"] == []
+
+
 def assert_each_got_one(report: dict[str, Any], users: int) -> None:
     """Each user has one finished notification, whose email is in the right mailbox."""
     found = report["findings"]

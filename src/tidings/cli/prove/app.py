@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from time import time
+from typing import Any
 from uuid import UUID
 
 import msgspec
@@ -12,8 +13,10 @@ import structlog
 from rich.console import Console
 
 from tidings.cli.prove.broadcast import BroadcastSender
-from tidings.cli.prove.callers import Callers
-from tidings.cli.prove.channels import USUAL_CHANNELS
+from tidings.cli.prove.callers import AcceptedRequest, Callers
+from tidings.cli.prove.channels import USUAL_CHANNELS, fields_of
+from tidings.cli.prove.digests import EventComparison
+from tidings.cli.prove.events import DIGEST_SECONDS, RECIPIENTS, Event, prepare_events
 from tidings.cli.prove.faults import InjectedFaults
 from tidings.cli.prove.installation import EngineUrls, OwnInstallation, choose_ports, own_installation
 from tidings.cli.prove.kills import ProcessKiller
@@ -47,12 +50,14 @@ MAIL_PORTS = 30
 class ProofOptions:
     """The options of the command.
 
-    `broadcast`: the notifications belong to one broadcast. `chosen`: the channels that the command names.
-    `lose`: number of messages to lose at the receiving end, which must be found missing.
+    `broadcast`: the notifications belong to one broadcast. `digests`: they belong to events, and are
+    collected. `chosen`: the channels that the command names. `lose`: number of messages to lose at the
+    receiving end, which must be found missing.
     """
 
     notifications: int
     broadcast: bool
+    digests: bool
     chosen: Sequence[Channel]
     rate: float
     kills: int
@@ -65,7 +70,7 @@ class ProofOptions:
     @property
     def channels(self) -> Sequence[Channel]:
         """The channels that the notifications use in turn."""
-        return self.chosen or ([Channel.EMAIL] if self.broadcast else USUAL_CHANNELS)
+        return self.chosen or ([Channel.EMAIL] if self.broadcast or self.digests else USUAL_CHANNELS)
 
     @property
     def command(self) -> str:
@@ -84,6 +89,7 @@ class ProofOptions:
             "cache": self.urls.cache,
         }
         words = ["tidings prove", *(f"--channel {channel}" for channel in self.chosen)]
+        words += ["--digests"] if self.digests else []
         for name, value in options.items():
             if value:
                 kind, is_url, _ = str(value).partition("://")
@@ -121,16 +127,19 @@ async def _prove(options: ProofOptions, console: Console) -> Report:
 
 
 async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, console: Console) -> Report:
-    seconds = options.notifications / options.rate
+    # Kills and faults go on while the last digests wait.
+    seconds = options.notifications / options.rate + (DIGEST_SECONDS if options.digests else 0)
     async with Tidings(ours.gateway, ours.api_key) as tidings:
         console.out("Storing the users")
         users = await store_users(
             tidings, options.notifications if options.broadcast else PEOPLE, options.channels
         )
+        many = options.notifications // RECIPIENTS
+        events = await prepare_events(tidings, users, many=many, seed=options.seed) if options.digests else []
         run = Run(
             notifications=options.notifications,
             seconds=seconds,
-            callers=_callers(options, ours, tidings, users),
+            callers=_callers(options, ours, tidings, users, events),
             killer=ProcessKiller(
                 ours.stack, ours.stack.names, times=options.kills, seconds=seconds, seed=options.seed
             ),
@@ -158,9 +167,9 @@ async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, 
             for task in (showing, counting):
                 task.cancel()
             await asyncio.gather(showing, counting, return_exceptions=True)
-    findings = _compare(
-        run, recorded, {str(user.id): mailbox_of(user, options.channels[0]) for user in users}
-    )
+    mailboxes = {str(user.id): mailbox_of(user, options.channels[0]) for user in users}
+    findings, responses, arrivals = _compare(run, recorded, mailboxes, events)
+    ids = [str(one.id) for one in responses.values()]
     kills, troubles = events_of(run.killer.kills, run.troubles.past, started)
     return Report(
         proven=not findings.faults,
@@ -176,27 +185,48 @@ async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, 
         findings=findings,
         kills=kills,
         troubles=troubles,
-        accepted_per_second=by_second([one.at for one in run.callers.responses.values()], started, took),
-        arrived_per_second=by_second([one[0] for one in end.arrivals.values()], started, took),
+        accepted_per_second=by_second([one.at for one in responses.values()], started, took),
+        arrived_per_second=by_second([arrivals[name][0] for name in ids if name in arrivals], started, took),
     )
 
 
-def _compare(run: Run, recorded: Mapping[UUID, Notification], users: Mapping[str, str]) -> Reconciliation:
-    """Compare the records. `users` maps the users of a broadcast to their mailboxes."""
-    callers, end = run.callers, run.end
-    findings = compare(run.notifications, callers.responses, recorded, end.arrivals, run.killer.kills)
-    if not isinstance(callers, BroadcastSender):
-        return findings
-    intended = {user: one.id for user, one in callers.responses.items()}
-    mailboxes = compare_mailboxes(users, intended, recorded, end.mailboxes)
-    return msgspec.structs.replace(findings, mailboxes=mailboxes)
+def _compare(
+    run: Run, recorded: Mapping[UUID, Notification], users: Mapping[str, str], events: Sequence[Event]
+) -> tuple[Reconciliation, Mapping[str, AcceptedRequest], Mapping[str, Sequence[float]]]:
+    """The findings, with the responses and the arrivals of the notifications.
+
+    `users` maps users to their mailboxes.
+    """
+    callers, end, responses = run.callers, run.end, run.callers.responses
+    arrivals: Mapping[str, Sequence[float]] = end.arrivals
+    mailboxes = digests = None
+    if isinstance(callers, BroadcastSender):
+        intended = {user: one.id for user, one in responses.items()}
+        mailboxes = compare_mailboxes(users, intended, recorded, end.mailboxes)
+    elif events:
+        by_key = {callers.key_of(event.number): event for event in events}
+        found = EventComparison(by_key, responses, recorded, users, end.about_events)
+        responses, arrivals, digests = found.accepted, found.arrivals | end.arrivals, found.result()
+    findings = compare(run.notifications, responses, recorded, arrivals, run.killer.kills)
+    return msgspec.structs.replace(findings, mailboxes=mailboxes, digests=digests), responses, arrivals
 
 
 def _callers(
-    options: ProofOptions, ours: OwnInstallation, tidings: Tidings, users: Sequence[User]
+    options: ProofOptions,
+    ours: OwnInstallation,
+    tidings: Tidings,
+    users: Sequence[User],
+    events: Sequence[Event],
 ) -> Callers | BroadcastSender:
     channels, rate, name = options.channels, options.rate, f"proof-{options.seed}"
     if options.broadcast:
         return BroadcastSender(tidings, channels[0], rate=rate, run=name, stall=ours.patience)
-    people, many = [str(user.id) for user in users], options.notifications
-    return Callers(ours.gateway, ours.api_key, people, channels=channels, many=many, rate=rate, run=name)
+
+    def request(number: int) -> dict[str, Any]:
+        if events:
+            return {"channel": channels[0], **events[number].fields}
+        user, channel = users[number % len(users)], channels[number % len(channels)]
+        return {"user_id": str(user.id), **fields_of(channel, number)}
+
+    each, many = RECIPIENTS if events else 1, options.notifications
+    return Callers(ours.gateway, ours.api_key, request, each=each, many=many, rate=rate, run=name)

@@ -2,19 +2,18 @@
 
 import asyncio
 import random
-from collections.abc import Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import count
 from time import monotonic, time
+from typing import Any
 from uuid import UUID
 
 import aiohttp
 import msgspec
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.prove.channels import fields_of
 from tidings.client.http import STILL_RUNNING
-from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import Accepted
 from tidings.kit.errors import Problem
 
@@ -37,31 +36,39 @@ class AcceptedRequest:
 
 
 class Callers:
-    """All callers, which use the `channels` in turn. `responses` maps the keys of requests to responses."""
+    """All callers. `responses` maps the keys of requests to responses.
+
+    `fields_of` returns a request by its number. `each` is the number of notifications that a request creates.
+    `many` and `rate` count notifications.
+    """
 
     def __init__(
         self,
         url: str,
         api_key: str,
-        people: Sequence[str],
+        fields_of: Callable[[int], dict[str, Any]],
         *,
-        channels: Sequence[Channel],
+        each: int,
         many: int,
         rate: float,
         run: str,
     ) -> None:
         self._url = f"{url}/v1/notifications"
         self._headers = {"Authorization": f"Bearer {api_key}", "Content-Type": "application/json"}
-        self._people = people
-        self._channels = channels
-        self._many = many
-        self._rate = rate
+        self._fields_of = fields_of
+        self._each = each
+        self._many = many // each
+        self._rate = rate / each
         self._run = run
         self.responses: dict[str, AcceptedRequest] = {}
 
     @property
     def accepted(self) -> int:
-        return len(self.responses)
+        return len(self.responses) * self._each
+
+    def key_of(self, number: int) -> str:
+        """The request id of a request."""
+        return f"{self._run}-{number}"
 
     async def run(self) -> None:
         """Send all requests. Without a response, a request is retried with its key until it is accepted."""
@@ -80,9 +87,8 @@ class Callers:
             raise group.exceptions[0] from None
 
     async def _until_taken(self, http: aiohttp.ClientSession, number: int) -> None:
-        key, person = f"{self._run}-{number}", self._people[number % len(self._people)]
-        fields = fields_of(self._channels[number % len(self._channels)], number)
-        body = msgspec.json.encode({"request_id": key, "user_id": person, **fields})
+        key = self.key_of(number)
+        body = msgspec.json.encode({"request_id": key, **self._fields_of(number)})
         for repeats in count():
             asked = time()
             try:

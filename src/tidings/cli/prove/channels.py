@@ -2,7 +2,10 @@
 
 from typing import Any
 
+from tidings.cli.prove.relays import EVENT_MARK, EVENTS_SUBJECT
 from tidings.contracts.codes import Channel
+from tidings.contracts.contents import LocalContent
+from tidings.contracts.email import EmailContent
 
 USUAL_CHANNELS = (Channel.SMS, *[Channel.EMAIL] * 4)
 """The channels of single notifications, unless others are chosen."""
@@ -42,6 +45,19 @@ WORKERS = {
     "push": "sends push notifications to the push service",
     "inbox": "stores messages in the inboxes of users",
 }
+EVENT_TEMPLATE, DIGEST_TEMPLATE = "proof-event", "proof-digest"
+EVENT_CONTENTS = {
+    EVENT_TEMPLATE: LocalContent(
+        email=EmailContent(subject=EVENTS_SUBJECT + "1", text=EVENT_MARK + "{{ number }}")
+    ),
+    DIGEST_TEMPLATE: LocalContent(
+        email=EmailContent(
+            subject=EVENTS_SUBJECT + "{{ count }}",
+            text="{% for one in events %}" + EVENT_MARK + "{{ one.variables.number }}\n{% endfor %}",
+        )
+    ),
+}
+"""The templates of a run with digests. The mail servers read the events from them."""
 
 
 def fields_of(channel: Channel, number: int) -> dict[str, Any]:

@@ -10,6 +10,7 @@ from rich.console import Console
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.prove.app import ProofOptions, run_proof
+from tidings.cli.prove.events import RECIPIENTS
 from tidings.cli.prove.installation import EngineUrls
 from tidings.cli.prove.page import page_of
 from tidings.cli.prove.report import show_report
@@ -34,6 +35,12 @@ INTERRUPTED = 130
     type=click.IntRange(1, 1_000_000),
     metavar="N",
     help="Send one broadcast to N users instead of single notifications.",
+)
+@click.option(
+    "--digests",
+    is_flag=True,
+    help=f"Send events to the followers of topics, and collect them in digests. An event has {RECIPIENTS} "
+    "notifications.",
 )
 @click.option(
     "--channel",
@@ -103,6 +110,7 @@ def prove(
     *,
     notifications: int,
     broadcast: int | None,
+    digests: bool,
     channels: tuple[str, ...],
     rate: float,
     kills: int,
@@ -132,13 +140,12 @@ def prove(
     for file in (json_file, page):
         if file and not file.absolute().parent.is_dir():
             raise click.UsageError(f"There is no folder {file.absolute().parent}.")
-    if broadcast and not rate.is_integer():
-        raise click.UsageError("With --broadcast, --rate must be a whole number.")
-    if broadcast and len(set(channels)) > 1:
-        raise click.UsageError("A broadcast has one channel. Name only one --channel.")
+    if digests:
+        notifications += -notifications % RECIPIENTS
     options = ProofOptions(
         notifications=broadcast or notifications,
         broadcast=broadcast is not None,
+        digests=digests,
         chosen=[Channel(name) for name in channels],
         rate=rate,
         kills=kills,
@@ -148,6 +155,7 @@ def prove(
         keep=keep,
         lose=lose,
     )
+    _check(options)
     try:
         report = run_proof(options, Console())
     except CannotContinue as error:
@@ -163,3 +171,12 @@ def prove(
         page.write_text(page_of(report), encoding="utf-8")
     if not report.proven:
         sys.exit(NOT_PROVEN)
+
+
+def _check(options: ProofOptions) -> None:
+    if options.digests and (options.broadcast or options.chosen):
+        raise click.UsageError("--digests sends events by email. Leave out --broadcast and --channel.")
+    if options.broadcast and not options.rate.is_integer():
+        raise click.UsageError("With --broadcast, --rate must be a whole number.")
+    if options.broadcast and len(set(options.chosen)) > 1:
+        raise click.UsageError("A broadcast has one channel. Name only one --channel.")

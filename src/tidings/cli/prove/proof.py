@@ -8,6 +8,7 @@ from uuid import UUID
 import msgspec
 
 from tidings.cli.prove.callers import AcceptedRequest
+from tidings.cli.prove.digests import Digests
 from tidings.cli.prove.kills import Kill
 from tidings.cli.prove.mailboxes import Mailboxes
 from tidings.contracts.codes import Channel, Reason, Status
@@ -61,7 +62,8 @@ class Reconciliation(msgspec.Struct, frozen=True, kw_only=True):
 
     `repeated` requests got no response at first; `taken_before` of them had been accepted anyway. `doubled`
     requests, or recipients of a broadcast, have more than one notification. `settled_twice` notifications
-    have two final states in their timelines. `mailboxes` is only set for a broadcast.
+    have two final states in their timelines. `mailboxes` is only set for a broadcast, and `digests` for
+    events.
     """
 
     requested: int
@@ -78,6 +80,7 @@ class Reconciliation(msgspec.Struct, frozen=True, kw_only=True):
     settled_twice: int
     recoveries: list[RecoveryTime]
     mailboxes: Mailboxes | None = None
+    digests: Digests | None = None
 
     @property
     def unexplained(self) -> int:
@@ -94,6 +97,7 @@ class Reconciliation(msgspec.Struct, frozen=True, kw_only=True):
             "{} became more than one notification": self.doubled,
             "{} finished twice": self.settled_twice,
             **(self.mailboxes.faults if self.mailboxes else {}),
+            **(self.digests.faults if self.digests else {}),
         }
         return [pattern.format(f"{count:,}") for pattern, count in counts.items() if count]
 
@@ -108,13 +112,13 @@ def compare(
     """Compare the three records."""
     ids = [one.id for one in responses.values()]
     known = [recorded[one] for one in ids if one in recorded]
-    by_request = Counter(one.user_id if one.broadcast_id else one.request_id for one in recorded.values())
+    by_request = Counter((one.broadcast_id or one.request_id, one.user_id) for one in recorded.values())
     return Reconciliation(
         requested=requested,
         accepted=len(ids),
         settled=sum(notification.settled for notification in known),
         arrived=sum(str(one) in arrivals for one in ids),
-        states=dict(Counter(notification.status.value for notification in known)),
+        states=dict(Counter(Reason.DIGESTED.value if one.digest_id else one.status.value for one in known)),
         unsettled=[Missing(id=one.id, status=one.status) for one in known if not one.settled],
         missing=[
             Missing(id=one, status=recorded[one].status if one in recorded else None)
@@ -125,7 +129,7 @@ def compare(
         repeated=sum(one.repeats > 0 for one in responses.values()),
         taken_before=sum(one.taken_before for one in responses.values()),
         doubled=sum(count > 1 for count in by_request.values()),
-        settled_twice=sum(_ends(notification) > 1 for notification in known),
+        settled_twice=sum(_ends(notification) > 1 for notification in recorded.values()),
         recoveries=list(_recoveries(kills)),
     )
 

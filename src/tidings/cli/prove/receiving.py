@@ -29,6 +29,7 @@ class ReceivingEnd:
     """All servers. `arrivals` maps notifications to the times at which their messages arrived.
 
     `mailboxes` maps addresses, phone numbers, devices and inboxes to the notifications that arrived there.
+    `about_events` lists the emails that name events. A copy is only listed if it differs.
     """
 
     def __init__(
@@ -38,8 +39,13 @@ class ReceivingEnd:
         self.arrivals: defaultdict[str, list[float]] = defaultdict(list)
         self.mailboxes: defaultdict[str, set[str]] = defaultdict(set)
         self._orders = orders
+        self._about_events: dict[str, Arrival] = {}
         self._to_lose = lose
         self._lost: set[str] = set()
+
+    @property
+    def about_events(self) -> Collection[Arrival]:
+        return self._about_events.values()
 
     def order(self, server: ReceivingServer, do: str) -> None:
         """Tell a server to work, or to fail in one of the ways of `Instruction`."""
@@ -59,6 +65,8 @@ class ReceivingEnd:
             self.arrivals[arrival.id].append(arrival.at)
             for mailbox in arrival.mailboxes:
                 self.mailboxes[mailbox].add(arrival.id)
+            if arrival.count:
+                self._about_events.setdefault(repr(msgspec.structs.replace(arrival, at=0.0)), arrival)
 
 
 @asynccontextmanager

@@ -28,7 +28,7 @@ async def count_settled(tidings: Tidings, report: Callable[[int], None]) -> None
     while True:
         try:
             counts = (await tidings.statistics.read()).counts
-            report(sum(count for status, count in counts.items() if Status(status).settled))
+            report(sum(count for status, count in counts.items() if status not in _OPEN))
         except RemoteUnavailable:
             pass  # the gateway is also killed
         await asyncio.sleep(LOOK_EVERY)

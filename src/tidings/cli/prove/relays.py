@@ -9,6 +9,7 @@ import re
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Callable
+from email import message_from_bytes, policy
 from time import time
 from typing import Final, Literal
 from uuid import uuid4
@@ -17,6 +18,12 @@ import msgspec
 
 from tidings.cli.ports import LOOPBACK
 
+EVENTS_SUBJECT: Final = "Events: "
+"""The subject of an email about events begins with it, and ends with their count."""
+EVENT_MARK: Final = "event-"
+"""The text of such an email has it before the number of each event."""
+
+_COUNT = re.compile(rf"^subject: {EVENTS_SUBJECT}(\d+)".encode(), re.IGNORECASE | re.MULTILINE)
 _MESSAGE_ID = re.compile(rb"^message-id:\s*<([^@>\r\n]{1,100})@", re.IGNORECASE | re.MULTILINE)
 _END = b"\r\n.\r\n"
 _ANSWERS: Final = {
@@ -32,12 +39,15 @@ _LENGTH = re.compile(rb"^content-length: *(\d+)", re.IGNORECASE | re.MULTILINE)
 class Arrival(msgspec.Struct, frozen=True, kw_only=True):
     """A completely received message to these mailboxes, or to a phone or a device.
 
-    `id` is the notification's id. Emails contain it in the Message-ID.
+    `id` is the notification's id. Emails contain it in the Message-ID. `count` and `events` are what the
+    subject and the text of an email say about events.
     """
 
     id: str
     mailboxes: list[str]
     at: float
+    count: int = 0
+    events: list[int] = []
 
 
 class TextMessage(msgspec.Struct, frozen=True):
@@ -91,11 +101,12 @@ class Relay:
                 lambda: self._conversation(self, self._open), LOOPBACK, self._port
             )
 
-    def take(self, notification: str, mailboxes: list[str]) -> bool:
+    def take(self, notification: str, mailboxes: list[str], email: bytes = b"") -> bool:
         """Receive a message. Returns whether it gets a response."""
         keeps = self._silences.pop(0) if self._silences else None
         if keeps is not False:
-            self._report(Arrival(id=notification, mailboxes=mailboxes, at=time()))
+            count, events = _events_in(email)
+            self._report(Arrival(id=notification, mailboxes=mailboxes, at=time(), count=count, events=events))
         return keeps is None
 
     def _stop(self) -> None:
@@ -176,7 +187,8 @@ class _SmtpConversation(_Conversation):
             return None
         self._buffer, self._in_body = rest, False
         name = _MESSAGE_ID.search(content)
-        answers = self._relay.take(name[1].decode(errors="replace") if name else "", self._mailboxes)
+        notification = name[1].decode(errors="replace") if name else ""
+        answers = self._relay.take(notification, self._mailboxes, bytes(content))
         self._is_silent = not answers
         return _OK if answers else None
 
@@ -226,6 +238,15 @@ _CONVERSATIONS: Final[dict[str, Callable[[Relay, set[asyncio.Transport]], _Conve
     "sms": _SmsConversation,
     "push": _PushConversation,
 }
+
+
+def _events_in(email: bytes) -> tuple[int, list[int]]:
+    count = _COUNT.search(email)
+    if count is None:
+        return 0, []
+    body = message_from_bytes(email, policy=policy.default).get_body(("plain",))
+    text = body.get_content() if body else ""
+    return int(count[1]), [int(number) for number in re.findall(rf"{EVENT_MARK}(\d+)", text)]
 
 
 def _http(status: bytes, body: bytes = b"") -> bytes:

@@ -50,11 +50,17 @@ def verdict_on(findings: Reconciliation) -> str:
 
 
 def summary_of(findings: Reconciliation, kills: int) -> str:
-    """The main figures, in one sentence."""
+    """The main figures, in words."""
     twice = len(findings.duplicates)
     again = f"{twice:,} arrived twice" if twice else "none arrived twice"
     if twice and not findings.unexplained:
         again += ", for a known reason" if twice == 1 else ", each for a known reason"
+    if found := findings.digests:
+        return (
+            f"{found.events:,} events became {findings.accepted:,} notifications. In spite of {kills:,} "
+            f"kills, {found.digested:,} arrived in {found.digests:,} digests and {found.alone:,} alone. "
+            f"Of these messages, {again}."
+        )
     return (
         f"{findings.accepted:,} notifications were accepted and {findings.arrived:,} arrived, in spite of "
         f"{kills:,} kills; {again}."
@@ -104,14 +110,15 @@ def show_report(report: Report) -> None:
     click.secho(report.verdict, fg="green" if report.proven else "red", bold=True)
     out(report.summary)
     out("")
-    boxes = found.mailboxes
+    boxes, digests = found.mailboxes, found.digests
     states = ", ".join(f"{count:,} {status}" for status, count in found.states.items())
+    accepted = "notifications for the followers" if digests else "callers got a 202 and an id"
     table(
         [
             (
                 "  accepted",
                 f"{found.accepted:,} of {found.requested:,}",
-                "users of the broadcast have a notification" if boxes else "callers got a 202 and an id",
+                "users of the broadcast have a notification" if boxes else accepted,
             ),
             ("  finished", f"{found.settled:,}", f"have a final state in the API: {states}"),
             (
@@ -149,6 +156,10 @@ def show_report(report: Report) -> None:
         (
             "Unexpected messages",
             [(one.id, f"in {one.mailbox}: {one.reason}") for one in boxes.strays] if boxes else [],
+        ),
+        (
+            "Wrong events and digests",
+            [(one.what, f"in {one.mailbox}: {one.fault}") for one in digests.wrong] if digests else [],
         ),
     ):
         if lines:
