@@ -370,6 +370,7 @@ class NotificationFilter(Incoming, frozen=True, kw_only=True, omit_defaults=True
     template_id: Annotated[str, Meta(pattern=r"^[\w.-]{1,100}(?!\n)$")] | None = None
     reason: Reason | None = None
     bounced: bool | None = None
+    digested: bool | None = None
     since: datetime | None = None
     until: datetime | None = None
     sandbox: bool | None = None

@@ -111,6 +111,16 @@ async def test_searching_bounced_notifications(send: Send, found: Found, admin: 
     assert await found(bounced="false") == [sent, failed]
 
 
+async def test_searching_digested_notifications(send: Send, found: Found, admin: asyncpg.Connection) -> None:
+    """Events that went into a digest can be told from other suppressed notifications."""
+    digested, muted, waiting = [await send() for _ in range(3)]
+    await change(admin, digested, status="suppressed", reason="digested")
+    await change(admin, muted, status="suppressed", reason="topic_muted")
+    assert await found(digested="true") == [digested]
+    assert await found(digested="false") == [waiting, muted]
+    assert await found(digested="false", status="suppressed") == [muted]
+
+
 async def test_notifications_of_test_keys(send: Send, found: Found) -> None:
     """The `sandbox` filter separates notifications of test keys from others."""
     live = await send()

@@ -125,6 +125,7 @@ class NotificationsClient:
         template_id: str | None = None,
         reason: Reason | None = None,
         bounced: bool | None = None,
+        digested: bool | None = None,
         group_id: UUID | None = None,
         since: datetime | None = None,
         until: datetime | None = None,
@@ -140,7 +141,8 @@ class NotificationsClient:
         `status` is one state or several. `bounced` selects notifications whose recipient a provider rejected,
         immediately or later. `sandbox` selects notifications that were sent with test keys, or
         the others. `since` and `until` compare with `accepted_at` and need a UTC offset; `until` is
-        exclusive. A `topic` that ends with `/` is a prefix. `digest_id` selects the events of a digest.
+        exclusive. A `topic` that ends with `/` is a prefix. `digest_id` selects the events of a digest, and
+        `digested` those of any digest, or the others.
         """
         return each(
             self._http,
@@ -154,6 +156,7 @@ class NotificationsClient:
             template_id=template_id,
             reason=reason,
             bounced=bounced,
+            digested=digested,
             group_id=group_id,
             since=since,
             until=until,

@@ -51,6 +51,12 @@ Bounced = Annotated[
         "`recipient_refused`) or later (`bounced`). With `false` only the others"
     ),
 ]
+Digested = Annotated[
+    bool | None,
+    QueryParameter(
+        description="With `true` only events that went into a digest. With `false` only the others"
+    ),
+]
 Since = Annotated[
     datetime | None,
     QueryParameter(
@@ -96,6 +102,7 @@ async def filter_in_query(
     template_id: Template = None,
     reason: ReasonName = None,
     bounced: Bounced = None,
+    digested: Digested = None,
     since: Since = None,
     until: Until = None,
     sandbox: Sandbox = None,
@@ -120,6 +127,7 @@ async def filter_in_query(
         template_id=template_id,
         reason=reason,
         bounced=bounced,
+        digested=digested,
         since=since,
         until=until,
         sandbox=sandbox,

@@ -28,6 +28,7 @@ _CONDITIONS: Final = {
     "template_id": "template_id = {}",
     "reason": "reason = {}",
     "bounced": "(status = 'bounced' or coalesce(reason = 'recipient_refused', false)) = {}",
+    "digested": "coalesce(reason = 'digested', false) = {}",
     "since": "accepted_at >= {}",
     "until": "accepted_at < {}",
     "replay_of": "replay_of = {}",
