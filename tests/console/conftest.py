@@ -25,6 +25,7 @@ SELDOM = {
     "test_senders",
     "test_small_screens",
     "test_templates",
+    "test_topics",
 }
 
 

@@ -8,7 +8,7 @@ import pytest
 from tidings.console.layout.forms import Form
 from tidings.console.people import details, preference_rows
 from tidings.contracts.codes import Channel
-from tidings.contracts.users import ChannelChoicePatch, PreferencesPatch, UserPatch
+from tidings.contracts.users import CategoryChoicePatch, PreferencesPatch, UserPatch
 
 ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")
 
@@ -18,7 +18,7 @@ def test_only_changed_switches_are_saved():
     form = Form(
         {"was": ["/email=on", "/push=off", "a.b/email=on", "a.b/push=on"], "on": ["/email", "a.b/push"]}
     )
-    expected = PreferencesPatch(categories={"a.b": ChannelChoicePatch(email=False)})
+    expected = PreferencesPatch(categories={"a.b": CategoryChoicePatch(email=False)})
     assert preference_rows.change_in(form) == expected
 
 

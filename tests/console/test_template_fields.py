@@ -44,6 +44,21 @@ def test_developer_settings_of_a_push_are_json():
     assert content_of(fields) == content
 
 
+def test_channels_of_a_template_have_fields():
+    """The channels keep their order and their fallback. Empty fields remove both, and errors name a field."""
+    fallback = {"channel": "email", "after_seconds": 90, "unless": "clicked"}
+    chosen = {"content": {"en": {}}, "channels": ["push", "inbox"], "fallback": fallback}
+    fields = fields_of(msgspec.convert(chosen, TemplateContent))
+    kept = content_of(fields)
+    assert msgspec.to_builtins([kept.channels, kept.fallback]) == [["push", "inbox"], fallback]
+    emptied = content_of(fields | {"channels": "", "fallback": ""})
+    assert (emptied.channels, emptied.fallback) == ([], None)
+    for name in ("channels", "fallback_after"):
+        with pytest.raises(UnreadableFields) as refused:
+            content_of(fields | {name: "pigeon"})
+        assert [fault.field for fault in refused.value.faults] == [name]
+
+
 def test_invalid_json_is_reported_with_its_line():
     """Every invalid field is named, not only the first."""
     fields = {"sample": '{\n"a": }', "schema": "[]", "en.push.title": "Hi", "en.push.more": '{"colour": 1}'}

@@ -34,6 +34,7 @@ from tidings.console.overview.findings import open_findings
 from tidings.console.people import api as people
 from tidings.console.people import changes as person_changes
 from tidings.console.people import inbox as person_inbox
+from tidings.console.people import topics as person_topics
 from tidings.console.providers import api as providers
 from tidings.console.replies import api as replies
 from tidings.console.schedules import api as schedules
@@ -74,6 +75,7 @@ PAGES = [
     *people.routes,
     *person_changes.routes,
     *person_inbox.routes,
+    *person_topics.routes,
     *providers.routes,
     *replies.routes,
     *schedules.routes,

@@ -6,7 +6,7 @@ from typing import Any, Final
 from litestar import Response
 from litestar.params import FromPath, FromQuery
 
-from tidings.console.layout.choices import senders_of
+from tidings.console.layout.choices import senders_of, template_ids
 from tidings.console.layout.forms import Form, is_outdated, state_of, without_id
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.request_context import RequestContext, SignedIn
@@ -14,11 +14,13 @@ from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.templates.languages import KNOWN, language_code, language_name
 from tidings.contracts.base import slug_of
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Digest
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, CategoryWords, NewCategory
 from tidings.kit.http.routes import Routes
 
 TRANSLATED: Final = ("language", "translated_name", "translated_description")
+TEXTS: Final = ("id", "name", "description", "required", "sender", "digest", "every", "per_topic")
 INVALID: Final = {HTTPStatus.FORBIDDEN, HTTPStatus.CONFLICT, HTTPStatus.UNPROCESSABLE_ENTITY}
 OUTDATED: Final = (
     "A colleague changed this category after you opened it. Your text is still here. "
@@ -107,6 +109,7 @@ async def _saved(
         "required": bool(form.text("required")),
         "translations": translations,
         "sender": form.text("sender") or None,
+        "digest": _digest(form),
         **{channel: channel in form.texts("on") for channel in Channel},
     }
     # The API checks the values, so that a form that was not filled in gets the same messages.
@@ -121,9 +124,16 @@ def _unchecked(typed: dict[str, Any]) -> NewCategory:
     return NewCategory(**{**typed, "translations": words})
 
 
+def _digest(form: Form) -> Digest | None:
+    template_id, every = form.text("digest").strip(), form.text("every").strip()
+    if not (template_id or every):
+        return None
+    return Digest(template_id=template_id, every=every, per_topic=bool(form.text("per_topic")))
+
+
 def _field(path: str) -> str:
     """The field of the form for a field of the request."""
-    name = path.partition(".")[0].partition("[")[0]
+    name = path.replace("digest.every", "every").partition(".")[0].partition("[")[0]
     return "on" if name in set(Channel) else name
 
 
@@ -136,12 +146,16 @@ def _translations(form: Form) -> list[tuple[str, ...]]:
 def _typed(category: Category) -> Form:
     """The form with the values of a category."""
     words = sorted((language_name(code), one) for code, one in category.translations.items())
+    digest = category.digest
     return Form(
         {
             "name": [category.name],
             "description": [category.description],
             "required": ["yes"] if category.required else [],
             "sender": [category.sender or ""],
+            "digest": [digest.template_id] if digest else [],
+            "every": [digest.every] if digest else [],
+            "per_topic": ["yes"] if digest and digest.per_topic else [],
             "on": [channel for channel in Channel if getattr(category, channel)],
             "language": [language for language, _ in words],
             "translated_name": [one.name for _, one in words],
@@ -168,9 +182,10 @@ async def _form(
         status=422 if faults else 200,
         category=category,
         seen=state_of(category) if category else "",
-        typed={name: typed.text(name) for name in ("id", "name", "description", "required", "sender")},
+        typed={name: typed.text(name) for name in TEXTS},
         on=typed.texts("on"),
         channels=list(Channel),
+        templates=await template_ids(context),
         senders=await senders_of(context),
         translations=[*_translations(typed), ("", "", "")],
         known_languages=[language_name(code) for code in KNOWN],

@@ -11,8 +11,11 @@ _UNSENT: Final = (Status.FAILED, Status.SUPPRESSED)
 
 
 def address_or_note(one: Notification) -> str | None:
-    """The address of record, or why there is none. None on channels without a single address."""
-    if CHANNELS[one.channel].single_kind is None:
+    """The address of record, or why there is none.
+
+    None on channels without a single address, and for an event that was digested or had no recipients.
+    """
+    if CHANNELS[one.channel].single_kind is None or one.digest_id or not one.user_id:
         return None
     if one.recipient and one.recipient.address:
         return one.recipient.address

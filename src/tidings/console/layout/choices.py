@@ -1,13 +1,16 @@
-"""The senders and categories that forms offer."""
+"""The senders, categories and templates that forms offer."""
 
 from typing import Final
 
 from tidings.console.layout.optional import optional
 from tidings.console.layout.request_context import RequestContext
+from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import DEFAULT_SENDER, MAX_SENDERS, Senders
+from tidings.contracts.templates import Templates
 from tidings.contracts.users import Categories, Category
 
 MAX_CATEGORIES: Final = 200
+MAX_TEMPLATES: Final = 200
 
 
 async def senders_of(context: RequestContext) -> dict[str, str]:
@@ -15,6 +18,14 @@ async def senders_of(context: RequestContext) -> dict[str, str]:
     found = await optional(context.tidings.senders.find().page(limit=MAX_SENDERS), Senders(senders=[]))
     names = {sender.id: f"{sender.name} <{sender.address}>" for sender in found.senders}
     return {DEFAULT_SENDER: "The address in TIDINGS_EMAIL_SENDER", **names} if names else {}
+
+
+async def template_ids(context: RequestContext) -> list[str]:
+    """The ids of the first templates. Empty if they cannot be read now."""
+    if not context.may(Scope.TEMPLATES_READ):
+        return []
+    page = context.tidings.authoring.find().page(limit=MAX_TEMPLATES)
+    return [one.id for one in (await optional(page, Templates(templates=[]))).templates]
 
 
 async def categories_of(context: RequestContext) -> list[Category]:

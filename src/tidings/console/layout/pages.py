@@ -17,6 +17,7 @@ from tidings.console.layout import datetimes
 from tidings.console.layout.addresses import address_or_note
 from tidings.console.layout.rights import roles_with
 from tidings.console.layout.words import (
+    MARKS,
     OTHERS,
     SUPPRESSED,
     in_words,
@@ -25,7 +26,7 @@ from tidings.console.layout.words import (
     percent,
 )
 from tidings.contracts.channels import CHANNELS, SINGLE_KINDS
-from tidings.contracts.codes import Channel, Status
+from tidings.contracts.codes import Channel
 from tidings.contracts.definitions import ChannelDefinition
 from tidings.contracts.scopes import Scope
 
@@ -69,7 +70,7 @@ class Pages:
                 "asset": asset_path,
                 "inbox_url": inbox_url,
                 "openid": openid,
-                "statuses": list(Status),
+                "statuses": list(MARKS),
                 "other_channels": list(OTHERS),
                 "address_kinds": SINGLE_KINDS,
             },
@@ -128,7 +129,7 @@ def asset_path(name: str) -> str:
 
 
 def _mark(status: str, reason: str | None = None) -> dict[str, str]:
-    return label_of(Status(status), reason)._asdict()  # templates cannot read the fields of tuples
+    return label_of(status, reason)._asdict()  # templates cannot read the fields of tuples
 
 
 def _definition(channel: str) -> ChannelDefinition:

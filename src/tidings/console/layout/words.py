@@ -17,7 +17,9 @@ class StateLabel(NamedTuple):
     tone: str
 
 
-MARKS: Final = {
+DIGESTED: Final = Reason.DIGESTED.value
+"""Pages show it as a state, as statistics do. For the API, such a notification is `suppressed`."""
+MARKS: Final[Mapping[str, StateLabel]] = {
     Status.ACCEPTED: StateLabel("Accepted", "○", "open"),
     Status.SCHEDULED: StateLabel("Scheduled", "◷", "open"),
     Status.QUEUED: StateLabel("Queued", "○", "open"),
@@ -25,6 +27,7 @@ MARKS: Final = {
     Status.PARKED: StateLabel("On hold", "‖", "late"),
     Status.SENT: StateLabel("Sent", "✓", "good"),
     Status.DELIVERED: StateLabel("Delivered", "✓✓", "good"),
+    DIGESTED: StateLabel("Digested", "≡", "open"),
     Status.FAILED: StateLabel("Failed", "✕", "bad"),
     Status.BOUNCED: StateLabel("Bounced", "↩", "bad"),
     Status.SUPPRESSED: StateLabel("Suppressed", "⊘", "off"),
@@ -34,16 +37,30 @@ MARKS: Final = {
 }
 
 
-def label_of(status: Status, reason: str | None = None) -> StateLabel:
+def label_of(status: str, reason: str | None = None) -> StateLabel:
     """The state on pages. Recipients that the provider rejects immediately count as bounced, too."""
+    if reason == DIGESTED:
+        return MARKS[DIGESTED]
     return MARKS[Status.BOUNCED if reason == Reason.RECIPIENT_REFUSED else status]
 
 
-def asked_for(status: Status) -> dict[str, Any]:
-    """The API's filter for notifications that pages show in this state."""
-    if status is Status.BOUNCED:
+def asked_for(*states: str) -> dict[str, Any]:
+    """The API's filter for notifications that pages show in these states.
+
+    Raises:
+        ValueError: a state is unknown.
+    """
+    if states == (Status.BOUNCED,):
         return {"bounced": True}
-    return {"status": [status]} | ({"bounced": False} if status is Status.FAILED else {})
+    statuses = [Status.SUPPRESSED if state == DIGESTED else Status(state) for state in states]
+    asked: dict[str, Any] = {"status": statuses}
+    if states == (Status.FAILED,):
+        asked["bounced"] = False
+    elif states == (DIGESTED,):
+        asked["digested"] = True
+    elif Status.SUPPRESSED in states and DIGESTED not in states:
+        asked["digested"] = False
+    return asked
 
 
 SUPPRESSED: Final = {
@@ -77,6 +94,7 @@ _REASONS: Final[Mapping[str, str]] = {
     Reason.HANDLER_FAILED: "internal error",
     Reason.NO_PUSH_PROVIDER: "no provider for this device",
     Reason.NO_PUSH_TOKEN: "no device for push notifications",
+    Reason.NO_RECIPIENTS: "no one was left to get it",
     Reason.NUMBER_LIMIT: "hourly limit for this number reached",
     Reason.OUTCOME_UNKNOWN: "delivery not confirmed",
     Reason.PROVIDER_THROTTLED: "rate limited by the provider",

@@ -14,6 +14,7 @@ from litestar.response import Stream
 from tidings.client.event_stream import LiveStep
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.console.layout.addresses import address_or_note
+from tidings.console.layout.choices import template_ids
 from tidings.console.layout.letters import letter
 from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import is_id, people_with
@@ -56,6 +57,8 @@ COLUMNS: Final = (
     "broadcast_id",
     "subject",
 )
+LAST_COLUMNS: Final = ("topic", "actor_id", "digest_id")
+"""These follow the person's columns, whose positions spreadsheets may rely on."""
 HEARTBEAT_SECONDS: Final = 15.0
 """A closed connection is only noticed when something is written to it."""
 
@@ -114,6 +117,7 @@ async def download_notifications(context: SignedIn) -> Response[Any]:
             "external_id": _external_id,
             **{kind.name: _address(kind) for kind in SINGLE_KINDS if kind is not EMAIL_ADDRESS},
         }
+    columns |= {name: _column(name) for name in LAST_COLUMNS}
     rows = _with_people(context, context.tidings.notifications.find(**wanted.asked))
     return await download("notifications", rows, columns)
 
@@ -200,11 +204,7 @@ async def _page(
 
 async def _template_ids(context: RequestContext, *, wanted: bool) -> list[str]:
     """The choices for the template field. A page that only refreshes its list already has them."""
-    if not (wanted and context.may("templates:read")):
-        return []
-    with suppress(RemoteProblem, RemoteUnavailable):
-        return [one.id for one in (await context.tidings.authoring.find().page(limit=200)).templates]
-    return []
+    return await template_ids(context) if wanted else []
 
 
 Recipient = tuple[Notification, User | None]

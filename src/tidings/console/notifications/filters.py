@@ -1,6 +1,6 @@
 """The filter of a list: as it is in the address, as people type it, and as the API expects it."""
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 from uuid import UUID
@@ -22,10 +22,11 @@ GROUPS: Final = {
 """Groups of states that the address names with one word."""
 LINKED: Final = {
     "request_id": "with the request ID",
-    "group_id": "from one request on several channels:",
+    "group_id": "from the request",
     "schedule_id": "created by the schedule",
     "broadcast_id": "of the broadcast",
     "replay_of": "that resend",
+    "digest_id": "in the digest",
 }
 """Filters that are only set by links, and have no field in the form."""
 TIMES: Final = ("since", "until")
@@ -83,8 +84,7 @@ def filter_in(query: MultiDict[Any], zone: ZoneInfo) -> ListFilter:
                 asked[name] = read(text)
         except ValueError:
             faults[name] = fault
-    if len(asked.get("status", [])) == 1:
-        asked |= asked_for(asked.pop("status")[0])
+    asked |= asked.pop("status", {})
     if "since" in asked and "until" in asked and asked["since"] >= asked["until"]:
         faults["until"] = "The end must be after the start"
     return ListFilter(given, clocks, asked, faults)
@@ -94,8 +94,9 @@ def _texts(query: MultiDict[Any], name: str) -> Iterable[str]:
     return (str(value).strip() for value in query.getall(name, []) if str(value).strip())
 
 
-def _statuses(text: str) -> list[Status]:
-    return [status for name in text.split(",") for status in GROUPS.get(name) or [Status(name)]]
+def _states(text: str) -> dict[str, Any]:
+    groups: Mapping[str, Sequence[str]] = GROUPS
+    return asked_for(*(state for name in text.split(",") for state in groups.get(name, [name])))
 
 
 def _is_true(text: str) -> bool:
@@ -106,7 +107,7 @@ def _is_true(text: str) -> bool:
 
 _ID = (UUID, "This is not an ID")
 _FIELDS: Final[Mapping[str, tuple[Callable[[str], object], str]]] = {
-    "status": (_statuses, "Unknown state"),
+    "status": (_states, "Unknown state"),
     "channel": (Channel, "Unknown channel"),
     "template_id": (str, ""),
     "reason": (Reason, "Unknown reason"),
@@ -119,4 +120,6 @@ _FIELDS: Final[Mapping[str, tuple[Callable[[str], object], str]]] = {
     "schedule_id": _ID,
     "broadcast_id": _ID,
     "replay_of": _ID,
+    "digest_id": _ID,
+    "topic": (str, ""),
 }

@@ -12,6 +12,7 @@ from litestar import Response
 
 from tidings.client.http import RemoteUnavailable
 from tidings.console.layout.addresses import changed_address
+from tidings.console.layout.optional import optional
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import Rejection, or_none, submit
@@ -23,7 +24,7 @@ from tidings.contracts.base import RenderedMessage
 from tidings.contracts.codes import Channel, Status, Step
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.explaining import Explanation
-from tidings.contracts.notifications import Notification
+from tidings.contracts.notifications import Notification, Notifications
 from tidings.contracts.users import User
 from tidings.kit.ids import new_id, now
 
@@ -35,6 +36,7 @@ VIEWS: Final = {
     "headers": "Headers",
     "attempts": "Attempts",
 }
+SHOWN_EVENTS: Final = 10
 BESIDE_SECONDS: Final = 1.0
 """How long the page waits for the content beside the timeline."""
 RECEIPTS_WITHIN: Final = timedelta(minutes=10)
@@ -65,11 +67,13 @@ async def show_one(
     refused: RefusedForm | None = None,
 ) -> Response[str]:
     """One notification, in one of the tabs of its page. `again` opens the form for sending it again."""
-    (one, recipient, secrets), explained, (content, lost) = await asyncio.gather(
-        _with_recipient(context, notification_id),
+    (one, people, secrets), explained, (content, lost), events = await asyncio.gather(
+        _with_people(context, notification_id),
         context.tidings.notifications.explain(notification_id),
         _content(context, notification_id, view),
+        _events(context, notification_id),
     )
+    recipient = people.get(one.user_id)
     newer = await _newer(context, explained)
     typed, faults = (refused.typed, refused.faults) if refused else ({}, {})
     rendered = content.on(one.channel) if content else None
@@ -81,8 +85,12 @@ async def show_one(
         status=422 if refused else 200,
         one=one,
         explained=explained,
-        summary=without_codes(explained.summary, one.reason),
+        summary=without_codes(explained.summary, one.reason).replace(
+            f"the digest {one.digest_id}", "a digest"
+        ),
         recipient=recipient,
+        actor=people.get(one.actor_id or ""),
+        events=events,
         remedy=remedy(one, explained, recipient),
         new_address=changed_address(one, recipient),
         newer=newer,
@@ -108,12 +116,19 @@ async def show_one(
     )
 
 
-async def _with_recipient(
+async def _with_people(
     context: RequestContext, notification_id: UUID
-) -> tuple[Notification, User | None, DeletedSecrets]:
-    """The notification with its recipient and its deleted secrets, which need a second request."""
+) -> tuple[Notification, dict[str, User], DeletedSecrets]:
+    """The notification with its recipient, its actor and its deleted secrets, which need a second request."""
     one = await context.tidings.notifications.read(notification_id)
-    return one, *await asyncio.gather(_recipient(context, one), deleted_secrets(context, one))
+    people = people_with(context, [one.user_id, one.actor_id or ""])
+    return one, *await asyncio.gather(people, deleted_secrets(context, one))
+
+
+async def _events(context: RequestContext, notification_id: UUID) -> Notifications:
+    """The newest events of a digest; none for other notifications."""
+    page = context.tidings.notifications.find(digest_id=notification_id).page(limit=SHOWN_EVENTS)
+    return await optional(page, Notifications(notifications=[]))
 
 
 async def _content(
@@ -150,11 +165,6 @@ def _sources(rendered: RenderedMessage) -> dict[str, str]:
     pages = {"HTML": getattr(rendered, "html", None), "Text": getattr(rendered, "text", None)}
     given = {heading: text for heading, text in pages.items() if text}
     return given or {"JSON": msgspec.json.format(msgspec.json.encode(rendered), indent=2).decode()}
-
-
-async def _recipient(context: RequestContext, one: Notification) -> User | None:
-    """The recipient; None if they were erased, or cannot be read now."""
-    return (await people_with(context, [one.user_id])).get(one.user_id)
 
 
 def _moves(one: Notification) -> bool:

@@ -22,6 +22,7 @@ NAMES: Final = {
     Step.SUPPRESSION: "Suppression list",
     Step.CHANNEL_PREFERENCE: "Channel preference",
     Step.CATEGORY_PREFERENCE: "Category preference",
+    Step.MUTING: "Muted topics",
     Step.QUIET_HOURS: "Quiet hours",
     Step.RENDER: "Template rendered",
     Step.SUBJECT: "Subject",
@@ -115,6 +116,8 @@ def _name(step: ExplainedStep) -> str:
             return REMARKS[step.reason][0]
         case Step.STATUS if step.status:
             return label_of(step.status, step.reason).word
+        case Step.DIGEST if step.at and step.verdict is Verdict.WAITS:
+            return "Held for a digest"
         case Step.REPLAY:
             return (
                 "Sent again"

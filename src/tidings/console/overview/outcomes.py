@@ -1,9 +1,10 @@
-"""The outcomes of notifications, in four groups that are easy to tell apart."""
+"""The outcomes of notifications, in groups that are easy to tell apart."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from tidings.console.layout.words import DIGESTED
 from tidings.contracts.codes import Status
 
 
@@ -14,7 +15,7 @@ class Outcome:
     word: str
     sign: str
     tone: str
-    statuses: tuple[Status, ...]
+    statuses: tuple[str, ...]
 
     def count(self, counts: Mapping[str, int]) -> int:
         """The number of notifications in this group."""
@@ -23,6 +24,7 @@ class Outcome:
 
 OUTCOMES: Final = (
     Outcome("Sent", "✓", "good", (Status.SENT, Status.DELIVERED)),
+    Outcome("Digested", "≡", "open", (DIGESTED,)),
     Outcome("Retrying", "↻", "late", (Status.RETRYING, Status.PARKED)),
     Outcome("Not sent", "■", "off", (Status.SUPPRESSED, Status.EXPIRED, Status.CANCELLED)),
     Outcome("Failed", "✕", "bad", (Status.FAILED, Status.BOUNCED, Status.DEAD_LETTERED)),

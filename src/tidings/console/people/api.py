@@ -11,9 +11,9 @@ from tidings.console.layout.pages import address_of
 from tidings.console.layout.people import is_id, people_like
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
-from tidings.console.layout.words import asked_for
+from tidings.console.layout.words import MARKS, asked_for
 from tidings.console.people.person import read_person
-from tidings.contracts.codes import Channel, Status
+from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import Notifications
 from tidings.contracts.users import Users
 from tidings.kit.http.routes import Routes
@@ -65,13 +65,13 @@ async def person(
 ) -> Response[Any]:
     """One person: their details, whether they can be reached, and notifications sent to them."""
     asked = {
-        "status": status if status in [*Status] else "",
+        "status": status if status in MARKS else "",
         "channel": channel if channel in [*Channel] else "",
         "template_id": template_id.strip(),
     }
     wanted: dict[str, Any] = {name: value for name, value in asked.items() if value}
     if "status" in wanted:
-        wanted |= asked_for(Status(wanted.pop("status")))
+        wanted |= asked_for(wanted.pop("status"))
     found = None
     if is_id(user_id):
         both = asyncio.gather(

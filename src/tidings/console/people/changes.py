@@ -119,6 +119,7 @@ async def _preferences_page(
     hours = [*(held if form is None else preference_rows.hours_in(form)), preference_rows.NEW_HOURS]
     quiet = preference_rows.quiet_channels
     with_quiet_hours = [one for one in known.channels if quiet({"channels": [one]}, [one])]
+    every = preference_rows.frequencies_of(known.user, known.categories)
     return context.render(
         "people/preferences.html",
         status=422 if fault else 200,
@@ -130,6 +131,9 @@ async def _preferences_page(
         with_quiet_hours=with_quiet_hours,
         hours_were=msgspec.json.encode(held).decode() if form is None else form.text("hours_were"),
         were=form and form.texts("was"),
+        frequencies=preference_rows.FREQUENCIES,
+        every=form.texts("every") if form else every,
+        every_was=form.texts("every_was") if form else every,
         days=list(Weekday),
         channels=known.channels,
         fault=fault,

@@ -13,9 +13,10 @@ import msgspec
 
 from tidings.console.layout.forms import Form
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
 from tidings.contracts.users import (
     Category,
-    ChannelChoicePatch,
+    CategoryChoicePatch,
     PreferencesPatch,
     QuietHours,
     StoredChoice,
@@ -24,6 +25,13 @@ from tidings.contracts.users import (
 from tidings.kit.errors import Malformed
 
 NEW_HOURS: Final = msgspec.to_builtins(QuietHours(start="", end=""))
+FREQUENCIES: Final = {
+    "": "Default",
+    Frequency.NOW: "Send each immediately",
+    Frequency.HOUR: "Hourly",
+    Frequency.DAY: "Daily",
+    Frequency.WEEK: "Weekly",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -79,6 +87,12 @@ def rows_of(
     return rows
 
 
+def frequencies_of(user: User, categories: Iterable[Category]) -> list[str]:
+    """The person's choice for each digest, as the value of its field: `comments=day`."""
+    chosen = {name: choice.every for name, choice in user.preferences.categories.items()}
+    return [f"{one.id}={chosen.get(one.id) or ''}" for one in categories if one.digest]
+
+
 def quiet_channels(hours: Mapping[str, Any], channels: Iterable[Channel]) -> list[Channel]:
     """The channels to which a row of quiet hours applies, also those that it does not name."""
     row = QuietHours(start="", end="", channels=tuple(hours["channels"]))
@@ -110,12 +124,15 @@ def change_in(form: Form) -> PreferencesPatch:
     on, (switches, hours_were) = form.texts("on"), _shown_in(form)
     turned = {name: name in on for name, was in switches.items() if (name in on) != (was == "on")}
     changes: dict[str, Any] = {channel: value for (kind, channel), value in _split(turned) if not kind}
-    categories: dict[str, dict[str, bool]] = {}
+    categories: dict[str, dict[str, Any]] = {}
     for (kind, channel), value in _split(turned):
         if kind:
             categories.setdefault(kind, {})[channel] = value
+    for chosen in set(form.texts("every")) - set(form.texts("every_was")):
+        kind, _, every = chosen.rpartition("=")
+        categories.setdefault(kind, {})["every"] = every or None  # The API checks the value.
     if categories:
-        changes["categories"] = {kind: ChannelChoicePatch(**choice) for kind, choice in categories.items()}
+        changes["categories"] = {kind: CategoryChoicePatch(**choice) for kind, choice in categories.items()}
     hours = msgspec.convert(hours_in(form), list[QuietHours])
     if hours != hours_were:
         changes["quiet_hours"] = hours

@@ -85,7 +85,7 @@ def address_in(text: str) -> str | None:
 
 
 async def look_up(context: RequestContext, text: str) -> Found:
-    """Everything that the person can see and that has this address, id or request id."""
+    """Everything that the person can see and that has this address, id, request id or topic."""
     away: list[str] = []
 
     async def ask(kind: str, answer: Awaitable[Sequence[T]]) -> Sequence[T]:
@@ -134,7 +134,10 @@ async def _notifications(context: RequestContext, text: str) -> Sequence[Notific
     notifications = context.tidings.notifications
     read, found = await asyncio.gather(
         _known(notifications.read(one) for one in ids_in(text)),
-        _known([notifications.find(request_id=text).page(limit=MOST)]),
+        _known(
+            one.page(limit=MOST)
+            for one in (notifications.find(request_id=text), notifications.find(topic=text))
+        ),
     )
     return [*read, *(one for page in found for one in page.notifications)]
 

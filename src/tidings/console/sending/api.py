@@ -1,7 +1,7 @@
 """The form that sends one notification, beside a dry run."""
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any, Final
@@ -19,7 +19,7 @@ from tidings.console.variables.previews import Preview, preview_of, unreadable
 from tidings.console.variables.samples import with_examples
 from tidings.console.variables.typed import JSON
 from tidings.contracts.codes import Reason, Step, Verdict
-from tidings.contracts.explaining import DryRun, ExplainedStep, Would
+from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Would
 from tidings.contracts.scopes import Scope
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
@@ -37,11 +37,21 @@ class SendPreview:
     words: str
     until: datetime | None = None
     detail: str = ""
+    channels: Sequence[tuple[ChannelOutlook, "SendPreview"]] = ()
 
 
 def outlook_of(dry: DryRun) -> SendPreview:
-    """The result of the dry run on one channel."""
+    """The result of the dry run. With several channels, it lists the result on each."""
     channel = dry.channels[0] if dry.channels else None
+    if len(dry.channels) < 2:  # noqa: PLR2004 - several
+        return _on_channel(dry, channel)
+    each = [(one, _on_channel(one, one)) for one in dry.channels]
+    tones = {found.tone for _, found in each}
+    tone = next(tone for tone in ("done", "note", "fault") if tone in tones)
+    return SendPreview(tone, "The template chooses the channels.", channels=each)
+
+
+def _on_channel(dry: DryRun | ChannelOutlook, channel: ChannelOutlook | None) -> SendPreview:
     provider = _provider(channel.steps if channel else ())
     by = f" by {provider}" if provider else ""
     match dry.would:
@@ -56,7 +66,11 @@ def outlook_of(dry: DryRun) -> SendPreview:
                 "note", f"It would wait ({in_words(reason)})" + (" until" if until else "."), until
             )
         case Would.NOT_SEND:
-            detail = dry.detail or (channel and channel.detail) or in_words(dry.code or dry.reason)
+            detail = (
+                dry.detail
+                or (channel and channel.detail)
+                or in_words(getattr(dry, "code", None) or dry.reason)
+            )
             return SendPreview("fault", "It would not be sent.", detail=detail)
     return SendPreview("note", "Could not check what would happen: the channel's service is not responding.")
 

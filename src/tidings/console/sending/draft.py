@@ -37,6 +37,7 @@ class NotificationDraft:
 
     `faults` name fields, variables by their paths. `missing` are the required variables that are still
     empty. In `variables`, the template's sample values stand in for them, for the preview and the dry run.
+    `chosen` are the template's own channels, if they are used. `channel` is then the one in the preview.
     """
 
     to: str
@@ -49,6 +50,7 @@ class NotificationDraft:
     key: str
     senders: Mapping[str, str]
     sender: str
+    chosen: Sequence[Channel] = ()
     send_at: datetime | None = None
     shape: Shape = NOTHING
     typed: Typed = field(default_factory=dict)
@@ -84,7 +86,7 @@ class NotificationDraft:
             return None
         return NewNotification(
             request_id=f"console-{self.key}",
-            channel=self.channel,
+            channel=None if self.chosen else self.channel,
             user_id=str(self.person.id) if self.person else None,
             to=self.new_address,
             template_id=self.template.id,
@@ -107,7 +109,10 @@ async def draft_of(context: RequestContext, form: Form) -> NotificationDraft:
     template = found.value if found else None
     channels = _channels(template)
     wanted = form.text("channel")
-    channel = Channel(wanted) if wanted in channels else (channels or list(Channel))[0]
+    is_named = wanted in channels and form.text("made_for") in {"", template_id}
+    chosen = [] if is_named else _chosen(template)
+    channel = chosen[0] if chosen else Channel(wanted) if wanted in channels else (channels or [*Channel])[0]
+    has_sender = Channel.EMAIL in (chosen or [channel])
     send_at, faults = _time(form.text("at"), context)
     draft = NotificationDraft(
         to=to,
@@ -118,8 +123,9 @@ async def draft_of(context: RequestContext, form: Form) -> NotificationDraft:
         channel=channel,
         at=form.text("at"),
         key=form.text("key") or str(new_id()),
-        senders=senders if channel is Channel.EMAIL else {},
-        sender=form.text("sender") if channel is Channel.EMAIL else "",
+        senders=senders if has_sender else {},
+        sender=form.text("sender") if has_sender else "",
+        chosen=chosen,
         send_at=send_at,
         faults=faults,
     )
@@ -127,7 +133,9 @@ async def draft_of(context: RequestContext, form: Form) -> NotificationDraft:
 
 
 def _filled(draft: NotificationDraft, template: Template, form: Form) -> NotificationDraft:
-    shape = shape_of(template, draft.channel, template.sample)
+    shapes = [shape_of(template, channel, template.sample) for channel in draft.chosen or [draft.channel]]
+    needed = {name: one for shape in shapes for name, one in shape.members.items() if one.required}
+    shape = replace(shapes[0], members={**shapes[0].members, **needed})
     samples = dict(typed_of(shape, template.sample))
     if form.text("made_for") == template.id:
         typed = turned(form.typed(), form.text("do"))
@@ -149,6 +157,12 @@ def _filled(draft: NotificationDraft, template: Template, form: Form) -> Notific
 def _channels(template: Template | None) -> list[Channel]:
     languages = template.content.values() if template else ()
     return [channel for channel in Channel if any(getattr(one, channel) for one in languages)]
+
+
+def _chosen(template: Template | None) -> list[Channel]:
+    if template is None:
+        return []
+    return [*template.channels, *([template.fallback.channel] if template.fallback else [])]
 
 
 def _time(text: str, context: RequestContext) -> tuple[datetime | None, dict[str, str]]:

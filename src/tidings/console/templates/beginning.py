@@ -93,6 +93,8 @@ def words_of(template: Template) -> dict[str, Any]:
         "when_ambiguous": template.when_ambiguous,
         "schema": template.schema,
         "sample": template.sample,
+        "channels": template.channels,
+        "fallback": template.fallback,
     }
 
 

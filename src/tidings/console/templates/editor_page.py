@@ -22,7 +22,7 @@ from tidings.console.templates.previews import as_typed, listed, look, person_of
 from tidings.console.templates.translation import from_handlebars, is_foreign, with_variables
 from tidings.console.templates.typed import sample_fields, typed_fields
 from tidings.contracts.base import LONGEST_HTML
-from tidings.contracts.codes import WhenAmbiguous
+from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.email import CLIPPED_HTML_BYTES
 
 MORE: Final = "+"
@@ -55,6 +55,7 @@ async def editor_page(
         ),
         outcomes=list(WhenAmbiguous),
         categories=categories,
+        channels=list(Channel),
         longest=LONGEST_HTML,
         clipped=CLIPPED_HTML_BYTES,
         person_of=person_of,

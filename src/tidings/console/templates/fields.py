@@ -10,6 +10,7 @@ import msgspec
 
 from tidings.console.layout.submitting import Rejection
 from tidings.console.layout.words import OTHERS
+from tidings.console.templates.channels import CHANNEL_FIELDS, WrongChannels, channel_fields, channels_in
 from tidings.contracts.base import LONGEST_HTML, Incoming, given
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SOURCE, LocalContent
@@ -21,7 +22,7 @@ from tidings.rendering.faults import without_place
 Fields = Mapping[str, str]
 """`sample`, `en.email.subject` and so on: a name has two dots where it is about a language."""
 
-SETTINGS: Final = ("default_locale", "category", "when_ambiguous", "schema", "sample")
+SETTINGS: Final = ("default_locale", "category", "when_ambiguous", "schema", "sample", *CHANNEL_FIELDS)
 EMAIL: Final = ("subject", "preheader", "form", "source", "text")
 FORMS: Final = ("mjml", "html")
 MORE: Final = "more"
@@ -61,6 +62,7 @@ def fields_of(template: Template | TemplateContent) -> dict[str, str]:
         "when_ambiguous": template.when_ambiguous.value,
         "schema": "" if template.schema is None else pretty(template.schema),
         "sample": pretty(template.sample) if template.sample else "",
+        **channel_fields(template),
     }
     first = template.default_locale
     for locale in sorted(template.content, key=lambda one: (one != first, one)):
@@ -108,12 +110,7 @@ def content_of(fields: Fields) -> TemplateContent:
     when_ambiguous = fields.get("when_ambiguous") or WhenAmbiguous.RETRY
     if when_ambiguous not in set(WhenAmbiguous):
         faults.append(SourceFault("when_ambiguous", "Choose one of the options"))
-    data: dict[str, dict[str, Any] | None] = {}
-    for name in ("schema", "sample"):
-        try:
-            data[name] = _object(name, fields.get(name, ""))
-        except UnreadableFields as found:
-            faults += found.faults
+    settings = _settings(fields, faults)
     content: dict[str, LocalContent] = {}
     for locale in locales_in(fields):
         parts: dict[str, Any] = {"email": _email(fields, f"{locale}.email.")}
@@ -131,14 +128,29 @@ def content_of(fields: Fields) -> TemplateContent:
         content=content,
         category=fields.get("category", "").strip() or "general",
         when_ambiguous=WhenAmbiguous(when_ambiguous),
-        schema=data["schema"],
-        sample=data["sample"] or {},
+        **settings,
     )
     size = len(msgspec.json.encode(whole))
     if size > MAX_BODY_BYTES:
         megabytes = f"{size / 1024**2:.1f} MB. The limit is {MAX_BODY_BYTES // 1024**2} MB"
         raise UnreadableFields(SourceFault("", f"All languages together have {megabytes}"))
     return whole
+
+
+def _settings(fields: Fields, faults: list[SourceFault]) -> dict[str, Any]:
+    """The settings that are not plain texts. Errors are added to `faults`."""
+    settings: dict[str, Any] = {}
+    for name in ("schema", "sample"):
+        try:
+            if (value := _object(name, fields.get(name, ""))) is not None:
+                settings[name] = value
+        except UnreadableFields as found:
+            faults += found.faults
+    try:
+        settings |= channels_in(fields)
+    except WrongChannels as wrong:
+        faults.append(SourceFault(*wrong.args))
+    return settings
 
 
 def faults_in(rejection: Rejection) -> list[SourceFault]:
@@ -160,7 +172,7 @@ def field_at(path: str) -> str:
     """The form field for a JSONPath of the API; empty if there is none."""
     found = _IN_LANGUAGE.match(path)
     if found is None:
-        name = path.removeprefix("$.").removeprefix("source.").partition(".")[0]
+        name = path.removeprefix("$.").removeprefix("source.").partition(".")[0].partition("[")[0]
         return "sample" if name == "variables" else name if name in {*SETTINGS, "source"} else ""
     locale, channel, part = found.groups()
     if channel in OTHERS:
