@@ -62,7 +62,7 @@ async def run_through(system: System, sink: Sink, notifications: int) -> Run:
         results = await asyncio.gather(*map(run_job, _jobs(system, notifications)))
         if any(set(result.statuses) != {"202"} for result in results):
             raise ValueError(f"The answers were {[result.statuses for result in results]}")
-        await _until_recorded(system, sink, notifications, started)
+        await until_recorded(system, sink, notifications, started)
     ended, began = perf_counter(), min(result.began for result in results)
     accepted = max(result.began + result.seconds for result in results)
     used = cpu_for_each(before, _cpu_of(system, sink), notifications)
@@ -74,7 +74,7 @@ async def run_through(system: System, sink: Sink, notifications: int) -> Run:
     )
 
 
-async def _until_recorded(system: System, sink: Sink, notifications: int, started: datetime) -> None:
+async def until_recorded(system: System, sink: Sink, notifications: int, started: datetime) -> None:
     """Wait until so many notifications have been sent since `started`, and are recorded."""
     # Reading the sink's count costs nothing, but a query would use the database's CPU.
     while sink.messages < notifications:  # noqa: ASYNC110 - another process counts

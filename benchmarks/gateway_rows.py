@@ -8,8 +8,10 @@ AT_ONCE = 2
 PART = 250_000
 
 
-async def fill(database_url: str, *, rows: int, first: int) -> None:
+async def fill(database_url: str, *, rows: int, first: int, held: bool = False) -> None:
     """Add `rows` settled notifications of the last 80 days, beginning with number `first`.
+
+    With `held`, they wait for digests instead: copies of the newest notification, five for each person.
 
     They share the partition of the new ones, which is the first of this installation: partitions only make
     it easier than that. Indexes are dropped meanwhile and built again, since ten million rows would take
@@ -30,8 +32,9 @@ async def fill(database_url: str, *, rows: int, first: int) -> None:
         for index in indexes:
             await pool.execute(f'drop index "{index["indexname"]}"')
         parts = range(first, first + rows, PART)
+        insert = _HELD if held else _FILL
         await asyncio.gather(
-            *(pool.execute(_FILL, part, min(part + PART, first + rows) - 1, first, rows) for part in parts)
+            *(pool.execute(insert, part, min(part + PART, first + rows) - 1, first, rows) for part in parts)
         )
         # On the whole table, and not on its parent alone, as PostgreSQL describes an index of partitions.
         building = [index["indexdef"].replace(" ON ONLY ", " ON ") for index in indexes]
@@ -47,7 +50,17 @@ and not exists (
     select from pg_constraint c where c.conname = i.indexname and c.contype = 'p'
 )
 """
-_FILL = """
+_NUMBERED = """(
+    select n, at, (
+        lpad(to_hex(floor(extract(epoch from at) * 1000)::bigint), 12, '0') || '7'
+        || lpad(to_hex(n % 4096), 3, '0') || '8' || lpad(to_hex(n), 15, '0')
+    )::uuid as id
+    from (
+        select n, now() - interval '1 minute' - interval '80 days' * (1 - (n - $3::bigint) / $4::float8) as at
+        from generate_series($1::bigint, $2::bigint) n
+    ) times
+) filled"""
+_FILL = f"""
 insert into notifications
     (id, owner, request_id, channel, user_id, template_id, status, message, headers,
      accepted_at, queued_at, updated_at)
@@ -57,17 +70,20 @@ select id, '01a00000-0000-7000-8000-000000000000', 'filled-' || n, 'email', 'per
         'schema', 1, 'notification_id', id, 'request_id', 'filled-' || n, 'channel', 'email',
         'user_id', 'person-' || n % 500000, 'template_id', 'template-' || n % 40, 'template_version', 1,
         'variables', jsonb_build_object('name', 'Ada Lovelace', 'order', n), 'locale', null,
-        'priority', 'normal', 'metadata', '{}'::jsonb, 'accepted_at', at, 'sandbox', false
+        'priority', 'normal', 'metadata', '{{}}'::jsonb, 'accepted_at', at, 'sandbox', false
     ),
-    '{}', at, at, at
-from (
-    select n, at, (
-        lpad(to_hex(floor(extract(epoch from at) * 1000)::bigint), 12, '0') || '7'
-        || lpad(to_hex(n % 4096), 3, '0') || '8' || lpad(to_hex(n), 15, '0')
-    )::uuid as id
-    from (
-        select n, now() - interval '1 minute' - interval '80 days' * (1 - (n - $3::bigint) / $4::float8) as at
-        from generate_series($1::bigint, $2::bigint) n
-    ) times
-) filled
-"""
+    '{{}}', at, at, at
+from {_NUMBERED}
+"""  # noqa: S608 - a constant of ours
+_HELD = f"""
+with model as materialized (
+    select * from notifications where id = (select id from notifications order by id desc limit 1)
+)
+insert into notifications
+    (id, owner, request_id, channel, user_id, template_id, status, message, headers,
+     accepted_at, updated_at, send_at, dispatch_at, topic, digest_key)
+select filled.id, owner, 'filled-' || n, channel, 'person-' || n / 5, template_id, status, message, headers,
+    at, at, send_at + n * interval '10 ms', send_at + n * interval '10 ms', 'filled:' || n / 20,
+    substring(digest_key for length(digest_key) - 16) || decode(md5((n / 5)::text), 'hex')
+from model, {_NUMBERED}
+"""  # noqa: S608 - the same
