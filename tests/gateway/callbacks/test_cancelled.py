@@ -1,4 +1,4 @@
-"""Callbacks for cancelled notifications."""
+"""Callbacks for notifications that the gateway ends."""
 
 from datetime import timedelta
 
@@ -22,3 +22,15 @@ async def test_cancelling_sends_one_callback(caller: Caller, hooks: Hooks) -> No
     assert sorted(hook.types) == ["notification.cancelled", "notification.sent"]
     (event,) = (event for event in hook.events if event["type"] == "notification.cancelled")
     assert (event["data"]["id"], event["data"]["detail"]) == (str(sent), "Withdrawn")
+
+
+async def test_event_without_recipients(caller: Caller, hooks: Hooks) -> None:
+    """An event that no one gets is reported as suppressed."""
+    hook = hooks.new()
+    await caller.add(hook)
+    sent = await caller.send(user_id=None, to=[])
+    await hook.wait_for(1)
+
+    (event,) = hook.events
+    assert event["type"] == "notification.suppressed"
+    assert (event["data"]["id"], event["data"]["reason"]) == (str(sent), "no_recipients")

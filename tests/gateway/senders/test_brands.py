@@ -29,6 +29,7 @@ FOREIGN: dict[str, dict[str, Any]] = {
     "sender of the request": {"email": {"sender": "club"}},
     "default sender": {"email": {"sender": "default"}},
     **{f"category on {channel}": body | {"category": "club"} for channel, body in ON_CHANNEL.items()},
+    "category of an event": {"category": "club", "topic": "issue:17"},
     "email as fallback": {
         "channel": "push",
         "content": TEXT | {"push": {"title": "News"}},
@@ -40,6 +41,7 @@ OWN: dict[str, dict[str, Any]] = {
     "sender of the request": {"email": {"sender": "shop"}, "category": "club"},
     "sender of the category": {"category": "shop"},
     "sender of the API key": {},
+    "sender of the API key in an event": {"topic": "issue:17"},
 }
 
 

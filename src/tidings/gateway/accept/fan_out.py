@@ -55,8 +55,7 @@ class FanOut:
         common = [replace(one, actor_id=people.actor_id) for one in common]
         everyone = list(people.wanted.values())
         if room is not None:
-            values = [(one.variables, one.content, one.metadata, one.email) for one in common]
-            await room.take(len(everyone) * len(common), len(everyone) * len(msgspec.json.encode(values)))
+            await room.take(len(everyone) * len(common), len(everyone) * len(msgspec.json.encode(common)))
         rows: list[NewRow] = []
         for start in range(0, len(everyone), AT_ONCE):
             part = everyone[start : start + AT_ONCE]
@@ -71,7 +70,7 @@ class FanOut:
         if rows:
             return rows
         await self._timing(None, {})
-        unsent = replace(common[0], notification_id=group_id, email=None)
+        unsent = replace(common[0], notification_id=group_id)
         return self.build([unsent], Timing(None, None), group_id)
 
     async def _read_contacts(

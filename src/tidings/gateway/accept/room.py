@@ -7,7 +7,7 @@ from tidings.gateway.outbox.store import is_large
 from tidings.kit.errors import ContentTooLarge, Unavailable
 
 MOST_NOTIFICATIONS: Final = 100_000
-MOST_BYTES: Final = 64 * 1024 * 1024
+MOST_BYTES: Final = 128 * 1024 * 1024
 WAIT_SECONDS: Final = 10
 
 
@@ -33,7 +33,7 @@ class Room:
             self._turn.release()
 
     async def take(self, count: int, size: int) -> None:
-        """Make room for `count` notifications, whose values have `size` bytes together.
+        """Make room for `count` notifications, whose messages have `size` bytes together.
 
         Raises:
             ContentTooLarge: `event_too_large`.
@@ -42,9 +42,9 @@ class Room:
         count, size = self._count + count, self._size + size
         if count > MOST_NOTIFICATIONS or size > MOST_BYTES:
             raise ContentTooLarge(
-                f"The request would create {count:,} notifications, with {size:,} bytes in their copies of "
-                f"`variables`, `content`, `metadata` and `email`. The limits for a request or batch are "
-                f"{MOST_NOTIFICATIONS:,} notifications and {MOST_BYTES:,} bytes (64 MiB)",
+                f"The request would create {count:,} notifications with {size:,} bytes, because each has a "
+                f"copy of its values. The limits for a request or batch are {MOST_NOTIFICATIONS:,} "
+                f"notifications and {MOST_BYTES:,} bytes (128 MiB). Send it to fewer people at a time",
                 code="event_too_large",
             )
         self._count, self._size = count, size

@@ -42,7 +42,8 @@ LARGE_TIMEOUT = 30.0
 FEW_ROWS = 16
 """An event of this size still shares the transaction of small requests."""
 ROWS_AT_ONCE = 1_000
-"""The size of a statement. It takes about 5 ms to write it."""
+BYTES_AT_ONCE = 8 * 1024 * 1024
+"""The limits of a statement. Other requests wait while it is written."""
 DISPATCH_GRACE = timedelta(seconds=10)
 """How long the fast path has before the sweeper publishes a row as well."""
 
@@ -194,8 +195,9 @@ class OutboxStore:
 
     async def _add(self, connection: Connection, made: Sequence[ResolvedRequest]) -> None:
         rows = [row for one in made for row in one.rows]
-        for start in range(0, len(rows), ROWS_AT_ONCE):
-            await add_notifications(connection, rows[start : start + ROWS_AT_ONCE])
+        step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
+        for start in range(0, len(rows), step):
+            await add_notifications(connection, rows[start : start + step])
         if files := [pair for one in made if one.files for pair in one.kept_files()]:
             await add_files(connection, files)
         if unsent := [one.first.notification_id for one in made if one.rows and not one.first_rows]:
@@ -210,7 +212,7 @@ class OutboxStore:
 
 def is_large(count: int, size: int) -> bool:
     """Whether so many notifications, with `size` bytes together, are committed one request at a time."""
-    return count > ROWS_AT_ONCE or size > 8 * 1024 * 1024
+    return count > ROWS_AT_ONCE or size > BYTES_AT_ONCE
 
 
 def _time_for(request: ResolvedRequest) -> float:
