@@ -112,7 +112,7 @@ async def test_digests(team: Team) -> None:
         "--topic",
         team.topic,
     )
-    first, _ = [json.loads(await run(*send, "--json"))["id"] for _ in range(2)]
+    first, _ = [json.loads(await run(*send, "--json", "--request-id", one))["id"] for one in (name, team.ada)]
     async with asyncpg.create_pool(stack.ready["database"], min_size=1) as database:
         await close_digest(database, first)
     digest_id = (await stack.wait_settled(first))["digest_id"]
@@ -120,7 +120,7 @@ async def test_digests(team: Team) -> None:
     assert (f"in the digest {digest_id}" in shown, "suppressed" in shown) == (True, False)
     assert (await run("search", "--digest", digest_id)).count(f"digested in {digest_id}") == 2
     assert "There are more" in await run("search", "--digest", digest_id, "--limit", "1")
-    await stack.wait_settled(digest_id)
+    assert f"{digest_id}  email  sent" in await run(*send, "--request-id", name, "--wait")
 
     await run("digests", "delete", name)
     assert name not in await run("digests", "list")
