@@ -67,3 +67,19 @@ async def test_erased_actor(discussion, admin):
     await discussion.call("POST", f"dead-letters/{await admin.fetchval(letter, failed)}/replay", {})
     [replay] = await discussion.find(replay_of=failed)
     assert (await discussion.wait_for(replay, "sent"))["topic"] == f"{discussion.prefix}1"
+
+
+async def test_erased_actor_leaves_no_name_in_subjects(discussion):
+    """Subjects can contain the actor's name, so only those of other actors stay."""
+    content = {"en": {"email": {"subject": "{{ actor.name }} wrote", "text": "{{ text }}"}}}
+    await discussion.world.templates.add("/templates", {"id": "signed", "content": content})
+    await discussion.person("1")
+    actors = [await discussion.world.add_user(name=name) for name in ("Bo", "Cy")]
+    events = [await discussion.comment("1", template_id="signed", actor=one) for one in actors]
+    subjects = [(await discussion.wait_for(one, "sent"))["subject"] for one in events]
+    assert subjects == ["Bo wrote", "Cy wrote"]
+
+    await erase(discussion, actors[0])
+
+    assert [(await discussion.read(one))["subject"] for one in events] == [None, "Cy wrote"]
+    assert "Bo wrote" not in str(await discussion.read(events[0], "/explain"))

@@ -18,12 +18,13 @@ async def caused_by(connection: Connection, user_id: UUID, *, limit: int) -> lis
 
 
 async def forget_actor(connection: Connection, user_id: UUID, ids: Sequence[UUID]) -> None:
-    """Remove the actor from locked notifications, and from their dead letters and callbacks."""
+    """Remove the actor from locked notifications, and from their subjects, dead letters and callbacks."""
     if not ids:
         return
     span = span_of(await _with_digests(connection, ids))  # a digest may have closed before the lock
     field = f'"actor_id": ?"{user_id}"'
     await connection.execute(_NOTIFICATIONS, field, *span, str(user_id))
+    await connection.execute(_SUBJECTS, *span)
     await connection.execute(_LETTERS, field, span.ids)
     await connection.execute(_CALLBACKS, field, span.ids)
 
@@ -54,6 +55,14 @@ _NOTIFICATIONS = f"""
 update notifications set message = {_WITHOUT.format("message::text")}::jsonb, actor_id = nullif(actor_id, $5)
 where id = any($2::uuid[]) and id between $3 and $4
 """  # noqa: S608 - constants of ours
+# A subject is the only rendered text that the gateway keeps, and it often has the actor's name.
+_SUBJECTS = """
+update events
+set trace = (
+    select jsonb_agg(case when d ->> 0 = 'subject' then d - 2 else d end) from jsonb_array_elements(trace) d
+)
+where notification_id = any($1::uuid[]) and notification_id between $2 and $3 and trace @> '[["subject"]]'
+"""
 _LETTERS = f"""
 update dead_letters set body = {_BODY}, edits = {_WITHOUT.format("edits::text")}::jsonb
 where notification_id = any($2::uuid[])
