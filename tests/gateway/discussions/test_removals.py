@@ -2,6 +2,7 @@
 
 import asyncio
 from datetime import timedelta
+from urllib.parse import quote
 
 from support.polling import eventually
 from tidings.kit.ids import now
@@ -109,3 +110,26 @@ async def test_sent_digest_stays(discussion):
     await discussion.wait_for(digest, "sent")
     assert (await leave(discussion, ada, "1"))["cancelled"] == 0
     assert await discussion.find(user_id=ada) == [*events, digest]
+
+
+async def test_repeat_of_a_repeated_digest(discussion):
+    """A waiting copy of a digest is cancelled, however many repeats lie between it and its events."""
+    ada = await discussion.person("1")
+    digest = await discussion.close(*[await discussion.comment("1") for _ in range(2)])
+    await discussion.wait_for(digest, "sent")
+    first = (await discussion.call("POST", f"notifications/{digest}/repeat", {}))["id"]
+    await discussion.wait_for(first, "sent")
+    await discussion.sleep(ada)
+    second = (await discussion.call("POST", f"notifications/{first}/repeat", {}))["id"]
+    await discussion.wait_for(second, "parked")
+    await leave(discussion, ada, "1")
+    assert await discussion.states(second) == ["cancelled"]
+
+
+async def test_topic_with_signs_of_an_address(discussion):
+    """A removal also cancels if the topic in its path has signs with a meaning in URLs."""
+    topic, ada = f"#general?{discussion.prefix}/50%2F", await discussion.person()
+    body = {"request_id": ada, "channel": "email", "template_id": "remark", "variables": {"text": "Hello"}}
+    await discussion.call("POST", "notifications", body | {"topic": topic, "user_id": ada})
+    changed = await discussion.call("POST", f"topics/{quote(topic)}/followers", {"remove": [ada]})
+    assert (changed["topic"], changed["cancelled"]) == (topic, 1)

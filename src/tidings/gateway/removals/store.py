@@ -111,18 +111,22 @@ _SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"  # noqa: S608
 # Each part of the union fits an index (migrations/indexes.sql).
 _WAITING = f"""
 with of_users as (
-    select id, user_id, topic, accepted_at, replay_of, message from notifications
+    select id, user_id, topic, accepted_at, message from notifications
     where user_id = any($1::text[]) and channel = any($5::text[])
         and status in ('scheduled', 'parked', 'retrying')
     union all
-    select id, user_id, topic, accepted_at, replay_of, message from notifications
+    select id, user_id, topic, accepted_at, message from notifications
     where user_id = any($1::text[]) and status in ('accepted', 'queued')
 ), found as (
     select id, user_id, message @> '{{"is_digest": true}}' as is_digest from of_users n
     where id <> all($6::uuid[]) and (not $4::boolean or (message ->> 'sandbox')::boolean) and case
         when message @> '{{"is_digest": true}}' then exists (
+            with recursive originals (id) as (
+                select n.id union
+                select (select replay_of from notifications where id = originals.id) from originals
+            )
             select from notifications e
-            where e.digest_id in (n.id, n.replay_of) and e.accepted_at <= $3
+            where e.digest_id = any(array(table originals)) and e.accepted_at <= $3
                 and {_covers("$2::text", "e.topic")}
         )
         else accepted_at <= $3 and {_covers("$2::text", "topic")}
