@@ -3,12 +3,19 @@
 from uuid import uuid4
 
 import asyncpg
+import msgspec
 import pytest
+from litestar.response.base import ASGIResponse
 
+from delivery.conftest import MAX_ATTEMPTS
+from delivery.handler import open_handler
 from delivery.outside import emails_to
+from support.ports import free_port
+from support.serving import serving
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.email import EmailParts
-from tidings.kit.broker.port import Acknowledge, Reject
+from tidings.kit.broker.port import Acknowledge, Delay, Reject
+from tidings.kit.http.problems import PROBLEM_JSON
 
 EMAIL, PUSH, INBOX = Channel.EMAIL, Channel.PUSH, Channel.INBOX
 
@@ -104,6 +111,30 @@ async def test_actor_without_a_name(*, world, template, subject_of, source, loca
 
     for actor_id in (None, erased, await world.add_user(name=None)):
         assert await subject_of(template_id, actor_id=actor_id) == subject
+
+
+@pytest.mark.parametrize("status", [503, 404])
+async def test_people_during_an_outage(*, world, settings, reports, new_message, template, user_id, status):
+    """If only the contact is known, the message is parked without using an attempt, and is sent later."""
+    message = new_message(template_id=await template("{{ actor.name }} wrote"), actor_id=user_id)
+    is_down = True
+
+    async def users(scope, receive, send):
+        fails = is_down and scope.get("path") == "/contacts/details"
+        problem = {"type": "about:blank", "title": "No", "status": status, "code": "no", "detail": "No"}
+        refusal = ASGIResponse(body=msgspec.json.encode(problem), status_code=status, media_type=PROBLEM_JSON)
+        await (refusal if fails else world.users.app)(scope, receive, send)
+
+    async with (
+        serving(users, free_port()) as url,
+        open_handler(msgspec.structs.replace(settings, users_url=url)) as handler,
+    ):
+        settlement = await handler.deliver(message, attempt=MAX_ATTEMPTS)
+        event = await reports.next_of(message.notification_id)
+        assert (type(settlement), settlement.counted) == (Delay, False)
+        assert (event.status, event.reason) == (Status.PARKED, Reason.SERVICE_UNAVAILABLE)
+        is_down = False
+        assert await handler.deliver(message, attempt=MAX_ATTEMPTS) == Acknowledge()
 
 
 async def test_mute_url(template, subject_of):
