@@ -51,3 +51,20 @@ async def test_previews_have_examples(templates, fresh_id, email, variables, sub
 
     assert (rendered["email"]["subject"], rendered["warnings"]) == (subject, [])
     assert rendered["email"]["text"].startswith("https://example.com/unsubscribe/")
+
+
+@pytest.mark.parametrize(
+    ("subject", "is_warned"),
+    [
+        ("Hello {{ person.name }}", True),
+        ("{{ offer }} for {{ person.plan }}, {{ person.name|upper }}", True),
+        ("Hello {{ person.name|default('there') }} {{ person.name or 'you' }}", False),
+        ("{% if person.name %}Hello {{ person.name }}{% endif %} {{ actor.name }}", False),
+    ],
+)
+async def test_name_without_a_default(templates, fresh_id, email, subject, is_warned):
+    """Publishing warns if the template would fail for a recipient without a name, even without a sample."""
+    added = (await templates.post("/templates", json={"id": fresh_id(), **email(subject)})).json()
+
+    expected = [("missing_default", "$.content.en.email.subject")] * is_warned
+    assert [(one["code"], one["field"]) for one in added["warnings"]] == expected

@@ -96,6 +96,7 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "unused_variable",
         "missing_text",
         "missing_unsubscribe_link",
+        "missing_default",
         "merge_tag",
         "html_too_large",
         "push_too_large",

@@ -3,10 +3,11 @@
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
+from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.contents import RENDERED, SHORT, RenderWarning
 from tidings.contracts.templates import CompiledTemplate, TemplateContent
-from tidings.rendering import Renderer, RenderError
-from tidings.rendering.source import path_to
+from tidings.rendering import Renderer, RenderError, TemplateReader
+from tidings.rendering.source import forms, path_to
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.previews.advice import size_warnings
@@ -14,12 +15,35 @@ from tidings.templates.previews.rendered import PLACEHOLDERS, with_provided
 
 
 def compile_with_advice(content: TemplateContent, partials: Mapping[str, str]) -> Compiled:
-    """Compile like `compile_checked`, and add warnings about the length of short messages."""
+    """Compile like `compile_checked`, and add warnings about names and the length of short messages."""
     compiled = compile_checked(content, partials)
-    if not content.sample:
-        return compiled
-    found = _too_long(compiled.template("new", 0, content), content)
-    return replace(compiled, warnings=[*compiled.warnings, *found])
+    template = compiled.template("new", 0, content)
+    lengths = _too_long(template, content) if content.sample else ()
+    return replace(compiled, warnings=[*compiled.warnings, *missing_defaults(template, content), *lengths])
+
+
+def missing_defaults(template: CompiledTemplate, content: TemplateContent) -> Iterator[RenderWarning]:
+    """Warnings about the fields that cannot be rendered for a recipient without a name."""
+    if PERSON not in template.provided:
+        return
+    sample = with_provided(template, TemplateReader(template.forms, template.partials).sample(content.sample))
+    person = sample[PERSON] if isinstance(sample[PERSON], dict) else {}
+    renderer, nameless = Renderer(), {**sample, PERSON: {**person, "name": None}}
+    for locale, channel, form in forms(template.forms):
+        try:
+            renderer.render(RENDERED[channel], template, nameless, [locale], PLACEHOLDERS)
+        except RenderError as error:
+            places = {
+                fault.message.split()[0] for fault in error.faults if fault.variable == f"{PERSON}.name"
+            }
+            for name in (name for name in form.fields() if f"{channel}.{name}" in places):
+                message = (
+                    f"the {name} ({locale}) fails for users without a name, and makes a dead letter. "
+                    'Write {{ person.name|default("there") }}'
+                )
+                yield RenderWarning(
+                    code="missing_default", field=path_to(locale, channel, name), message=message
+                )
 
 
 def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[RenderWarning]:
