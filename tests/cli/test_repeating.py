@@ -53,5 +53,5 @@ async def test_init_templates_on_a_busy_database(remote: Remote) -> None:
         f"/v1/partials/{name}": Reply(PARTIAL | {"name": name}) for name in ready_made().partials
     }
     code, shown = await run_command("init", "templates", "--url", remote.url, "--api-key", "tdg_live_key")
-    assert (code, shown.count(" created")) == (0, 7), shown
+    assert (code, shown.count(" created")) == (0, 8), shown
     assert "Waiting for Tidings (database_unavailable)" in shown
