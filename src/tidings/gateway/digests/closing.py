@@ -30,7 +30,7 @@ EVENTS = Counter("tidings_digest_events_total", "Events of due digests, by outco
 
 _LEFT_OUT = {
     Reason.USER_ERASED: (Status.CANCELLED, "The user was erased, or has never existed"),
-    Reason.NOT_NEEDED: (Status.CANCELLED, "The user has seen it in the inbox"),
+    Reason.NOT_NEEDED: (Status.CANCELLED, "The user has seen it on another channel"),
     Reason.TOPIC_MUTED: (Status.SUPPRESSED, "The user has muted the topic"),
 }
 
@@ -90,7 +90,7 @@ class DigestCloser:
         categories = {one: await self._users.category(one) for one in set(map(category_of, due))}
         async with self._database.transaction(limit=CLOSING_TIMEOUT) as connection:
             locked = await store.lock_due(connection, due)
-            read = await store.read_in_inbox(connection, [one for events in locked for one in events])
+            read = await store.already_seen(connection, [one for events in locked for one in events])
             plan = _Plan()
             for events in locked:
                 plan.add(events, categories[category_of(events[0].key)], contacts[events[0].key], read)

@@ -27,7 +27,7 @@ _OURS: Final = f"{HELD} and channel = any('{{{','.join(Channel)}}}'::text[])"
 NEXT_DIGEST: Final = f"select send_at from notifications where {_OURS} order by send_at limit 1"  # noqa: S608 - constants of ours
 WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"  # noqa: S608 - the same
 
-_INBOXES: Final = [channel for channel in Channel if CHANNELS[channel].address is None]
+_WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].address is None]
 
 
 class Held(msgspec.Struct, frozen=True, gc=False):
@@ -71,11 +71,12 @@ async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[H
     return [Held(*row[1:]) for row in await connection.fetch(_LOCK, *span) if row[0]]
 
 
-async def read_in_inbox(connection: Connection, events: Sequence[Held]) -> set[UUID]:
-    """The events whose user has seen the same event in the inbox."""
+async def already_seen(connection: Connection, events: Sequence[Held]) -> set[UUID]:
+    """The events that their user has seen on a channel without an address, such as the inbox."""
     span = span_of(one.id for one in events if one.has_siblings)
     seen = [Reason.DISPLAYED, Reason.CLICKED]
-    return {row["id"] for row in await connection.fetch(_READ, *span, _INBOXES, seen)} if span.ids else set()
+    rows = await connection.fetch(_READ, *span, _WITHOUT_ADDRESS, seen) if span.ids else []
+    return {row["id"] for row in rows}
 
 
 async def end(connection: Connection, endings: Sequence[StatusEvent], digests: Mapping[UUID, UUID]) -> None:
