@@ -34,7 +34,7 @@ async def test_closing_reads_only_its_own_events(comments, open_quiet):
         async with watched.transaction(limit=60) as connection:
             await store.keys_of(connection, [comments.user_id])
             [events] = await store.lock_due(connection, keys)
-            await store.read_in_inbox(connection, events)
+            await store.already_seen(connection, events)
             await digests_of(connection, [("comments-digest", [one.id for one in events])])
         assert [one.id for one in events] == [UUID(event), UUID(second)]
         for sent in watched.forget():
