@@ -1,6 +1,7 @@
 """Explanations of regular expressions."""
 
 import ast
+from importlib import import_module
 from pathlib import Path
 
 import pytest
@@ -13,7 +14,7 @@ FOLDERS = ("contracts", "gateway", "users", "templates", "kit", "simulator")
 
 
 def patterns_in(path: Path) -> set[str]:
-    """The patterns in a module, given directly or by a constant."""
+    """The patterns in a module, given directly, by a constant or by an f-string."""
     module = ast.parse(path.read_text("utf-8"))
     named = {
         node.targets[0].id: node.value
@@ -24,7 +25,14 @@ def patterns_in(path: Path) -> set[str]:
         node.value for node in ast.walk(module) if isinstance(node, ast.keyword) and node.arg == "pattern"
     ]
     values = [named.get(one.id, one) if isinstance(one, ast.Name) else one for one in given]
-    return {one.value for one in values if isinstance(one, ast.Constant) and isinstance(one.value, str)}
+    plain = {one.value for one in values if isinstance(one, ast.Constant) and isinstance(one.value, str)}
+    return plain | {formatted(one, path) for one in values if isinstance(one, ast.JoinedStr)}
+
+
+def formatted(text: ast.JoinedStr, path: Path) -> str:
+    """The value of an f-string with the constants of its module."""
+    module = import_module(".".join(path.relative_to(SOURCE.parent).with_suffix("").parts))
+    return eval(ast.unparse(text), dict(vars(module)))  # noqa: S307 - our own source
 
 
 def test_every_pattern_has_an_explanation() -> None:
