@@ -22,7 +22,7 @@ from uuid import uuid4
 import aiohttp
 import asyncpg
 import uvloop
-from end_to_end import MOST_SECONDS, PEOPLE, TEMPLATE_ID, cpu_for_each, until_recorded
+from end_to_end import PEOPLE, TEMPLATE_ID, cpu_for_each, until_recorded
 from engines import Cpu, Engines, running_engines
 from gateway_rows import fill
 from sink import Sink, running_sink
@@ -30,18 +30,22 @@ from tables import print_head, print_row
 from tidings_running import RunningTidings, Tidings
 
 from support.commands import folder_for_homes
+from support.polling import eventually
 from support.servers import create_database
+from tidings.gateway.digests.rescheduling import SPREADING
 from tidings.kit.telemetry import configure_logging
 
 FOLLOWERS, REQUESTS, EVENTS_IN_DIGEST, ROUNDS = 100, 20, 5, 3
+MOST_SECONDS = 30.0
 NOISE = 1.15
 """Two measurements of the same work can differ by this factor. Accepting an event gets no such margin."""
 EMAIL = {"channel": "email", "template_id": TEMPLATE_ID, "variables": {"name": "Ada", "link": "/start"}}
 TEXTS = {"comment": "{{ text }}", "comments": "{% for one in events %}{{ one.variables.text }}{% endfor %}"}
 MAKE_DUE = """
-update gateway.notifications set send_at = now() + '1 s', dispatch_at = now() + '1 s'
+update gateway.notifications set send_at = now(), dispatch_at = now()
 where topic = 'all' and status = 'scheduled'
 """
+FOLLOWED = "select followed_at >= noted_at + $1 from gateway.digest_periods where category = 'comments'"
 
 Measure = Callable[[], Awaitable[float]]
 
@@ -65,6 +69,14 @@ class Installation:
         await self._call("/v1/topics/some/followers", {"add": self.system.people[: FOLLOWERS + 1]})
         await self._call("/v1/topics/all/followers", {"add": self.system.people})
         await self.comment(to="waiting@example.com")
+
+    async def until_followed(self) -> None:
+        """Wait until the gateway has stopped rescheduling events, as it does after a category has changed."""
+
+        async def followed() -> bool:
+            return bool(await self.database.fetchval(FOLLOWED, SPREADING))
+
+        await eventually(followed)
 
     async def comment(self, **recipients: str) -> None:
         """Send an event that waits for a digest."""
@@ -95,8 +107,9 @@ class Installation:
         """The cost of a digest in the gateway and in PostgreSQL, from its due time until it is sent."""
         for _ in range(EVENTS_IN_DIGEST):
             await self.comment(topic="all")
-        await self.database.execute(MAKE_DUE)
-        since, before = self._begin()
+        async with self.database.acquire() as connection, connection.transaction():
+            await connection.execute(MAKE_DUE)
+            since, before = self._begin()
         await self._until_sent(PEOPLE, since)
         used = cpu_for_each(before, self.system.cpu(), PEOPLE)
         return used["gateway"] + used["PostgreSQL"]
@@ -141,9 +154,11 @@ async def _measure(waiting: int, engines: Engines, sink: Sink, folder: Path) -> 
             for until, later in (("accepted", True), ("sent", False))
         ]
         await one.comment(to="waiting@example.com")
+        await one.until_followed()
     await fill(engines.database, rows=waiting, first=0, held=True)
     async with _running(full, engines, sink) as beside, _running(empty, other, sink) as alone:
         await alone.prepare()
+        await alone.until_followed()
         names = (f"digest of {EVENTS_IN_DIGEST} events, while {waiting:,} others wait", "none waiting")
         return [*ratios, await _compare(names, beside.close_digests, alone.close_digests)]
 

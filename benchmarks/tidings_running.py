@@ -88,8 +88,8 @@ async def add_content(gateway: str, key: str, database: asyncpg.Pool) -> list[st
         async with http.post("/v1/templates", json=template):
             pass
         lines = b"\n".join(msgspec.json.encode(person) for person in people)
-        async with http.post("/v1/users/import", data=lines, headers=NDJSON):
-            pass
+        async with http.post("/v1/users/import", data=lines, headers=NDJSON) as response:
+            await response.read()  # An import stops if its caller leaves.
     rows = await database.fetch("select id from users.users where external_id like 'comparison-%'")
     return [str(row["id"]) for row in rows]
 
