@@ -69,6 +69,8 @@ ACTIONS: Final[Mapping[str, Phrase]] = {
     "audience.replaced": Phrase("changed the audience", "audience"),
     "audience.deleted": Phrase("deleted the audience", "thing"),
     "audience_members.changed": Phrase("added people to or removed people from", "audience"),
+    "followers.changed": Phrase("changed the followers of the topic", "thing"),
+    "mutes.changed": Phrase("changed the muted topics of", "person"),
     "suppression.added": Phrase("suppressed an address or device"),
     "suppressions.imported": Phrase("imported addresses to the suppression list"),
     "suppression.extended": Phrase("extended the suppression of an address or device"),
