@@ -4,12 +4,12 @@ from datetime import datetime
 from typing import Annotated, Any
 from uuid import UUID
 
-from msgspec import Meta
+from msgspec import UNSET, Meta, UnsetType
 
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Priority, Status
 from tidings.contracts.explaining import DryRun
-from tidings.contracts.notifications import AcceptedBeside, LeftOut, TimedFields
+from tidings.contracts.notifications import AcceptedBeside, Addressees, LeftOut, TimedFields, UserId
 from tidings.contracts.warnings import RequestWarning
 
 MAX_ITEMS = 1_000
@@ -32,6 +32,9 @@ class BatchDefaults(TimedFields, frozen=True, kw_only=True, omit_defaults=True):
     """
 
     priority: Priority | None = None  # type: ignore[assignment] # each notification may have its own
+    # A null recipient has to reach the notifications, which would otherwise go to the followers of a topic.
+    to: Addressees | UnsetType = UNSET  # type: ignore[assignment] # see above
+    user_id: UserId | UnsetType | None = UNSET  # type: ignore[assignment] # see above
 
 
 class NewBatch(Incoming, frozen=True, kw_only=True):

@@ -78,8 +78,9 @@ Addressees = Annotated[
     Meta(
         title="Addressees",
         description="Recipient, or a list of up to 1,000: an email address, your own id of a user, or a"
-        " device. New recipients are stored as users. Required unless you give a `user_id`, or a `topic` for"
-        " its followers",
+        " device. New recipients are stored as users. In a list, other strings are an `id` or an"
+        " `external_id`. Required unless you give a `user_id`, or leave out both for the followers of a"
+        " `topic`",
     ),
 ]
 OwnChannel = Annotated[Channel, Meta(description="Required unless the template has `channels`")]

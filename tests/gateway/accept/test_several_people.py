@@ -36,6 +36,37 @@ async def test_list(gateway: Gateway, world: World) -> None:
         assert one["group_id"] == response["group_id"]
 
 
+async def test_list_of_ids(gateway: Gateway, world: World) -> None:
+    """A list names users by `id` or by their own id, which can be a UUID. Unknown ids create no user."""
+    crowd, own = await add_crowd(world, 2), str(uuid4())
+    third = await world.add_user(external_id=own, email=fresh_address())
+    to = [crowd.ids[0].upper(), crowd.names[1], own, crowd.ids[1], str(uuid4()), f"no-{own}"]
+    body = crowd.event(to=to)
+    response = await accepted(gateway, body)
+    assert [one["user_id"] for one in await sent_for(gateway, body)] == [*crowd.ids, third]
+    assert [one["reason"] for one in response["left_out"]] == ["repeated", "unknown_user", "unknown_user"]
+    assert (await gateway.post(PATH, json=crowd.event(to=crowd.ids[0]))).status_code == 422
+
+
+@pytest.mark.parametrize("name", ["to", "user_id"])
+async def test_null_recipient_does_not_mean_followers(gateway: Gateway, world: World, name: str) -> None:
+    """A null recipient is rejected alone, in a batch and in its defaults, unless the other field is set."""
+    crowd = await add_crowd(world, 2)
+    body, null = crowd.event(), {name: None}
+    problems = [(await gateway.post(PATH, json=body | null)).json()]
+    for batch in ({"notifications": [body | null]}, {"notifications": [body], "defaults": null}):
+        problems += [
+            (await gateway.post(f"{PATH}/batch", json=batch)).json()["items"][0]["problem"],
+            (await gateway.post(f"{PATH}/batch", json=batch | {"all_or_nothing": True})).json(),
+        ]
+    assert all(one["errors"][0]["field"].endswith(f".{name}") for one in problems)
+    assert all("leave the field out" in one["detail"] for one in problems)
+    assert await sent_for(gateway, body) == []
+    body |= {"user_id": crowd.ids[0]} if name == "to" else {"to": crowd.to(0)}
+    response = await accepted(gateway, body | null)
+    assert (response["recipients"], await accepted(gateway, body)) == (1, response)
+
+
 async def test_followers_with_fallbacks(gateway: Gateway, world: World) -> None:
     """Each of many followers has a first notification that is published, and a later id for its fallback."""
     crowd = await add_crowd(world, 20)
@@ -162,7 +193,7 @@ async def test_attachments(trying: Gateway, world: World, admin: asyncpg.Connect
 @pytest.mark.parametrize(
     ("changed", "field"),
     [
-        ({"to": ["ada@example.com", "no address"]}, "$.to[1]"),
+        ({"to": ["ada@example.com", "no address@"]}, "$.to[1]"),
         ({"to": ["ada@example.com"] * 1_001}, "$.to"),
         ({"to": ["ada@example.com"], "user_id": "ada"}, "$.to"),
         ({"topic": "workspace:4/"}, "$.topic"),

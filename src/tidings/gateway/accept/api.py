@@ -14,6 +14,7 @@ from tidings.contracts.notifications import Accepted, NewNotification
 from tidings.gateway.accept import examples
 from tidings.gateway.accept.acceptance import QUICK_BYTES, Acceptance, Submission
 from tidings.gateway.accept.dry_runs import DryRuns
+from tidings.gateway.accept.reading import read_notification
 from tidings.gateway.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.explain.examples import DRY_RUN_ANSWER
 from tidings.gateway.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
@@ -21,7 +22,6 @@ from tidings.gateway.limits.middleware import COUNTS_ITSELF, usage_of
 from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.json_bodies import read_as
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.routes import Routes
 
@@ -110,7 +110,7 @@ async def send_notification(
     twice. Another request with the same key is rejected with 422. A dry run returns 200 and lists every
     decision, including those that would reject the request.
     """
-    notification = read_as(NewNotification, data)
+    notification = read_notification(data)
     key = None if idempotency_key is None else read_key(idempotency_key)
     usage = usage_of(request)
     if dry_run:

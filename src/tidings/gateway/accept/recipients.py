@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Iterable, Sequence
 from contextlib import nullcontext
 from dataclasses import dataclass, field
 from typing import Literal, NamedTuple, TypeVar
+from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -12,12 +13,12 @@ import structlog
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.channels import CHANNELS
+from tidings.contracts.channels import CHANNELS, kind_of
 from tidings.contracts.followers import ParticipantQuery, Participants
 from tidings.contracts.notifications import LeftOut, NewNotification
 from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import Category, Contact
+from tidings.contracts.users import Category, Contact, ExternalId
 from tidings.kit.auth import Principal
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import (
@@ -184,7 +185,7 @@ class RecipientFinder:
         """A person for each entry of a list. Unknown users have an empty id."""
         found: list[FoundRecipient] = []
         for start in range(0, len(wanted), AT_ONCE):
-            asking = self._users.find_recipients(wanted[start : start + AT_ONCE], dry_run=dry_run)
+            asking = self._find_entries(wanted[start : start + AT_ONCE], dry_run=dry_run)
             found += await _asked(asking, "the recipients in `to`")
         if faults := [fault for index, one in enumerate(found) for fault in _faults(one, f"$.to[{index}]")]:
             raise invalid_fields(faults)
@@ -192,6 +193,18 @@ class RecipientFinder:
             Participant(id_text(one.user_id) if one.user_id else "", index, one)
             for index, one in enumerate(found)
         ]
+
+    async def _find_entries(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[FoundRecipient]:
+        """The users in a list. A bare name is an `id`, otherwise an `external_id`, and creates no user."""
+        names = {index: name for index, one in enumerate(wanted) if (name := _bare_name(one.to))}
+        for index, name in names.items():
+            wanted[index] = WantedRecipient(to=Recipient(external_id=name), actor=wanted[index].actor)
+        found = list(await self._users.find_recipients(wanted, dry_run=dry_run))
+        contacts = await self._users.contacts([in_one_form(one) for one in names.values()]) if names else ()
+        for (index, name), contact in zip(names.items(), contacts, strict=True):
+            if contact is not None:
+                found[index] = FoundRecipient(user_id=UUID(name))
+        return found
 
     async def _find_actors(self, actors: list[str]) -> Sequence[Participants]:
         distinct = list(set(actors))
@@ -215,6 +228,17 @@ def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient
         raise Forbidden(text, code="missing_scope")
     id_is_enough = CHANNELS[request.channels[0]].address is None
     return [WantedRecipient(to=to, actor=caller.owner, id_is_enough=id_is_enough) for to in entries]
+
+
+def _bare_name(to: To) -> str | None:
+    """An entry that is neither an email address nor a phone number, if it can be the id of a user."""
+    if not isinstance(to, str) or kind_of(to):
+        return None
+    try:
+        msgspec.convert(to, ExternalId)
+    except msgspec.ValidationError:
+        return None
+    return to
 
 
 async def _asked(asking: Awaitable[T], what: str) -> T:

@@ -7,8 +7,8 @@ import msgspec
 
 from tidings.contracts.batches import BatchDefaults, NewBatch
 from tidings.contracts.notifications import CONTENT_OPTIONS, NewNotification
+from tidings.gateway.accept.reading import read_notification
 from tidings.kit.errors import invalid_field
-from tidings.kit.http.json_bodies import read_as
 
 MAX_DEFAULTS_BYTES = 64 * 1024
 MERGED = ("variables", "metadata")
@@ -45,7 +45,7 @@ def read_item(item: object, shared: Mapping[str, Any]) -> NewNotification:
     Raises:
         Unprocessable: it is not valid. The error names fields of the notification.
     """
-    return read_as(NewNotification, _merged(item, shared), subject="notification")
+    return read_notification(_merged(item, shared), subject="notification")
 
 
 def key_within(idempotency_key: str | None, index: int, request: NewNotification) -> str | None:
