@@ -7,8 +7,8 @@ import pytest
 from hypothesis import assume, given
 from hypothesis import strategies as st
 
+from tidings.contracts.quiet_hours import LONGEST, quiet_until
 from tidings.contracts.users import QuietHours, Weekday, never_end
-from tidings.delivery.consent import LONGEST, quiet_until
 
 NIGHT = QuietHours(start="22:00", end="07:00")
 ZONES = [

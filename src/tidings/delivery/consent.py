@@ -1,35 +1,20 @@
 """Decides whether a user wants this message, on this channel, now."""
 
-from collections.abc import Iterable, Iterator
-from datetime import UTC, datetime, time, timedelta, tzinfo
-from zoneinfo import ZoneInfo
+from datetime import datetime
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority, Reason, Step, Verdict
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import Decision, DeliveryMessage
+from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.senders import SenderChoice, choose_sender
 from tidings.contracts.tracing import Trace
-from tidings.contracts.users import (
-    Category,
-    Contact,
-    QuietHours,
-    SuppressionReason,
-    Weekday,
-    never_end,
-)
+from tidings.contracts.users import Category, Contact, SuppressionReason
 from tidings.delivery.outcome import Expired, Outcome, Retry, Suppressed
 from tidings.kit.datetimes import written
-from tidings.kit.wall_clock import moment_of, zone_named
 
-LONGEST = timedelta(days=8)
-"""Adjacent quiet hours end after this time at the latest."""
-
-_DAY = timedelta(days=1)
-_WEEKDAYS = tuple(Weekday)
 _NO_OPTIONS = EmailParts()
 
-DEFAULT_ZONE = ZoneInfo("UTC")
 REQUIRED = "the category is required"
 _SKIPPED_IF_REQUIRED = [
     Decision(step, Verdict.SKIPPED, REQUIRED)
@@ -115,12 +100,11 @@ def _suppression(
 def _wait_for_quiet_to_end(
     message: DeliveryMessage, contact: Contact, channel: Channel, at: datetime, trace: Trace
 ) -> Outcome | None:
-    hours = [one for one in contact.preferences.quiet_hours if one.apply_to(channel)]
-    end = quiet_until(hours, _zone(contact), at) if hours else None
+    end = end_of_quiet(contact, channel, at)
     if end is None:
         trace.note(Step.QUIET_HOURS, Verdict.PASSED)
         return None
-    if never_end(hours):
+    if isinstance(end, str):
         trace.note(Step.QUIET_HOURS, Verdict.STOPPED, "they never end")
         return Suppressed(Reason.QUIET_HOURS, f"The user's quiet hours leave no time for {channel}")
     if message.expires_at is not None and message.expires_at <= end:
@@ -129,37 +113,3 @@ def _wait_for_quiet_to_end(
     trace.note(Step.QUIET_HOURS, Verdict.WAITS, f"until {written(end)}")
     text = f"The user's quiet hours end at {written(end)}"
     return Retry(Reason.QUIET_HOURS, text, after=(end - at).total_seconds(), counted=False)
-
-
-def _zone(contact: Contact) -> ZoneInfo:
-    try:
-        return zone_named(contact.time_zone) if contact.time_zone else DEFAULT_ZONE
-    except ValueError:
-        return DEFAULT_ZONE
-
-
-def quiet_until(hours: Iterable[QuietHours], zone: tzinfo, at: datetime) -> datetime | None:
-    """The end of the quiet hours that `at` is in, in UTC; None if `at` is not in quiet hours.
-
-    If in doubt, it is quiet. If the clock skips the start in spring, quiet hours start when the clock jumps;
-    if it skips the end, they end then. If the start comes twice in autumn, the first one counts; if the end
-    comes twice, the second one counts.
-    """
-    spans = [span for one in hours for span in _spans(one, zone, at)]
-    moment = at
-    while (end := max((end for start, end in spans if start <= moment < end), default=None)) is not None:
-        moment = end
-        if moment - at >= LONGEST:
-            break
-    return None if moment == at else moment.astimezone(UTC)
-
-
-def _spans(hours: QuietHours, zone: tzinfo, at: datetime) -> Iterator[tuple[datetime, datetime]]:
-    start, end = time.fromisoformat(hours.start), time.fromisoformat(hours.end)
-    today = at.astimezone(zone).date()
-    for days in range(-1, LONGEST.days + 1):
-        begins_on = today + days * _DAY
-        if _WEEKDAYS[begins_on.weekday()] in hours.days:
-            ends_on = begins_on if end > start else begins_on + _DAY
-            begins, ends = datetime.combine(begins_on, start), datetime.combine(ends_on, end)
-            yield moment_of(begins, zone), moment_of(ends, zone, fold=1)
