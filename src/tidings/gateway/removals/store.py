@@ -140,10 +140,19 @@ select id from found
 """  # noqa: S608 - the same
 _WITHDRAWN = "select id from withdrawn_digests where user_id = any($1::text[])"
 _DIGEST = "select status, redacted_at, template_id from notifications where id = $1"
-# All removals count, because the same user may be removed from several topics at once.
+# All removals count, because the same user may be removed from several topics at once. The events of a replay
+# name the digest that failed. Those of a digest that was sent and then repeated need no new one.
 _OTHER_EVENTS = f"""
+with recursive unsent (id) as (
+    select $1::uuid union
+    select (
+        select id from notifications
+        where id = (select replay_of from notifications where id = unsent.id)
+            and status in ('failed', 'dead_lettered')
+    ) from unsent
+)
 select id from notifications e
-where digest_id = $1 and redacted_at is null and not exists (
+where digest_id = any(array(table unsent)) and redacted_at is null and not exists (
     select from removals r
     where e.user_id = any(r.user_ids) and e.accepted_at <= r.removed_at and {_covers("r.topic", "e.topic")}
 )
