@@ -6,12 +6,14 @@ from typing import Annotated, Any, Final
 from uuid import UUID
 
 import msgspec
-from msgspec import Meta
+from msgspec import UNSET, Meta
 
 from tidings.contracts.base import Incoming, Slug
 
 MOST_LISTED: Final = 100
 """How many events a digest lists. Its `count` includes the others."""
+BRAND: Final = "sender"
+"""The variable with which a request replaces the provided sender. The events of a digest agree on it."""
 _UNITS: Final = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
 
 
@@ -75,3 +77,4 @@ class DigestVariables(msgspec.Struct, frozen=True, kw_only=True):
     count: int
     actor_count: int
     events: list[DigestedEvent]
+    sender: Any = UNSET

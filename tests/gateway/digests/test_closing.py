@@ -89,18 +89,18 @@ async def test_single_event_is_sent_as_itself(comments):
 
 
 async def test_digests_are_kept_apart(site):
-    """Each API key, test key, sender, channel, address, topic, user and category has its own digest."""
+    """Each API key, test key, sender, channel, brand, topic, user and category has its own digest."""
     comments, other = await new_comments(site, per_topic=True), await new_comments(site)
     sender = {"name": "Other", "address": "other@example.com"}
     (await site.world.users.http.put(f"/senders/{comments.name}", json=sender)).raise_for_status()
-    address = (await site.world.users.http.get(f"/users/{comments.user_id}")).json()["email"]
+    brands = [{"variables": {"text": "Hello", "sender": {"id": name}}} for name in ("acme", "other")]
     groups = [
         await comments.send(2, **fields)
         for fields in (
             {},
             {"email": {"sender": comments.name}},
             {"channel": "push"},
-            {"to": address},
+            *brands,
             {"topic": "issue:1"},
             {"template_id": other.name},
         )
@@ -114,9 +114,47 @@ async def test_digests_are_kept_apart(site):
     assert sorted(await comments.listed()) == sorted(groups)
     assert await other.listed() == [others]
     digests = {one["variables"]["events"][0]["id"]: one for one in await comments.digests()}
-    _, named, push, fixed, topic, _, test, _ = (digests[group[0]] for group in groups)
+    plain, named, push, branded, _, topic, _, test, _ = (digests[group[0]] for group in groups)
     assert (named["email"], push["channel"]) == ({"sender": comments.name}, "push")
-    assert (fixed["address"], topic["topic"], test["sandbox"]) == (address, "issue:1", True)
+    assert (topic["topic"], test["sandbox"]) == ("issue:1", True)
+    assert branded["variables"]["sender"] == {"id": "acme"}
+    assert "sender" not in plain["variables"]
+
+
+async def test_one_mailbox_has_one_digest(comments):
+    """Events share a digest whether they name the user's address, in any case, or no address."""
+    address = fresh_address()
+    await comments.change_user(email=address)
+    events = [*await comments.send(to=address), *await comments.send(to=address.upper())]
+    events += await comments.send()
+    await comments.close(events[0])
+    assert await comments.listed() == [events]
+    assert (await comments.digests())[0]["address"].lower() == address
+
+
+async def test_address_changes_while_events_wait(comments):
+    """Events that named the old address still go there, at their own time. The others follow the user."""
+    old, new = fresh_address(), fresh_address()
+    await comments.change_user(email=old)
+    named, events = await comments.send(2, to=old), await comments.send()
+    await comments.change_user(email=new)
+    events += await comments.send(to=new)
+    await comments.close(events[0])
+    assert await comments.states(*named) == [WAITING] * 2
+    await comments.close(named[0])
+    assert await comments.listed() == [events, named]
+    assert [one["address"] for one in await comments.digests()] == [new, old]
+
+
+async def test_digest_that_cannot_be_built_stops_no_other(comments):
+    """If an event cannot be read, the events of its digest are sent singly, and other digests close."""
+    other = await new_comments(comments.site)
+    events, others = await comments.send(2), await other.send(2)
+    spoil = """update notifications set message = message || '{"schema": 99}' where id = $1"""
+    await comments.site.admin.execute(spoil, events[0])
+    await comments.close(*events, *others)
+    await eventually(lambda: all(map(comments.site.emails.of, events)))
+    assert (await comments.listed(), await other.listed()) == ([], [others])
 
 
 async def test_count_is_exact_and_the_list_is_limited(comments):

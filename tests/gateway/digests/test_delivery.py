@@ -28,7 +28,8 @@ async def test_digest_that_cannot_be_rendered_is_replayed(caller, admin, world, 
     await world.templates.add("/templates", {"id": name, "category": name, "content": {"en": COMMENT}})
     if content:
         await world.add_template(f"{name}-digest", content)
-    body = {"channel": "email", "user_id": user_id, "template_id": name, "variables": {"text": "Hello"}}
+    variables = {"text": "Hello", "sender": {"id": "acme"}}
+    body = {"channel": "email", "user_id": user_id, "template_id": name, "variables": variables}
     for number in range(2):
         await caller.post("/v1/notifications", json={**body, "request_id": f"{name}-{number}"})
     await admin.execute(

@@ -9,7 +9,7 @@ import msgspec
 from msgspec.structs import replace
 
 from tidings.contracts.codes import Priority
-from tidings.contracts.digests import MOST_LISTED, DigestedEvent, DigestVariables
+from tidings.contracts.digests import BRAND, MOST_LISTED, DigestedEvent, DigestVariables
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.digests.holding import category_of
 from tidings.gateway.outbox.id_spans import span_of
@@ -24,7 +24,7 @@ _message = msgspec.json.Decoder(DeliveryMessage).decode
 
 
 async def digests_of(connection: Connection, wanted: Sequence[tuple[str, Sequence[UUID]]]) -> list[NewRow]:
-    """A new digest for each pair of a template's id and the ids of locked events with the same key."""
+    """A new digest for each pair of a template's id and the ids of locked events for one digest."""
     places = {one: place for place, (_, ids) in enumerate(wanted) for one in ids}
     span = span_of(places)
     rows = await connection.fetch(_SUMMARIES, *span, [places[one] for one in span.ids], MOST_LISTED)
@@ -44,6 +44,7 @@ def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.
         count=summary["count"],
         actor_count=summary["actor_count"],
         events=[_event(message) for message in messages],
+        sender=newest.variables.get(BRAND, msgspec.UNSET),
     )
     email = newest.email
     if email and not summary["has_one_name"]:
@@ -53,7 +54,7 @@ def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.
         request_id=f"digest-{digest_id}",
         channel=newest.channel,
         user_id=newest.user_id,
-        address=newest.address,
+        address=summary["address"],
         template_id=template_id,
         variables=msgspec.to_builtins(variables),
         locale=newest.locale,
@@ -90,6 +91,7 @@ select place, count(*), count(distinct actor_id) as actor_count,
     (array_agg(id order by accepted_at desc, id desc))[:$5] as newest,
     count(distinct coalesce(topic, '')) = 1 as has_one_topic,
     count(distinct coalesce(message #>> '{{email,from_name}}', '')) = 1 as has_one_name,
+    max(message ->> 'address') as address,
     bool_and(message ->> 'priority' = 'bulk') as is_bulk
 from {_EVENTS} group by place order by place
 """  # noqa: S608 - a text of ours

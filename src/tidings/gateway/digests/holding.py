@@ -15,7 +15,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import SHARED_SECONDS, UsersClient
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority
-from tidings.contracts.digests import Digest, Frequency
+from tidings.contracts.digests import BRAND, Digest, Frequency
 from tidings.contracts.email import EmailParts
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Category, Contact
@@ -148,10 +148,13 @@ def _has_only_sender(parts: EmailParts | None) -> bool:
 
 
 def _key(row: NewRow, category_id: str, digest: Digest) -> bytes:
+    """The address is not part of a key, because the user's own can change while events wait."""
     message, parts = row.message, row.message.email or _NO_PARTS
     shared = (
         (row.owner, message.sandbox, parts.sender, parts.key_senders),
-        (message.user_id, message.channel, message.address),
+        (message.user_id, message.channel),
+        [message.variables[BRAND]] if BRAND in message.variables else [],
         message.topic if digest.per_topic else None,
     )
-    return key_prefix(category_id) + blake2b(msgspec.json.encode(shared), digest_size=16).digest()
+    text = msgspec.json.encode(shared, order="sorted")
+    return key_prefix(category_id) + blake2b(text, digest_size=16).digest()

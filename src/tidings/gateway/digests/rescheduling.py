@@ -6,12 +6,13 @@ from typing import Final
 from uuid import UUID
 
 from tidings.client.internal.users import UsersClient
+from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.digests import store
 from tidings.gateway.digests.holding import category_of, key_prefix
 from tidings.gateway.digests.store import Held
-from tidings.gateway.digests.timing import due_time, period_of
+from tidings.gateway.digests.timing import due_time, open_until, period_of
 from tidings.gateway.outbox.store import BATCH_TIMEOUT
 from tidings.kit.database import Database
 from tidings.kit.ids import now
@@ -69,6 +70,9 @@ def _new_time(event: Held, category: Category | None, contact: Contact | None, m
     if event.send_at <= moment:
         return event.send_at
     period = period_of(category, contact)
+    is_overdue = due_time(period, contact, event.accepted_at, event.earliest) <= moment
+    if is_overdue and event.send_at == open_until(category, contact, Channel(event.channel), moment):
+        return event.send_at
     # A window begins with the event. An hour or a morning that has passed does not count.
     start = moment if isinstance(period, Frequency) else event.accepted_at
     return max(moment, due_time(period, contact, start, max(start, event.earliest or start)))

@@ -37,6 +37,7 @@ class Held(msgspec.Struct, frozen=True, gc=False):
     key: bytes
     user_id: str
     channel: str
+    address: str | None
     topic: str | None
     accepted_at: datetime
     send_at: datetime
@@ -52,7 +53,7 @@ async def due_keys(connection: Connection) -> dict[bytes, str]:
 
 
 async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list[Held]]:
-    """Lock the events of some of these digests. Those that another gateway has taken are left out."""
+    """Lock the events of some of these keys. Keys that another gateway has taken are left out."""
     # This is a statement of its own, so that the next one sees what the last holder of a key has done.
     mine = await connection.fetchval(_LOCK_KEYS, list(keys))
     rows = await connection.fetch(_OF_KEYS, mine, MOST_EVENTS)
@@ -61,8 +62,7 @@ async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list
     by_key: defaultdict[bytes, list[Held]] = defaultdict(list)
     for event in await lock(connection, rows):
         by_key[event.key].append(event)
-    moment = now()
-    return [events for events in by_key.values() if any(one.send_at <= moment for one in events)]
+    return list(by_key.values())
 
 
 async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[Held]:
@@ -143,7 +143,7 @@ select held.* from unnest($1::bytea[]) as key cross join lateral (
 ) as held limit $2
 """  # noqa: S608 - the same
 _LOCK = f"""
-select {HELD}, id, digest_key, user_id, channel, topic, accepted_at, send_at,
+select {HELD}, id, digest_key, user_id, channel, message ->> 'address', topic, accepted_at, send_at,
     case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
     fallback_id, group_id is not null
 from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update

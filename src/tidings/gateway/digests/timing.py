@@ -3,7 +3,9 @@
 from datetime import UTC, datetime, time, timedelta, tzinfo
 from typing import Final
 
+from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
+from tidings.contracts.quiet_hours import end_of_quiet
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.accept.recipients import DEFAULT_ZONE, zone_in
 from tidings.kit.wall_clock import moment_of
@@ -29,6 +31,16 @@ def due_time(
     if period is Frequency.NOW:
         return earliest
     return _next(period, zone_in(contact) if contact else DEFAULT_ZONE, earliest)
+
+
+def open_until(
+    category: Category | None, contact: Contact | None, channel: Channel, at: datetime
+) -> datetime | None:
+    """The end of the quiet hours that keep a digest open. If they never end, the worker suppresses it."""
+    if contact is None or (category and category.required):
+        return None
+    end = end_of_quiet(contact, channel, at)
+    return end if isinstance(end, datetime) else None
 
 
 def _next(frequency: Frequency, zone: tzinfo, after: datetime) -> datetime:
