@@ -31,7 +31,8 @@ async def test_digest_that_cannot_be_rendered_is_replayed(caller, admin, world, 
     variables = {"text": "Hello", "sender": {"id": "acme"}}
     body = {"channel": "email", "user_id": user_id, "template_id": name, "variables": variables}
     for number in range(2):
-        await caller.post("/v1/notifications", json={**body, "request_id": f"{name}-{number}"})
+        held = await caller.post("/v1/notifications", json={**body, "request_id": f"{name}-{number}"})
+    assert '"recipient";r=9998' in held.headers["RateLimit"], "held events count against the limit"
     await admin.execute(
         "update notifications set send_at = now(), dispatch_at = now() where user_id = $1", user_id
     )
