@@ -219,3 +219,13 @@ async def test_changed_preferences_while_redis_is_down(
         valkey.stop()
     assert answer.status_code == 200
     assert contact.json()["preferences"]["email"] is False
+
+
+async def test_user_is_named_by_external_id(users: httpx.AsyncClient, add_user: AddUser) -> None:
+    """An `external_id` leads to the same preferences as the `id`, also with a slash in it."""
+    user_id, path = await add_user(external_id="shop/4711"), "/users/shop%2F4711/preferences"
+    (await users.put(path, json={"email": False})).raise_for_status()
+    (await users.patch(path, json={"push": False})).raise_for_status()
+    found = (await users.get(path)).json()
+    assert (found["email"], found["push"]) == (False, False)
+    assert found == (await users.get(f"/users/{user_id}/preferences")).json()

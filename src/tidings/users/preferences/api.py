@@ -24,7 +24,7 @@ from tidings.kit.http.entity_tags import IfMatch, tag_of
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.routes import Routes
 from tidings.users.opt_outs.rules import choices_in, refuse_test_key
-from tidings.users.people.store import USER
+from tidings.users.people.store import UserStore
 from tidings.users.preferences.rules import patched
 from tidings.users.preferences.store import PreferencesStore
 
@@ -42,6 +42,7 @@ CHANGE_REFUSED = {
 }
 
 Store = NamedDependency[PreferencesStore]
+People = NamedDependency[UserStore]
 By = Annotated[
     Literal["caller", "recipient"],
     QueryParameter(description="Set this to `recipient` if the recipients turned the switches themselves"),
@@ -58,9 +59,11 @@ routes = Routes(
 
 
 @routes.get(summary="Read a user's preferences", operation_class=example_of(answer=EXAMPLE))
-async def read_preferences(user_id: FromPath[str], preferences_store: Store) -> Response[Preferences]:
+async def read_preferences(
+    user_id: FromPath[str], preferences_store: Store, store: People
+) -> Response[Preferences]:
     """Returns the user's choices and opt-outs. Categories that are not listed have their defaults."""
-    return _tagged(await preferences_store.read(USER.id_of(user_id)))
+    return _tagged(await preferences_store.read(await store.id_of(user_id)))
 
 
 @routes.put(
@@ -69,9 +72,11 @@ async def read_preferences(user_id: FromPath[str], preferences_store: Store) -> 
     errors=CHANGE_REFUSED,
 )
 async def set_preferences(
+    *,
     user_id: FromPath[str],
     data: JSONBody[NewPreferences],
     preferences_store: Store,
+    store: People,
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Preferences]:
@@ -81,7 +86,7 @@ async def set_preferences(
     user's time zone. You can send stored choices back even if their category was deleted.
     """
     changed = await preferences_store.change(
-        USER.id_of(user_id), lambda _: data, actor=request.user.owner, if_match=if_match
+        await store.id_of(user_id), lambda _: data, actor=request.user.owner, if_match=if_match
     )
     return _changed(changed, data, request.user)
 
@@ -96,6 +101,7 @@ async def change_preferences(
     user_id: FromPath[str],
     data: JSONBody[PreferencesPatch],
     preferences_store: Store,
+    store: People,
     request: AuthenticatedRequest,
     by: By = "caller",
     if_match: IfMatch = None,
@@ -106,7 +112,7 @@ async def change_preferences(
     `by=recipient`, the changes count as the recipient's own, as in the preference centre. Only then can you
     remove the recipient's opt-outs. That needs a live key.
     """
-    person, actor, edit = USER.id_of(user_id), request.user.owner, partial(patched, patch=data)
+    person, actor, edit = await store.id_of(user_id), request.user.owner, partial(patched, patch=data)
     if by == "recipient":
         refuse_test_key(request.user)
         changed = await preferences_store.choose(
