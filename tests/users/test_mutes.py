@@ -170,3 +170,16 @@ async def test_preference_centre(
     after = page_of(await browser.post(link, data=dict(page.submits[1:])))
     assert (TOPIC in page.words, TOPIC in after.words, after.switches) == (True, False, page.switches)
     assert await mutes(users, user_id) == [NARROW]
+
+
+async def test_wildcard_is_refused(users: httpx.AsyncClient, add_user: AddUser) -> None:
+    """A mute or a removal with `/*` is told how a prefix ends. No topic can have such a name."""
+    user_id = await add_user()
+    answers = [
+        await change(users, user_id, add=[{"topic": "acme/*"}]),
+        await users.delete(f"/users/{user_id}/topics", params={"topic": "acme/*"}),
+        await users.post("/topics/acme/*/followers", json={"add": [user_id]}),
+        await users.post("/topics/acme/*/followers", json={"remove": [user_id]}),
+    ]
+    assert [(one.status_code, "prefix ends with `/`" in one.text) for one in answers] == [(422, True)] * 4
+    assert (await change(users, user_id, add=[{"topic": "acme/*/a*"}])).json()["added"] == 1

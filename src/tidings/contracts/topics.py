@@ -8,19 +8,20 @@ from tidings.contracts.base import Incoming, Slug
 from tidings.contracts.codes import Channel
 
 _NAME: Final = r"[^\x00-\x1f\x7f]"
+# No name ends with `/*`: it looks like a prefix, but a mute or a removal with it would cover nothing.
 
 Topic = Annotated[
     str,
     Meta(
-        pattern=rf"^{_NAME}{{1,200}}(?<!/)(?!\n)$",
-        description="Your name for the thing that it is about. Up to 200 characters, without `/` at the end",
+        pattern=rf"^{_NAME}{{1,200}}(?<!/)(?<!/\*)(?!\n)$",
+        description="Your name for the thing that it is about. Up to 200 characters, no final `/` or `/*`",
         examples=["workspace:4/issue:17"],
     ),
 ]
 TopicOrPrefix = Annotated[
     str,
     Meta(
-        pattern=rf"^{_NAME}{{1,200}}(?!\n)$",
+        pattern=rf"^{_NAME}{{1,200}}(?<!/\*)(?!\n)$",
         description="A topic. With `/` at the end, all topics that begin with it",
         examples=["workspace:4/"],
     ),
@@ -60,3 +61,5 @@ class Mute(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
 class StoredMute(Mute, frozen=True, kw_only=True, omit_defaults=True, forbid_unknown_fields=False):
     """A mute as readers take it."""
+
+    topic: str

@@ -86,7 +86,7 @@ Schedule = Annotated[UUID | None, QueryParameter(description="Only notifications
 TopicName = Annotated[
     str | None,
     QueryParameter(
-        pattern=r"^[^\x00-\x1f\x7f]{1,200}(?!\n)$",
+        pattern=r"^[^\x00-\x1f\x7f]{1,200}(?<!/\*)(?!\n)$",
         description="Only notifications with this topic. With `/` at the end, all topics that begin with it",
     ),
 ]

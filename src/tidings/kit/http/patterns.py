@@ -30,9 +30,11 @@ WORDS = {
     r"^[^\x00]*$": "without the character U+0000",
     r"^[^\x00]{1,100}(?!\n)$": "of 1 to 100 characters, none of them U+0000, on one line",
     r"^[^\x00]{1,255}(?!\n)$": "of 1 to 255 characters, none of them U+0000, on one line",
-    r"^[^\x00-\x1f\x7f]{1,200}(?!\n)$": "of 1 to 200 characters, none of them a control character",
-    r"^[^\x00-\x1f\x7f]{1,200}(?<!/)(?!\n)$": (
-        "that is a topic: 1 to 200 characters, no control characters, and no `/` at the end"
+    r"^[^\x00-\x1f\x7f]{1,200}(?<!/\*)(?!\n)$": (
+        "of 1 to 200 characters, none of them a control character. A prefix ends with `/`, not with `/*`"
+    ),
+    r"^[^\x00-\x1f\x7f]{1,200}(?<!/)(?<!/\*)(?!\n)$": (
+        "that is a topic: 1 to 200 characters, no control characters, and no `/` or `/*` at the end"
     ),
     r"^([1-9][0-9]{0,5}[smhd]|now|hour|day|week)(?!\n)$": (
         "that is `now`, `hour`, `day`, `week`, or a number with `s`, `m`, `h` or `d`, such as `10m`"

@@ -206,7 +206,10 @@ def _checked(field: str, name: str, kind: object) -> str:
     try:
         msgspec.convert(name, kind)
     except msgspec.ValidationError as error:
-        message = "A topic has 1 to 200 characters and no control characters. Only a prefix ends with `/`"
+        message = (
+            "A topic has 1 to 200 characters and no control characters. Only a prefix ends with `/`, and "
+            "neither ends with `/*`"
+        )
         raise invalid_field(f"$.{field}", message) from error
     return name
 
