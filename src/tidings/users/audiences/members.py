@@ -24,6 +24,7 @@ from tidings.users.people.details import DETAILS
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.names import find_users, ids_of
 from tidings.users.people.store import USER, PageQuery, UserStore
+from tidings.users.plans import by_key
 
 COUNT_SECONDS = 2.0
 PAGE_SECONDS = 1.0
@@ -68,7 +69,7 @@ class AudienceMembers:
             NotFound: there is no such audience.
             Conflict: `audience_has_filter`.
         """
-        async with self._database.transaction() as connection:
+        async with by_key(self._database) as connection:
             number = await lock_list(connection, audience_id)
             found = await find_users(connection, [*changes.add, *changes.remove])
             added = await connection.fetch(_ADD, number, ids_of(found, changes.add))

@@ -30,12 +30,13 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.phone_numbers import country_of
 from tidings.users.audiences.filters.sql import Selection, address_column, has_address
 from tidings.users.audiences.store import AudienceStore
-from tidings.users.audiences.walk import BY_KEY, FIRST, Span, steps
+from tidings.users.audiences.walk import FIRST, Span, steps
 from tidings.users.categories.api import CATEGORY
 from tidings.users.categories.store import CategoryStore
 from tidings.users.contacts.cache import ContactFinder
 from tidings.users.contacts.store import ContactStore
 from tidings.users.people.details import DETAILS, lacks
+from tidings.users.plans import BY_KEY
 from tidings.users.senders.api import SENDER
 from tidings.users.senders.store import SenderStore
 

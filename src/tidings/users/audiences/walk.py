@@ -11,6 +11,7 @@ from uuid import UUID
 
 from tidings.kit.database import Database
 from tidings.users.audiences.filters.sql import Parameters, Selection
+from tidings.users.plans import BY_KEY
 
 FIRST: Final = UUID(int=0)
 LAST: Final = UUID(int=2**128 - 1)
@@ -23,13 +24,6 @@ STEP_SECONDS = 0.1
 STEP_LIMIT = 10.0
 """The longest time for a step, which only an overloaded database exceeds."""
 
-# A step needs a few rows by their keys. PostgreSQL may read whole tables instead, if it does not know yet how
-# large they are. These settings end with the transaction.
-BY_KEY = """
-    select set_config(setting, 'off', true) from unnest(
-        array['enable_seqscan', 'enable_bitmapscan', 'enable_hashjoin', 'enable_mergejoin', 'jit']
-    ) as setting
-"""
 _STEP = """
     with looked_at as materialized (
         select users.id, users.erased_at is null and {condition} as fits from {source}

@@ -19,13 +19,13 @@ from tidings.kit.ids import new_id
 from tidings.users.addresses import FIELD_COLUMNS, NAMING_TYPES, USER_TYPES, given_rows, naming_columns
 from tidings.users.audiences.members import add_members, lock_list
 from tidings.users.audiences.store import AUDIENCE
-from tidings.users.audiences.walk import BY_KEY
 from tidings.users.imports.batches import Stored
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Row
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import Forget
+from tidings.users.plans import BY_KEY
 from tidings.users.recipients.rules import key_of, updated
 from tidings.users.recipients.store import (
     LOCK,

@@ -28,6 +28,7 @@ from tidings.users.people.names import find_users, uuid_of
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.rules import merged
 from tidings.users.people.topics import MUTES_AS_JSON, topics_of
+from tidings.users.plans import by_key
 from tidings.users.replies.store import replies_of
 
 USER = Resource("user", code="unknown_user")
@@ -183,7 +184,7 @@ class UserStore:
             NotFound: there is no such user.
             Gone: the user is erased.
         """
-        async with self._database.connection() as connection:
+        async with by_key(self._database) as connection:
             found = (await find_users(connection, [name]))[name]
             if found is None and await connection.fetchval(_IS_ERASED, uuid_of(name)):
                 raise erased_user(name)
@@ -191,7 +192,8 @@ class UserStore:
 
     async def mutes(self, user_id: UUID) -> list[StoredMute]:
         """All mutes of a user, by topic."""
-        return convert(await self._database.fetchval(_MUTES, user_id) or [], list[StoredMute])
+        async with by_key(self._database) as connection:
+            return convert(await connection.fetchval(_MUTES, user_id) or [], list[StoredMute])
 
     async def page(self, query: PageQuery) -> list[User]:
         """A page of users, newest first, without erased ones."""

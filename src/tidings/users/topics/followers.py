@@ -21,6 +21,7 @@ from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.names import find_users, ids_of
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.topics import ALTOGETHER, range_of, topics_of
+from tidings.users.plans import by_key
 
 # Changes of one topic take turns, so that each counts what the one before has added.
 _LOCK_TOPIC = "select pg_advisory_xact_lock(hashtext(current_schema || '.followers'), hashtext($1))"
@@ -69,7 +70,7 @@ class FollowerStore:
         Raises:
             Conflict: `too_many_followers`.
         """
-        async with self._database.transaction() as connection:
+        async with by_key(self._database) as connection:
             # A placeholder can be deleted until it has ended, so the names are looked up again.
             await end_placeholders(connection, ids_of(await find_users(connection, changes.add), changes.add))
             await connection.execute(_LOCK_TOPIC, topic)
@@ -93,7 +94,7 @@ class FollowerStore:
 
     async def leave(self, user_id: UUID, name: str, *, actor: str) -> ChangedFollowers:
         """Remove a user from a topic, or from all topics with a prefix."""
-        async with self._database.transaction() as connection:
+        async with by_key(self._database) as connection:
             await hold_erasures(connection)
             removed = await connection.fetchval(_REMOVE_TOPICS, user_id, *range_of(name))
             if removed:
@@ -103,17 +104,18 @@ class FollowerStore:
     async def followers(self, topic: str, *, after: UUID | None, limit: int) -> list[Follower]:
         """Followers by id, from the one that follows `after`."""
         names = [topic, *prefixes_of(topic)]
-        rows = await self._database.fetch(_FOLLOWERS, topic, names, after or UUID(int=0), limit)
+        async with by_key(self._database) as connection:
+            rows = await connection.fetch(_FOLLOWERS, topic, names, after or UUID(int=0), limit)
         return [msgspec.convert(dict(row), Follower) for row in rows]
 
     async def topics(self, user_id: UUID, name: str | None, *, after: str, limit: int) -> list[FollowedTopic]:
         """A page of a user's topics."""
-        async with self._database.connection() as connection:
+        async with by_key(self._database) as connection:
             return await topics_of(connection, user_id, name, after=after, limit=limit)
 
     async def participants(self, query: ParticipantQuery) -> Participants:
         """The actor of an event, and the followers of its topic."""
-        async with self._database.connection() as connection:
+        async with by_key(self._database) as connection:
             actor_id = (await find_users(connection, [query.actor]))[query.actor] if query.actor else None
             if query.topic is None:
                 return Participants(actor_id=actor_id)

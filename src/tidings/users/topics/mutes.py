@@ -9,6 +9,7 @@ from tidings.kit.audit.store import record
 from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
 from tidings.users.people.store import Forget, lock_user
+from tidings.users.plans import by_key
 
 _GIVEN = "select $1::uuid, * from unnest($2::text[], $3::text[], $4::text[])"
 _ADD = f"insert into mutes {_GIVEN} on conflict do nothing returning true"
@@ -33,7 +34,7 @@ class MuteStore:
             Gone: the user is erased.
             Conflict: `too_many_mutes`.
         """
-        async with self._database.transaction() as connection:
+        async with by_key(self._database) as connection:
             await lock_user(connection, user_id)
             added = len(await connection.fetch(_ADD, user_id, *_columns(changes.add)))
             removed = len(await connection.fetch(_REMOVE, user_id, *_columns(changes.remove)))
