@@ -118,6 +118,8 @@ async def test_digests(team: Team) -> None:
     digest_id = (await stack.wait_settled(first))["digest_id"]
     shown = await run("status", first)
     assert (f"in the digest {digest_id}" in shown, "suppressed" in shown) == (True, False)
+    explained = await run("explain", first)
+    assert ("digested" in explained, "suppressed" in explained) == (True, False)
     assert (await run("search", "--digest", digest_id)).count(f"digested in {digest_id}") == 2
     assert "There are more" in await run("search", "--digest", digest_id, "--limit", "1")
     assert f"{digest_id}  email  sent" in await run(*send, "--request-id", name, "--wait")

@@ -160,7 +160,8 @@ def _at(step: ExplainedStep) -> str:
 
 
 def _decision(step: ExplainedStep) -> tuple[str, ...]:
-    parts = (step.status, step.provider, step.reason, step.target, step.detail)
+    status = None if step.reason is Reason.DIGESTED else step.status
+    parts = (status, step.provider, step.reason, step.target, step.detail)
     details = " ".join(str(part) for part in parts if part)
     if step.until:
         details = ", ".join(part for part in (details, f"until {moment(step.until)}") if part)
