@@ -5,12 +5,14 @@ from collections.abc import Iterable, Mapping
 import aiohttp
 
 from tidings.client.http import ServiceHttp
+from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import topology
 from tidings.gateway.credentials.recipient_tokens import INBOX
 from tidings.gateway.diagnosis.broadcasts import look_at_broadcasts
 from tidings.gateway.diagnosis.buffering import look_at_stream
 from tidings.gateway.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
+from tidings.gateway.diagnosis.digests import look_at_digests
 from tidings.gateway.diagnosis.lost import look_for_lost_messages
 from tidings.gateway.diagnosis.senders import look_at_senders
 from tidings.gateway.diagnosis.store import ExpectedStore
@@ -45,6 +47,7 @@ def diagnoses(
         look_at_settings(concerns),
         *look_at_database(database, settings.database_url, schema="gateway", production=production),
         look_at_broadcasts(database),
+        look_at_digests(services["users"], TemplatesClient(services["templates"])),
         look_at_broker(broker),
         look_at_queues(broker, queues),
         look_for_lost_messages(

@@ -1,6 +1,6 @@
 """Checks changes of senders, categories and audiences before they are forwarded.
 
-The user service cannot do this, because it has no access to domains, API keys and broadcasts.
+The user service cannot do this, because it has no access to domains, templates, API keys and broadcasts.
 """
 
 from collections.abc import Mapping
@@ -11,26 +11,31 @@ from litestar import Request
 from litestar.datastructures import State
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.base import is_slug
 from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import NewSender, SendingDomains
-from tidings.contracts.users import Categories
+from tidings.contracts.users import Categories, NewCategory
 from tidings.gateway.broadcasts.needs import BroadcastNeeds
 from tidings.gateway.credentials.store import KeyStore
+from tidings.gateway.digests.templates import REMEDY, unfit_for_digests
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Unavailable, invalid_field
+from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.mail.addresses import ascii_domain, normal_email
 
-MOST_SENDER_BYTES: Final = 64 * 1024
+MOST_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES}
+"""Limits for the bodies that the gateway reads itself. All other bodies are streamed."""
 
 
 class ForwardedChanges:
-    """Rejects senders with an unknown domain, and deletions of what API keys or broadcasts need."""
+    """Rejects unknown domains, unfit digest templates, and deletions of what API keys or broadcasts need."""
 
     def __init__(
         self, services: Mapping[str, ServiceHttp], api_keys: KeyStore, needs: BroadcastNeeds
     ) -> None:
         self._users = services["users"]
+        self._templates = TemplatesClient(services["templates"])
         self._email = services.get("email")
         self._api_keys = api_keys
         self._needs = needs
@@ -39,7 +44,7 @@ class ForwardedChanges:
         """Check a request to a path below `/v1/{name}`. The user service finds all other errors.
 
         Raises:
-            Unprocessable: `unknown_domain`.
+            Unprocessable: `unknown_domain`, or `invalid_request` for a digest's template.
             Conflict: `sender_in_use`, `category_in_use` or `audience_in_use`.
             Unavailable: the email service or the database is not responding.
         """
@@ -51,6 +56,8 @@ class ForwardedChanges:
                 domain = _domain_in(await request.body())
                 if domain is not None:
                     await self._check_domain(domain)
+            case "PUT", "categories":
+                await self._check_digest(await request.body())
             # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
             case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
                 await self._refuse_used_sender(changed_id)
@@ -77,6 +84,16 @@ class ForwardedChanges:
                 "file of the email service, and restart the service"
             )
             raise invalid_field("$.address", message, code="unknown_domain")
+
+    async def _check_digest(self, body: bytes) -> None:
+        """The template may be created later. If it cannot be read now, the doctor checks it."""
+        try:
+            digest = msgspec.json.decode(body, type=NewCategory).digest
+            template = await self._templates.newest(digest.template_id, fresh=True) if digest else None
+        except (ValueError, RecursionError, RemoteUnavailable, RemoteProblem):
+            return
+        if template and (fault := unfit_for_digests(template)):
+            raise invalid_field("$.digest.template_id", f"{fault}. {REMEDY}")
 
     async def _refuse_used_sender(self, sender_id: str) -> None:
         """If only categories use the sender, the user service rejects the request."""

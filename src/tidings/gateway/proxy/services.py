@@ -8,7 +8,7 @@ from litestar.handlers import HTTPRouteHandler
 from litestar.response.base import ASGIResponse
 
 from tidings.gateway.cancel.canceller import Canceller
-from tidings.gateway.proxy.changes import MOST_SENDER_BYTES, ForwardedChanges
+from tidings.gateway.proxy.changes import MOST_READ_BYTES, ForwardedChanges
 from tidings.gateway.proxy.exports import UserExports
 from tidings.gateway.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.gateway.proxy.withdrawals import cancel_fallback, cancel_for_removed
@@ -66,8 +66,7 @@ def _route(name: str) -> HTTPRouteHandler:
         guards=[authenticated],
         status_code=200,
         include_in_schema=False,
-        # The gateway reads senders itself. All other bodies are streamed.
-        request_max_body_size=MOST_SENDER_BYTES if name == "senders" else None,
+        request_max_body_size=MOST_READ_BYTES.get(name),
     )
     async def hand_on(
         *,
