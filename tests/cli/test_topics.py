@@ -82,14 +82,14 @@ async def test_followers_and_mutes(team: Team) -> None:
 
 
 async def test_sending_to_a_list(team: Team) -> None:
-    """A list is sent on the template's channels. One recipient gets an email, unless you ask for those."""
+    """A list and one recipient are sent on the template's channels, unless you name a channel."""
     send = ("send", "--template", team.name, "--dry-run", "--external-id", team.ada)
     shown = await team.run(*send, "--external-id", team.ada, "--external-id", f"{team.name}-nobody")
     assert "is in the list more than once" in shown
     assert "recipient 3 is not a stored user" in shown
     assert "\npush:" in shown
-    assert "\npush:" not in await team.run(*send)
-    assert "\npush:" in await team.run(*send, "--channel", "template")
+    assert "\npush:" in await team.run(*send)
+    assert "\npush:" not in await team.run(*send, "--channel", "email")
 
 
 async def test_digests(team: Team) -> None:

@@ -35,7 +35,6 @@ async def test_sending(ask: Both, remote: Remote) -> None:
     assert (asked.method, asked.path) == ("POST", "/v1/notifications")
     assert asked.headers["authorization"] == f"Bearer {KEY}"
     assert asked.body == {
-        "channel": "email",
         "to": "ada@example.com",
         "template_id": "welcome",
         "variables": {"name": "Ada"},
@@ -46,19 +45,19 @@ async def test_sending(ask: Both, remote: Remote) -> None:
 @pytest.mark.parametrize(
     ("fields", "channel"),
     [
-        ({}, "email"),
-        ({"channel": "template"}, None),
+        ({}, None),
+        ({"also": ["push"]}, "email"),
+        ({"fallback": {"channel": "push"}}, "email"),
         ({"to": ["ada@example.com"]}, None),
         ({"to": []}, None),
         ({"topic": "issue:17"}, None),
         ({"actor": "bob"}, None),
-        ({"actor": None, "topic": None}, "email"),
         ({"topic": "issue:17", "channel": "push"}, "push"),
         ({"topic": "issue:17", "template": None, "subject": "Hello"}, "email"),
     ],
 )
 async def test_default_channel(ask: Both, remote: Remote, fields: dict, channel: str | None) -> None:
-    """Templates choose the channels of events. Other calls stay emails, alone and in a batch."""
+    """Templates choose their channels. Other calls are emails, alone and in a batch."""
     remote.replies(ACCEPTED, Reply({"accepted": 1, "refused": 0, "items": []}))
     usual = {"to": "ada@example.com", "template": "comment"}
     await ask("send", **usual | fields)
@@ -67,6 +66,33 @@ async def test_default_channel(ask: Both, remote: Remote, fields: dict, channel:
     single, *batches = (asked.body for asked in remote.asked)
     assert single.get("channel") == channel
     assert [batch["defaults"] | batch["notifications"][0] for batch in batches] == [single, single]
+
+
+async def test_gateway_that_requires_a_channel(ask: Both, remote: Remote) -> None:
+    """A gateway of an earlier release gets the request again as an email, and a batch with the same key."""
+    faults = [{"field": "$.channel", "message": "Object missing required field `channel`"}]
+    required = {"status": 422, "code": "invalid_request", "detail": "Not valid", "errors": faults}
+    refused = {"accepted": 1, "refused": 1, "items": [{"index": 0, "problem": required}, {"index": 1}]}
+    remote.replies(
+        Reply(required, 422), ACCEPTED, Reply(refused), Reply({"accepted": 2, "refused": 0, "items": []})
+    )
+    await ask("send", USER, "welcome")
+    assert (await ask("send_many", [{}, {"channel": "push"}], to=USER, template="welcome")).accepted == 2
+    _, single, first, second = remote.asked
+    assert single.body["channel"] == "email"
+    assert second.body["notifications"] == [{"channel": "email"}, {"channel": "push"}]
+    assert first.headers["idempotency-key"] == second.headers["idempotency-key"]
+
+
+async def test_own_ids_can_be_numbers(ask: Both, remote: Remote) -> None:
+    """An actor, the entries of a list and the user of a frequency are named as followers are."""
+    user = {"id": str(USER), "created_at": "2026-01-31T12:00:00Z", "updated_at": "2026-01-31T12:00:00Z"}
+    remote.replies(ACCEPTED, Reply({"users": [user]}), Reply({}))
+    await ask("send", [43, USER], "comment", actor=42)
+    await ask("set_frequency", 42, "comments", "day")
+    sent, _, changed = remote.asked
+    assert sent.body == {"to": ["43", str(USER)], "actor": "42", "template_id": "comment"}
+    assert changed.path == f"/v1/users/{USER}/preferences"
 
 
 async def test_missing_recipient_does_not_mean_followers(ask: Both, remote: Remote) -> None:

@@ -83,7 +83,12 @@ Addressees = Annotated[
         " `topic`",
     ),
 ]
-OwnChannel = Annotated[Channel, Meta(description="Required unless the template has `channels`")]
+OwnChannel = Annotated[
+    Channel,
+    Meta(
+        description="Required for `content`. The default is a template's `channels`, its only form, or email"
+    ),
+]
 TemplateId = Annotated[Slug, Meta(description="Template to send. Required unless you give `content`")]
 Variables = Annotated[dict[str, Any], Meta(description="Values for the variables of the template, by name")]
 Content = Annotated[
@@ -226,12 +231,12 @@ class NewNotification(TimedFields, frozen=True, kw_only=True):
     @property
     def is_explicit(self) -> bool:
         """Whether it tells without a look-up who gets it on which channels."""
-        return (
-            self.user_id is not None
-            and self.channel is not None
-            and self.topic is None
-            and self.actor is None
-        )
+        return self.channel is not None and self.is_for_one_id
+
+    @property
+    def is_for_one_id(self) -> bool:
+        """Whether it tells without a look-up who gets it."""
+        return self.user_id is not None and self.topic is None and self.actor is None
 
     @property
     def is_for_several(self) -> bool:

@@ -39,6 +39,16 @@ async def test_request_chooses(gateway: Gateway, world: World, new_body: NewBody
     assert [one["channel"] for one in await sent_for(gateway, body)] == ["email"]
 
 
+async def test_template_without_channels(gateway: Gateway, world: World, new_body: NewBody) -> None:
+    """It is sent in its only form, otherwise by email. A repeat may name email, as earlier clients did."""
+    for forms, channel in ((WELCOME, "email"), ({"push": WELCOME["push"]}, "push")):
+        template_id = await add_choosing_template(world, content={"en": forms})
+        body = new_body(template_id=template_id, variables=VARIABLES)
+        response = await accepted(gateway, body | {"channel": None})
+        assert await accepted(gateway, body | {"channel": "email"}) == response
+        assert [one["channel"] for one in await sent_for(gateway, body)] == [channel]
+
+
 async def test_missing_service(gateway: Gateway, world: World, new_body: NewBody) -> None:
     """Channels that the installation lacks are dropped. If none is left, the request is rejected."""
     content = {"en": WELCOME | {"sms": {"text": "Hello"}}}
@@ -55,10 +65,10 @@ async def test_missing_service(gateway: Gateway, world: World, new_body: NewBody
 
 @pytest.mark.parametrize(
     "changed",
-    [{}, {"also": ["push"]}, {"template_id": None, "variables": None, "content": {"push": {"title": "Hi"}}}],
+    [{"also": ["push"]}, {"template_id": None, "variables": None, "content": {"push": {"title": "Hi"}}}],
 )
 async def test_no_channel(gateway: Gateway, new_body: NewBody, changed: dict[str, object]) -> None:
-    """If neither the request nor its template has a channel, the error names `channel`."""
+    """Further channels and own content need a `channel`, which the error names."""
     answer = await gateway.post(PATH, json=new_body(channel=None, **changed))
     assert (answer.status_code, [one["field"] for one in answer.json()["errors"]]) == (422, ["$.channel"])
 

@@ -50,7 +50,7 @@ pytestmark = pytest.mark.usefixtures("untouched")
     ("changed", "code", "fields"),
     [
         ({"channel": "fax"}, "invalid_request", ["$.channel"]),
-        ({"channel": None}, "invalid_request", ["$.channel"]),
+        ({"channel": None, "template_id": None}, "invalid_request", ["$.channel"]),
         ({"chanel": "email"}, "invalid_request", ["$.chanel"]),
         ({"user_id": 7}, "invalid_request", ["$.user_id"]),
         ({"user_id": ""}, "invalid_request", ["$.user_id"]),

@@ -1,13 +1,13 @@
 """The client for `await`. `sync.py` is made from this file by `clients/python/make_sync.py`."""
 
 from collections.abc import Iterable, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, partial
 from itertools import chain, repeat
 from time import monotonic
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack
 from urllib.parse import quote, urlencode
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from tidings_client.answers import (
     Accepted,
@@ -31,7 +31,7 @@ from tidings_client.answers import (
 )
 from tidings_client.calls import make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
-from tidings_client.errors import Unavailable
+from tidings_client.errors import Refused, Unavailable
 from tidings_client.options import (
     BroadcastOptions,
     Channel,
@@ -42,9 +42,11 @@ from tidings_client.options import (
     Several,
     To,
     UserDetails,
+    UserName,
     as_broadcast,
     as_defaults,
     as_notification,
+    needs_channel,
 )
 from tidings_client.repeating import Attempts, Outage
 
@@ -100,11 +102,14 @@ class AsyncTidings:
         self, notifications: Iterable[NewNotification], **defaults: Unpack[NewNotification]
     ) -> Batch:
         """Notify up to 1,000 people, each accepted or refused for itself. `defaults` are for all of them."""
-        body = {
-            "notifications": [as_notification(one, defaults) for one in notifications],
-            "defaults": as_defaults(defaults),
-        }
-        return await self._call(Batch, "POST", "/v1/notifications/batch", body, once=True)
+        items = [as_notification(one, defaults) for one in notifications]
+        body = {"notifications": items, "defaults": as_defaults(defaults)}
+        post = partial(self._call, Batch, "POST", "/v1/notifications/batch", body, once=uuid4())
+        batch = await post()
+        lacking = [items[one.index] for one in batch.items if needs_channel(items[one.index], one.problem)]
+        for item in lacking:
+            item["channel"] = "email"
+        return await post() if lacking else batch
 
     async def read(self, notification_id: UUID | str) -> Notification:
         """What became of a notification."""
@@ -137,7 +142,7 @@ class AsyncTidings:
         return await self._call(Cancels, "POST", "/v1/notifications/cancel", which)
 
     async def change_followers(
-        self, topic: str, *, add: Iterable[UUID | str] = (), remove: Iterable[UUID | str] = ()
+        self, topic: str, *, add: Iterable[UserName] = (), remove: Iterable[UserName] = ()
     ) -> ChangedFollowers:
         """Add followers and remove others, up to 1,000 together, by `id` or `external_id`.
 
@@ -152,32 +157,32 @@ class AsyncTidings:
         return await self._call(Followers, "GET", path)
 
     async def followed(
-        self, user_id: UUID | str, topic: str | None = None, *, cursor: str | None = None
+        self, user_id: UserName, topic: str | None = None, *, cursor: str | None = None
     ) -> FollowedTopics:
         """A page of the topics that a user follows. `topic` selects one, or those with a prefix."""
         path = f"/v1/users/{_in_path(user_id)}/topics{_query(topic=topic, cursor=cursor)}"
         return await self._call(FollowedTopics, "GET", path)
 
-    async def unfollow(self, user_id: UUID | str, topic: str) -> ChangedFollowers:
+    async def unfollow(self, user_id: UserName, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
         path = f"/v1/users/{_in_path(user_id)}/topics{_query(topic=topic)}"
         return await self._call(ChangedFollowers, "DELETE", path)
 
     async def mute(
-        self, user_id: UUID | str, topic: str, *, category: str | None = None, channel: Channel | None = None
+        self, user_id: UserName, topic: str, *, category: str | None = None, channel: Channel | None = None
     ) -> None:
         """Send a user nothing about a topic or a prefix. `category` and `channel` narrow the mute."""
         fields = {"add": [{"topic": topic, "category": category, "channel": channel}]}
         await self._call(object, "POST", f"/v1/users/{_in_path(user_id)}/mutes", fields)
 
     async def unmute(
-        self, user_id: UUID | str, topic: str, *, category: str | None = None, channel: Channel | None = None
+        self, user_id: UserName, topic: str, *, category: str | None = None, channel: Channel | None = None
     ) -> None:
         """Remove the mute with these arguments."""
         fields = {"remove": [{"topic": topic, "category": category, "channel": channel}]}
         await self._call(object, "POST", f"/v1/users/{_in_path(user_id)}/mutes", fields)
 
-    async def mutes(self, user_id: UUID | str, *, cursor: str | None = None) -> Mutes:
+    async def mutes(self, user_id: UserName, *, cursor: str | None = None) -> Mutes:
         """A page of a user's mutes."""
         return await self._call(Mutes, "GET", f"/v1/users/{_in_path(user_id)}/mutes{_query(cursor=cursor)}")
 
@@ -188,10 +193,11 @@ class AsyncTidings:
         fields = {"name": name, **({} if digest is None else {"digest": digest}), **details}
         await self._call(object, "PUT", f"/v1/categories/{_in_path(category_id)}", fields)
 
-    async def set_frequency(self, user_id: UUID | str, category: str, every: Frequency | None) -> None:
+    async def set_frequency(self, user_id: UserName, category: str, every: Frequency | None) -> None:
         """Choose how often a user gets the digest of a category. None selects the category's default."""
-        fields = {"categories": {category: {"every": every}}}
-        await self._call(object, "PATCH", f"/v1/users/{_in_path(user_id)}/preferences", fields)
+        user = None if isinstance(user_id, UUID) else await self.find_user(str(user_id))
+        path = f"/v1/users/{_in_path(user.id if user else user_id)}/preferences"
+        await self._call(object, "PATCH", path, {"categories": {category: {"every": every}}})
 
     async def send_broadcast(
         self,
@@ -314,10 +320,16 @@ class AsyncTidings:
     async def _send(self, fields: Mapping[str, Any]) -> Accepted:
         body = as_notification(fields, {})
         # With a key in the header, the gateway would take `request_id` as a name only.
-        return await self._call(Accepted, "POST", "/v1/notifications", body, once="request_id" not in body)
+        post = partial(self._call, Accepted, "POST", "/v1/notifications", once="request_id" not in body)
+        try:
+            return await post(body)
+        except Refused as error:
+            if not needs_channel(body, error.problem):
+                raise
+        return await post(body | {"channel": "email"})
 
     async def _call(
-        self, kind: type[T], method: str, path: str, body: object = None, *, once: bool = False
+        self, kind: type[T], method: str, path: str, body: object = None, *, once: bool | UUID = False
     ) -> T:
         call = make_call(self._target, method, path, body, once=once)
         attempts = Attempts(self._outage)
@@ -347,9 +359,9 @@ class AsyncTidings:
         return AsyncConnections()
 
 
-def _ids(users: Iterable[UUID | str]) -> list[str]:
+def _ids(users: Iterable[UserName]) -> list[str]:
     # A single id is also an iterable: of its letters.
-    return [str(users)] if isinstance(users, str | UUID) else [str(one) for one in users]
+    return [str(users)] if isinstance(users, UserName) else [str(one) for one in users]
 
 
 def _query(**parameters: object) -> str:
@@ -357,7 +369,7 @@ def _query(**parameters: object) -> str:
     return f"?{urlencode(given, doseq=True)}" if given else ""
 
 
-def _in_path(part: UUID | str) -> str:
+def _in_path(part: UserName) -> str:
     return quote(str(part), safe="")
 
 

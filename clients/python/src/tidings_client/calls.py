@@ -1,7 +1,7 @@
 """Calls as data: what goes to the gateway, and what its answer means."""
 
 from typing import Any, TypeVar
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import msgspec
 
@@ -32,15 +32,17 @@ class Answer(msgspec.Struct, frozen=True):
     body: bytes
 
 
-def make_call(target: Target, method: str, path: str, body: object = None, *, once: bool = False) -> Call:
-    """A call with a JSON `body`. `once`: with a key, so that the gateway does it once in all attempts.
+def make_call(
+    target: Target, method: str, path: str, body: object = None, *, once: bool | UUID = False
+) -> Call:
+    """A call with a JSON `body`. `once`: with that key or a new one, so that the gateway does it only once.
 
     Raises:
         Refused: `invalid_request`: the body holds what JSON has no place for.
     """
     headers = {"Authorization": f"Bearer {target.api_key}", "User-Agent": "tidings-client"}
     if once:
-        headers["Idempotency-Key"] = str(uuid4())
+        headers["Idempotency-Key"] = str(uuid4() if once is True else once)
     if body is None:
         return Call(method, target.url + path, headers, None)
     try:

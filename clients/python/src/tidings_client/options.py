@@ -25,7 +25,9 @@ class Recipient(TypedDict, total=False):
 
 To = str | Recipient | UUID
 """An email address, a phone number that begins with `+`, a person, or a user's `id` in Tidings."""
-Several = Sequence[str | Recipient]
+UserName = UUID | str | int
+"""A user's `id` in Tidings, or your own id of the user."""
+Several = Sequence[To | UserName]
 """Up to 1,000 recipients."""
 Frequency = Literal["now", "hour", "day", "week"]
 """How often a person gets the digest of a category."""
@@ -100,13 +102,13 @@ class Options(TypedDict, total=False):
     message. `content` contains the content for any channel. If it is `confidential`, only the recipient can
     read it. `sender` is the same as `sender` in the email options.
 
-    With the channel `template`, the template chooses the channels. That is the default for a template with
-    a list of recipients, a `topic` or an `actor`. Otherwise the default is `email`.
+    Without a `channel`, a template is sent on its `channels`, or in its only form. Otherwise, and with `also`
+    or `fallback`, the default is `email`.
     """
 
-    channel: Channel | Literal["template"]
+    channel: Channel
     topic: str
-    actor: str | UUID
+    actor: UserName
     subject: str
     text: str
     html: str
@@ -160,6 +162,8 @@ class BroadcastOptions(TypedDict, total=False):
     confirm_required: bool
 
 
+_NAMING = frozenset({"to", "user_id"})
+_CONTENT = frozenset({"content", "subject", "text", "html"})
 _OF_BROADCAST = (
     "name",
     "send_at",
@@ -186,13 +190,20 @@ def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
         Refused: `invalid_request`: `to` is None, so the gateway would send it to all followers of its topic.
     """
     fields = _given(defaults) | _given(own)
-    if "to" not in fields and "to" in {*own, *defaults} and "topic" in fields:
+    if "topic" in fields and _NAMING.isdisjoint(fields) and not _NAMING.isdisjoint({*own, *defaults}):
         message = "`to` is None. For the followers of a topic, use `send_to_followers`"
         raise Refused(Problem(code="invalid_request", detail=message))
-    # Calls that were emails before templates had channels stay emails, whatever their template says.
-    is_event = "topic" in fields or "actor" in fields or isinstance(fields.get("to"), list | tuple | set)
-    channel = fields.get("channel", "template" if is_event and "template" in fields else "email")
-    return as_request({**own, "channel": None if channel == "template" else channel})
+    # A notification's own content replaces the template of its batch.
+    has_template = "template" in _given(own) or ("template" in fields and _CONTENT.isdisjoint(_given(own)))
+    by_template = has_template and "also" not in fields and "fallback" not in fields
+    return as_request({**own, "channel": fields.get("channel", None if by_template else "email")})
+
+
+def needs_channel(request: Mapping[str, Any], problem: Problem | None) -> bool:
+    """Whether a request was rejected because the gateway is of a release that requires a channel."""
+    if "channel" in request or problem is None or problem.code != "invalid_request":
+        return False
+    return any(one.field == "$.channel" for one in problem.errors)
 
 
 def as_defaults(defaults: Mapping[str, Any]) -> dict[str, Any]:
@@ -207,6 +218,10 @@ def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
         fields["template_id"] = fields.pop("template")
     if isinstance(fields.get("to"), UUID):
         fields["user_id"] = fields.pop("to")
+    if isinstance(fields.get("to"), list | tuple | set):
+        fields["to"] = [str(one) if isinstance(one, int) else one for one in fields["to"]]
+    if isinstance(fields.get("actor"), int):
+        fields["actor"] = str(fields["actor"])
     if fields.get("channel") == "sms" and "text" in fields:
         fields["content"] = {**fields.get("content", {}), "sms": {"text": fields.pop("text")}}
     if email := {name: fields.pop(name) for name in ("subject", "text", "html") if name in fields}:

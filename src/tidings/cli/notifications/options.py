@@ -20,8 +20,6 @@ MOMENT = "2027-01-31T09:00:00Z or 2027-01-31T09:00:00+01:00"
 WALL = "2027-01-31T09:00:00"
 
 CHANNELS = click.Choice([one.value for one in Channel])
-OF_TEMPLATE = "template"
-"""The value of --channel with which the template chooses the channels."""
 
 
 def notification_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -48,14 +46,14 @@ def parse_variables(pairs: Sequence[str]) -> dict[str, str]:
 def notification_fields(
     other_channels: Collection[Channel] = (),
     *,
-    channel: str,
+    channel: str | None,
     variables: tuple[str, ...],
     sender: str | None,
     **rest: Any,  # noqa: ANN401 - click's options
 ) -> dict[str, Any]:
     """The fields of a notification from `field_options`. Options with the name of a field need no code."""
     inline = {name: rest.pop(name) for name in OF_INLINE}
-    own = [] if channel == OF_TEMPLATE else [Channel(channel)]
+    own = [] if channel is None else [Channel(channel)]
     content = inline_content({*own, *other_channels}, **inline)
     if content is None and rest["template_id"] is None:
         raise click.UsageError("Add the content: --template, or --subject and --text, or --title.")
@@ -99,11 +97,9 @@ def _addressed_fields(
 ) -> dict[str, Any]:
     """The fields of a notification that is not a broadcast."""
     people: list[To] = [*to, *(Recipient(external_id=one) for one in external_ids)]
-    if channel is None:
-        # Commands that sent emails before templates had channels still do, whatever their template says.
-        is_event = len(people) > 1 or rest["topic"] is not None or rest.get("actor") is not None
-        channel = OF_TEMPLATE if is_event and rest["template_id"] is not None else "email"
     others = [Channel(one) for one in (*also, fallback) if one is not None]
+    if channel is None and (others or rest["template_id"] is None):
+        channel = "email"
     fields = notification_fields(others, channel=channel, **rest)
     fields["to"] = people[0] if len(people) == 1 else people or None
     if fields["content"] is not None and fill_unsubscribe_url:
@@ -192,12 +188,7 @@ _BROADCAST_CHANNEL = [
     click.option("--channel", type=CHANNELS, default="email", show_default=True, help="Channel to send on.")
 ]
 _RECIPIENT = [
-    click.option(
-        "--channel",
-        type=click.Choice([*CHANNELS.choices, OF_TEMPLATE]),
-        help="Channel to send on, or those of the template. [default: email; the template's for an "
-        "event with a topic, an actor or several recipients]",
-    ),
+    click.option("--channel", type=CHANNELS, help="Channel to send on. [default: the template's, or email]"),
     click.option(
         "--to",
         multiple=True,

@@ -26,7 +26,7 @@ from tidings.gateway.outbox.dispatcher import Dispatcher
 from tidings.gateway.outbox.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
 from tidings.gateway.outbox.store import ROWS_AT_ONCE, KeyTaken, OutboxStore
 from tidings.kit.auth import Principal
-from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unprocessable, invalid_field
+from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Unprocessable, invalid_field
 from tidings.kit.ids import in_one_form
 from tidings.kit.telemetry import add_log_ids, log_ids
 from tidings.kit.tracing.spans import span
@@ -198,7 +198,7 @@ class Acceptance:
 
     async def _find_repeated(self, submissions: Sequence[Submission]) -> None:
         """Find repeated requests first, if resolving could store an erased user again or need a service."""
-        if named := [one for one in submissions if not one.request.is_explicit and one.is_open]:
+        if named := [one for one in submissions if not one.request.is_for_one_id and one.is_open]:
             await self.find_earlier(named)
 
     async def _resolve(self, one: Submission) -> None:
@@ -231,8 +231,8 @@ class Acceptance:
     async def _finish(self, submissions: Sequence[Submission]) -> list[Outcome]:
         """Commit the requests that were resolved, and return the outcome of every request."""
         await self.commit(submissions)
-        # A repeated request gets its first response, even if its template has changed or a limit is used up
-        # since. Requests that come too often are not worth a query.
+        # A repeated request gets its first response, even if its template has changed or cannot be read, or a
+        # limit is used up. Requests that come too often are not worth a query.
         await self.find_earlier([one for one in submissions if one.key and _may_repeat(one.error)])
         return [await self.outcome(one) for one in submissions]
 
@@ -378,6 +378,8 @@ async def _identify(submissions: Sequence[Submission]) -> None:
 
 
 def _may_repeat(error: Exception | None) -> bool:
+    if isinstance(error, Unavailable):
+        return error.code == "templates_unavailable"
     return isinstance(error, Unprocessable | TooManyRequests) and error.limit != "requests"
 
 

@@ -49,6 +49,9 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
         ContentTooLarge: `body_too_large`, apart from the attachments.
         Unprocessable: the request or the key contains U+0000.
     """
+    if request.channel is None and not request.channels:
+        # Clients of earlier releases wrote `email` where later ones leave the channel out.
+        request = msgspec.structs.replace(request, channel=_DEFAULTS.channel)
     if request.email is not None:
         request = msgspec.structs.replace(request, email=digests or with_digests(request.email))
     others = {

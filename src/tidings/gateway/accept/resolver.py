@@ -171,14 +171,21 @@ class RequestResolver:
 
     async def _with_template_channels(
         self, request: NewNotification, template_id: str
-    ) -> tuple[NewNotification, int]:
-        """The request with the channels of its template that this installation has, and the version."""
+    ) -> tuple[NewNotification, int | None]:
+        """The request with the `channels` of its template that this installation has, and the version.
+
+        A template without them has not chosen, so there is no version. It is sent in its only form, or by
+        email.
+        """
         if request.also or request.fallback:
             message = (
                 "`also` and `fallback` need a `channel`. Without them, the template chooses the channels"
             )
             raise invalid_field("$.channel", message)
         template = await self.templates.choosing(template_id)
+        if not template.channels:
+            channel = next(iter(template.variables)) if len(template.variables) == 1 else Channel.EMAIL
+            return msgspec.structs.replace(request, channel=channel), None
         fallback = template.fallback
         if fallback is not None and fallback.channel in self._absent:
             fallback = None
@@ -279,7 +286,7 @@ class RequestResolver:
 
 def no_channel() -> Unprocessable:
     """The error for a request with neither a channel nor a template."""
-    return invalid_field("$.channel", "Give a `channel`, or a `template_id` of a template with `channels`")
+    return invalid_field("$.channel", "Give a `channel`, or a `template_id`")
 
 
 def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:

@@ -82,15 +82,12 @@ class TemplateChecks:
         """The newest version of a template, which has to choose the channels of a request.
 
         Raises:
-            Unprocessable: there is no such template, or it has no `channels`.
+            Unprocessable: there is no such template.
             Unavailable: the template service is not responding, and the template is not cached.
         """
         template = await self.compiled(template_id, None)
         if template is None:
             raise _unknown(template_id)
-        if not template.channels:
-            message = f"Give a `channel`, or add `channels` to the template {template_id}"
-            raise invalid_field("$.channel", message)
         return template
 
     async def uses(self, template_id: str, name: str) -> bool:

@@ -58,8 +58,10 @@ class Planner:
             error.errors = [_within(fault) for fault in error.errors]
             raise
         user_id = notification.user_id or resolved.first.user_id
+        # A default channel is stored, because gateways of earlier releases need one to run the schedule.
+        channel = None if resolved.first.template_channels else resolved.first.channel
         new = msgspec.structs.replace(
-            new, notification=msgspec.structs.replace(notification, user_id=user_id, to=None)
+            new, notification=msgspec.structs.replace(notification, user_id=user_id, to=None, channel=channel)
         )
         zone = await self._zone(new.time_zone, user_id)
         warnings = [

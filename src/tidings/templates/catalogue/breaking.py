@@ -49,7 +49,7 @@ def _channels(old: Template, new: Template) -> Iterator[BreakingChange]:
         message = f"{channel} was removed: notifications on this channel are rejected"
         yield BreakingChange(code="channel_removed", field="$.channel", message=message)
     if old.channels and not new.channels:
-        message = "`channels` was removed: requests without a `channel` are rejected"
+        message = "`channels` was removed: requests without a `channel` get only the email, or the only form"
         yield BreakingChange(code="channel_removed", field="$.channels", message=message)
 
 
