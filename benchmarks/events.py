@@ -155,13 +155,12 @@ async def _measure(waiting: int, engines: Engines, sink: Sink, folder: Path) -> 
         ]
         await one.comment(to="waiting@example.com")
         await one.until_followed()
-    names = (f"digest of {EVENTS_IN_DIGEST} events, while {waiting:,} others wait", "none waiting")
-    filling = asyncio.create_task(fill(engines.database, rows=waiting, first=0, held=True))
-    async with _running(empty, other, sink) as alone:
+    await fill(engines.database, rows=waiting, first=0, held=True)
+    async with _running(full, engines, sink) as beside, _running(empty, other, sink) as alone:
         await alone.prepare()
-        await asyncio.gather(filling, alone.until_followed())
-        async with _running(full, engines, sink) as beside:
-            return [*ratios, await _compare(names, beside.close_digests, alone.close_digests)]
+        await alone.until_followed()
+        names = (f"digest of {EVENTS_IN_DIGEST} events, while {waiting:,} others wait", "none waiting")
+        return [*ratios, await _compare(names, beside.close_digests, alone.close_digests)]
 
 
 async def _compare(names: tuple[str, str], ours: Measure, other: Measure) -> float:
