@@ -109,6 +109,28 @@ async def test_mutes_and_preferences(site: Site) -> None:
     assert await focus_in(page) == "Notifications. Unread: 1"
 
 
+async def test_muted_prefix(site: Site) -> None:
+    """A muted prefix shows on its messages and switches, until the person removes it in the preferences."""
+    site.preferences, prefix, issue = True, {"topic": "workspace:4/"}, {"topic": "workspace:4/issue:1"}
+    page = await in_workspace(site)
+    await site.installation.notify(site.person, "Lamp", category="comments", **issue)
+    await expect(bell_of(page)).to_have_accessible_name("Notifications. Unread: 1")
+    await page.evaluate(f"(add) => {ELEMENT}.inbox.changeMutes({{ add }})", [prefix, issue])
+    await opened(page)
+    await page.get_by_role("button", name="Unmute").click()
+    await page.get_by_role("button", name="Only here").click()
+    await mutes_become(site, prefix)
+    email = page.get_by_role("group", name="Comments").get_by_label("Email")
+    await expect(email).not_to_be_checked()
+    await expect(email).to_be_disabled()
+    await page.get_by_role("button", name="Back").click()
+    await expect(page.get_by_role("listitem").get_by_text("Topic muted")).to_be_visible()
+    await page.get_by_role("button", name="Unmute").click()
+    await page.get_by_role("group", name="Muted topics").get_by_role("button", name="Unmute").click()
+    await page.get_by_role("button", name="Only here").click()
+    await expect(email).to_be_checked()
+
+
 async def test_preferences_during_an_outage(site: Site) -> None:
     """Preferences that cannot be loaded offer another try, and a switch that cannot be saved turns back."""
 

@@ -242,10 +242,12 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
     this.#preferences = this.#mutes = null;
   }
 
-  async #mute(topic, isMuted) {
-    const [{ status }, { texts }] = [this.#parts, this.#language];
-    await this.#ownMutes().set({ topic }, isMuted);
+  /** A wider mute also concerns other topics, so the person removes it in the preferences, which name it. */
+  async #mute({ topic, category }, isMuted) {
+    const [{ status }, { texts }, mutes] = [this.#parts, this.#language, this.#ownMutes()];
+    await mutes.set({ topic }, isMuted);
     status.textContent = isMuted ? texts.muted : "";
+    if (!isMuted && mutes === this.#mutes && mutes.applies({ topic, category })) this.#showPreferences(true);
   }
 
   #close() {
@@ -349,8 +351,8 @@ export class TidingsInbox extends (globalThis.HTMLElement ?? Object) {
       isFiltered: () => this.#inbox.getState().status === "unread",
       change: (changes) => this.#try(this.#inbox.change(item.id, changes)),
       canMute: () => Boolean(item.topic && this.#inbox.getState().hasPreferences),
-      isMuted: () => Boolean(this.#mutes?.has({ topic: item.topic })),
-      mute: (isMuted) => this.#try(this.#mute(item.topic, isMuted)),
+      isMuted: () => Boolean(item.topic && this.#mutes?.applies({ topic: item.topic, category: item.category })),
+      mute: (isMuted) => this.#try(this.#mute(item, isMuted)),
       follow: (event, action) => this.#follow(event, item, action),
     });
   }

@@ -20,6 +20,19 @@ export class Mutes {
     return this.#mutes.has(keyOf(mute));
   }
 
+  /** Whether another mute already stops all that this one would stop. */
+  hasWider(mute) {
+    const includes = (one, name) => !one[name] || one[name] === mute[name];
+    return this.all.some((one) =>
+      keyOf(one) !== keyOf(mute) && covers(one.topic, mute.topic) && includes(one, "category") && includes(one, "channel")
+    );
+  }
+
+  /** Whether this mute is in effect, itself or as part of a wider one. */
+  applies(mute) {
+    return this.has(mute) || this.hasWider(mute);
+  }
+
   /** Load them once. After an error, the next call tries again. */
   load() {
     return (this.#loading ??= this.#inbox.mutes().then(

@@ -99,7 +99,7 @@ export class Preferences {
     this.#updates.push(() => {
       const isChannelOn = this.#chosen(null)[channel];
       const isOn = isChannelOn && (!category || (this.#chosen(category)[channel] ?? category[channel]));
-      const isLocked = topic ? !isOn || (category && this.#mutes.has({ topic, channel })) : category && !isChannelOn;
+      const isLocked = topic ? !isOn || this.#mutes.hasWider(mute) : category && !isChannelOn;
       input.disabled = Boolean(isLocked);
       input.checked = isOn && !isLocked && !(topic && this.#mutes.has(mute));
     });
