@@ -94,6 +94,17 @@ async def test_muted(gateway: Gateway, world: World) -> None:
     assert reasons(await accepted(gateway, crowd.event(also=["push"]))) == {crowd.ids[0]: "muted"}
 
 
+async def test_explanation_counts_who_was_left_out(gateway: Gateway, world: World) -> None:
+    """If everyone is left out, the explanation says how many for each reason."""
+    crowd = await add_crowd(world, 3)
+    await crowd.mute(1)
+    await crowd.mute(2)
+    response = await accepted(gateway, crowd.event(actor=crowd.ids[0], to=crowd.to(0, 1, 2)))
+    explained = (await gateway.get(f"{PATH}/{response['id']}/explain")).json()
+    assert explained["summary"].endswith("everyone was left out (1 is the actor, 2 have muted the topic).")
+    assert "followers" not in explained["advice"]
+
+
 @pytest.mark.parametrize("way", ["followers", "list", "user_id", "empty list"])
 async def test_no_recipients(gateway: Gateway, world: World, way: str) -> None:
     """An event that no one gets has an id, which can be read and explained but not sent again."""

@@ -6,10 +6,13 @@ from typing import Final
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.notifications import Notification
-from tidings.gateway.explain.summary import is_skipped
+from tidings.gateway.explain.summary import is_skipped, left_out
 
 _REPLAY: Final = "then replay its dead letter"
 _BY_ITSELF: Final = "Nothing for now. Tidings retries automatically"
+_ALL_LEFT_OUT: Final = (
+    "Nothing, unless you expected other recipients. The response to the request names who was left out."
+)
 _ALLOW_COUNTRY: Final = (
     "If you have users in this country, add it to `TIDINGS_SMS_COUNTRIES`. Then send the notification again."
 )
@@ -23,8 +26,8 @@ _BY_REASON: Final[Mapping[Reason, str]] = {
     Reason.CATEGORY_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their "
     "preferences.",
     Reason.TOPIC_MUTED: "Nothing. The user has muted the topic, and can change that in their preferences.",
-    Reason.NO_RECIPIENTS: "If you expected recipients, check the followers of the topic. The actor gets "
-    "nothing, and neither do people who have muted the topic.",
+    Reason.NO_RECIPIENTS: "If you expected recipients, check the list in `to`. If the request has none, "
+    "check the followers of the topic.",
     Reason.ADDRESS_SUPPRESSED: "If the address works and the recipient has agreed, delete its suppression. "
     "Then send the notification again.",
     Reason.FREQUENCY_CAPPED: "Nothing. The user has received as many notifications as they allow.",
@@ -71,4 +74,5 @@ def advice(found: Notification, reason: Reason | None) -> str | None:
         return f"{_BY_ITSELF}."
     if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
         return "Nothing for now. It is sent when the limit against fraud allows it."
-    return _BY_REASON.get(reason) if reason else None
+    usual = _BY_REASON.get(reason) if reason else None
+    return _ALL_LEFT_OUT if left_out(found) else usual

@@ -144,11 +144,18 @@ def summary(found: Notification, waits: Awaited | None) -> str:
     if found.status is Status.EXPIRED and found.expires_at is not None:
         return f"It was not sent, because it expired at {written(found.expires_at)}."
     why = _with_reason(last.detail, last) if last else ""
+    if found.reason is Reason.NO_RECIPIENTS:
+        why = f"everyone was left out ({who})" if (who := left_out(found)) else "it has no recipients"
     if found.status is Status.DEAD_LETTERED and last and last.reason is Reason.ATTEMPTS_EXHAUSTED:
         # The detail says that it failed permanently.
         return f"It is kept as a dead letter. {why}."
     outcome = "It was skipped" if is_skipped(found) else _NOT_TAKEN.get(found.status, "It was not sent")
     return f"{outcome}{': ' if why else ''}{why}."
+
+
+def left_out(found: Notification) -> str | None:
+    """Who was left out of an event that no one gets; None if no one was, or if that was not recorded."""
+    return next((one.detail for one in found.timeline if one.reason is Reason.NO_RECIPIENTS), None)
 
 
 def is_skipped(found: Notification) -> bool:

@@ -1,5 +1,6 @@
 """Requests that are ready to be committed, and their receipts."""
 
+from collections import Counter
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import datetime
 from typing import Literal, NamedTuple, Self
@@ -18,6 +19,16 @@ from tidings.gateway.outbox.business_keys import (
     BusinessKeyClaim,
     DedupeHolder,
 )
+
+_LEFT_OUT = {
+    "actor": ("is the actor", "are the actor"),
+    "muted": ("has muted the topic", "have muted the topic"),
+    "repeated": ("is a repeated entry", "are repeated entries"),
+    "deduplicated": ("already has it", "already have it"),
+    "unknown_user": ("is an unknown user", "are unknown users"),
+    "rate_limited": ("has reached the limit", "have reached the limit"),
+}
+"""The words for each reason, for one person and for several."""
 
 
 class NewRow(msgspec.Struct, frozen=True, kw_only=True):
@@ -51,6 +62,12 @@ class Reach(NamedTuple):
 
     places: Mapping[str, int | None]
     left_out: Sequence[LeftOut]
+
+    def left_out_in_words(self) -> str | None:
+        """How many people are left out for each reason; None if no one is."""
+        counts = Counter(one.reason for one in self.left_out)
+        parts = (f"{count:,} {_LEFT_OUT[reason][count > 1]}" for reason, count in counts.items())
+        return ", ".join(parts) or None
 
 
 class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):

@@ -200,12 +200,17 @@ class OutboxStore:
             await add_notifications(connection, rows[start : start + step])
         if files := [pair for one in made if one.files for pair in one.kept_files()]:
             await add_files(connection, files)
-        if unsent := [one.first.notification_id for one in made if one.rows and not one.first_rows]:
+        unsent = {
+            one.first.notification_id: one.reach.left_out_in_words()
+            for one in made
+            if one.rows and one.reach and not one.reach.places
+        }
+        if unsent:
             at, reason = now(), Reason.NO_RECIPIENTS
-            await connection.execute(_SUPPRESS, *span_of(unsent), at)
+            await connection.execute(_SUPPRESS, *span_of(list(unsent)), at, list(unsent.values()))
             moves = [
-                StatusEvent(notification_id=one, status=Status.SUPPRESSED, at=at, reason=reason)
-                for one in unsent
+                StatusEvent(notification_id=one, status=Status.SUPPRESSED, at=at, reason=reason, detail=why)
+                for one, why in unsent.items()
             ]
             await self._callbacks.record(connection, moves=moves)
 
@@ -371,8 +376,9 @@ with moved as (
     set status = 'suppressed', reason = 'no_recipients', dispatch_at = null, updated_at = $4
     where id = any($1::uuid[]) and id between $2 and $3 returning id
 )
-insert into events (notification_id, attempt, status, at, reason)
-select id, 0, 'suppressed', $4, 'no_recipients' from moved
+insert into events (notification_id, attempt, status, at, reason, detail)
+select id, 0, 'suppressed', $4, 'no_recipients', detail
+from moved join unnest($1::uuid[], $5::text[]) as unsent (id, detail) using (id)
 """
 _INSERT_NOTIFICATIONS = """
 insert into notifications
