@@ -1,4 +1,8 @@
-"""A shop that welcomes new customers by email. Run `manage.py migrate`, then `manage.py runserver`."""
+"""A shop that welcomes new customers by email.
+
+It needs `pip install ../../clients/python django`.
+Run `python manage.py migrate`, then `python manage.py runserver`.
+"""
 
 import os
 import sys

@@ -1,5 +1,6 @@
 """A shop that welcomes new customers, and tells the followers of a product about comments.
 
+It needs `pip install ../../clients/python fastapi itsdangerous uvicorn`.
 Set it up with `python app.py` and `tidings templates push`. Start it with `uvicorn app:app`.
 """
 

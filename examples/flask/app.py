@@ -1,4 +1,7 @@
-"""A shop that welcomes new customers by email and in its own inbox. Start it with `flask run`."""
+"""A shop that welcomes new customers by email and in its own inbox.
+
+It needs `pip install ../../clients/python flask`. Start it with `flask run`.
+"""
 
 import os
 from typing import Any
