@@ -80,6 +80,7 @@ async def test_digest_and_its_events(tidings, name, ada, page, check):
     await check()
     await page.get_by_role("link", name="See what happened to the digest").click()
     await expect(page.get_by_role("region", name="In this digest").get_by_role("link")).to_have_count(2)
+    await expect(page.get_by_role("region", name="Details")).to_contain_text(f"{name}-digest, version 1")
     await check()
     await page.goto("/")
     await expect(page.get_by_role("link", name="Digested")).to_be_visible()

@@ -69,7 +69,10 @@ async def test_digested_events(discussion):
     explained = await discussion.read(events[0], "/explain")
     assert explained["summary"].startswith(f"It went into the digest {digest}. The digest was sent")
     assert (explained["digest_id"], explained["steps"][-1]["verdict"]) == (digest, "passed")
-    assert "a digest of 2 events" in str(await discussion.read(digest, "/explain"))
+    steps = (await discussion.read(digest, "/explain"))["steps"]
+    assert "a digest of 2 events" in str(steps)
+    (template,) = (one for one in steps if one["step"] == "template")
+    assert (template["verdict"], template["detail"].partition(", ")[2]) == ("passed", "version 1")
     counts = (await discussion.call("GET", "statistics", since=since))["counts"]
     assert [counts.get(name, 0) - before.get(name, 0) for name in ("digested", "suppressed")] == [2, 0]
 

@@ -18,7 +18,7 @@ from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.notifications.remedies import remedy
 from tidings.console.notifications.secrets import DeletedSecrets, deleted_secrets
-from tidings.console.notifications.timeline import REMARKS, story, without_codes
+from tidings.console.notifications.timeline import REMARKS, story, version_used, without_codes
 from tidings.console.variables.fields import fields_of
 from tidings.contracts.base import RenderedMessage
 from tidings.contracts.codes import Channel, Status, Step
@@ -85,6 +85,7 @@ async def show_one(
         status=422 if refused else 200,
         one=one,
         explained=explained,
+        version=one.template_version or version_used(explained),
         summary=without_codes(explained.summary, one.reason).replace(
             f"the digest {one.digest_id}", "a digest"
         ),

@@ -75,6 +75,14 @@ def without_codes(text: str, reason: Reason | None = None) -> str:
     return _SUPPRESSED.sub(lambda found: f", because {SUPPRESSED[SuppressionReason(found[1])]}", text)
 
 
+def version_used(found: Explanation) -> str | None:
+    """The template version that the worker used last. Digests and some others have none before that."""
+    passed = (
+        one for one in reversed(found.steps) if (one.step, one.verdict) == (Step.TEMPLATE, Verdict.PASSED)
+    )
+    return next(((one.detail or "").partition(", version ")[2] for one in passed), None)
+
+
 def story(found: Explanation) -> Iterator[TimelineRow]:
     """The steps in order. Unimportant ones are grouped."""
     passed: list[tuple[str, ExplainedStep]] = []

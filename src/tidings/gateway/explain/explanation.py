@@ -93,11 +93,11 @@ def _accepted(found: Notification, background: Background, event: TimelineEvent)
     yield step(Step.ACCEPTED, Verdict.PASSED, f"from `{background.caller}`{sandbox}")
     if found.template_version == INLINE_VERSION:
         yield step(Step.TEMPLATE, Verdict.SKIPPED, INLINE)
-    elif found.template_version is None:
-        yield step(Step.TEMPLATE, Verdict.UNKNOWN, f"{found.template_id} will be checked by the worker")
-    else:
+    elif found.template_version is not None:
         detail = f"{found.template_id}, version {found.template_version}"
         yield step(Step.TEMPLATE, Verdict.PASSED, detail)
+    elif background.event_count is None:  # a digest always uses the newest version, which the worker names
+        yield step(Step.TEMPLATE, Verdict.UNKNOWN, f"{found.template_id} will be checked by the worker")
     if background.event_count is not None:
         detail = f"a digest of {background.event_count} events, which the filter `digest_id` finds"
         yield step(Step.DIGEST, Verdict.PASSED, detail)
