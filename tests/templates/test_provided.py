@@ -53,6 +53,18 @@ async def test_previews_have_examples(templates, fresh_id, email, variables, sub
     assert rendered["email"]["text"].startswith("https://example.com/unsubscribe/")
 
 
+@pytest.mark.parametrize(("sample", "subject"), [({}, "2 new reviews"), ({"count": 7}, "7 new reviews")])
+async def test_previews_of_digests_have_examples(templates, fresh_id, email, sample, subject):
+    """The template of a digest needs no sample, and a sample replaces the examples."""
+    text = "{% for event in events %}- {{ event.variables.text }} {{ event.actor.name }}\n{% endfor %}"
+    body = {"id": fresh_id(), "sample": sample, **email("{{ count }} new reviews", text=text)}
+    template_id = (await templates.post("/templates", json=body)).json()["id"]
+
+    rendered = (await templates.post(f"/templates/{template_id}/render", json={})).json()
+
+    assert (rendered["email"]["subject"], rendered["email"]["text"].count("- ")) == (subject, 2)
+
+
 @pytest.mark.parametrize(
     ("subject", "is_warned"),
     [

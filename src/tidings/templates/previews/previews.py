@@ -10,7 +10,7 @@ from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.partials.store import PartialStore
-from tidings.templates.previews.rendered import SOMEONE, preview, preview_email
+from tidings.templates.previews.rendered import SOMEONE, digest_sample, is_for_digests, preview, preview_email
 from tidings.templates.processes import TemplateProcesses
 
 _UNSTORED = 0
@@ -43,6 +43,8 @@ class Previews:
         template, sample = await self._with_sample(template_id, request)
         if request.variables is not None:
             return template, request.variables
+        if is_for_digests(template):
+            sample = await self._processes.run(digest_sample, template, sample)
         # Broadcasts fill in `person` for earlier versions too.
         is_personal = any(PERSON in names for names in template.variables.values())
         return template, {

@@ -11,6 +11,7 @@ import msgspec
 from tidings.client.internal.links import TEST_USER, mute_path, preferences_path, unsubscribe_path
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import RENDERED, Rendered
+from tidings.contracts.digests import DigestVariables
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.secrets import VARIABLES, hidden_paths, json_path
 from tidings.contracts.senders import DEFAULT_SENDER
@@ -58,6 +59,22 @@ def with_provided(template: CompiledTemplate, variables: Mapping[str, Any]) -> M
         made = TemplateReader(template.forms, template.partials).sample(examples)
         examples = {name: made[name] for name in examples}
     return {**examples, **variables}
+
+
+def is_for_digests(template: CompiledTemplate) -> bool:
+    """Whether a template needs the events of a digest or their number, and nothing that digests lack."""
+    needed = {name for names in template.variables.values() for name in names}.difference(template.provided)
+    return bool(needed & {"count", "events"}) and needed <= set(DigestVariables.__struct_fields__)
+
+
+def digest_sample(template: CompiledTemplate, sample: Mapping[str, Any]) -> dict[str, Any]:
+    """The sample, with examples of the variables of a digest that it lacks."""
+    made = TemplateReader(template.forms, template.partials).sample({})
+    if isinstance(made.get("events"), list):
+        made["events"] *= 2
+    known = {"count": 2, "actor_count": 1, "category": template.category}
+    names = made.keys() & DigestVariables.__struct_fields__
+    return {**{name: known.get(name, made[name]) for name in names}, **sample}
 
 
 def preview(template: CompiledTemplate, variables: Mapping[str, Any], locale: str | None) -> Rendered:
