@@ -159,6 +159,22 @@ async def test_unsubscribing_in_one_workspace(
     assert (contact["mutes"], contact["preferences"]["categories"]["marketing"]["email"]) == ([], False)
 
 
+@pytest.mark.parametrize("mute", [NARROW, {"topic": "acme/"}])
+async def test_unsubscribe_page_shows_a_muted_workspace(
+    users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, mute: dict
+) -> None:
+    """If the workspace is already muted, the page offers to unmute it instead of muting it again."""
+    user_id = await add_user()
+    await change(users, user_id, add=[mute, {"topic": "other/"}])
+    page = page_of(
+        await browser.get(unsubscribe_path(SERVICE_SECRET, UUID(user_id), "marketing", topic=TOPIC))
+    )
+    assert ("Everything in" in page.words, "only in" in page.words) == (True, False)
+    (action,) = page.actions
+    await browser.post(action.removeprefix(".."), data=dict(page.submits))
+    assert await mutes(users, user_id) == [{"topic": "other/"}]
+
+
 async def test_preference_centre(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
 ) -> None:

@@ -82,7 +82,7 @@ async def ask(token: FromPath[str], request: PageRequest, preference_centre: Cen
     visit = await preference_centre.open(UNSUBSCRIBE, token)
     if visit.offered:
         return await _mute_page(request, visit, preference_centre)
-    return _unsubscribe_page(request, visit, preference_centre)
+    return await _unsubscribe_page(request, visit, preference_centre)
 
 
 @routes.post("/unsubscribe/{token:str}")
@@ -97,9 +97,9 @@ async def stop(token: FromPath[str], request: PageRequest, preference_centre: Ce
         return await _mute(request, visit, preference_centre)
     if RESUME in form:
         after = await preference_centre.resume(visit)
-        return _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
+        return await _unsubscribe_page(request, after, preference_centre, resumed=after.gets_them)
     after = await preference_centre.stop(visit, one_click=form.get("List-Unsubscribe") == "One-Click")
-    return _unsubscribe_page(request, after, preference_centre, 409 if after.always_gets else 200)
+    return await _unsubscribe_page(request, after, preference_centre, 409 if after.always_gets else 200)
 
 
 @routes.get("/preferences/{token:str}")
@@ -183,7 +183,7 @@ def _mute_row(mute: Mute, visit: RecipientVisit, language: Language, *, is_on: b
     }
 
 
-def _unsubscribe_page(
+async def _unsubscribe_page(
     request: PageRequest,
     visit: RecipientVisit,
     centre: PreferenceCentre,
@@ -193,8 +193,13 @@ def _unsubscribe_page(
 ) -> Response[str]:
     language = _language(request, visit.user.locale).about(visit.channel)
     heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
-    only_in = None
-    if visit.topic and visit.category:
+    asks, only_in, mutes = visit.gets_them and not visit.always_gets, None, []
+    if asks and visit.topic and visit.category:
+        mutes = [
+            _mute_row(one, visit, language, is_on=True)
+            for one in await centre.mutes(visit)
+            if one.applies_to(visit.topic, visit.category.id, visit.channel)
+        ]
         only_in = {
             "label": filled(language.words.topics.only_in, topic=visit.topic.removesuffix("/")),
             "url": f"..{centre.mute_path(visit, visit.topic, visit.category)}",
@@ -205,8 +210,9 @@ def _unsubscribe_page(
         "address": visit.address,
         "channel": None if visit.channel is Channel.EMAIL else language.channels[visit.channel],
         "category": named(visit.category, language, visit.user.locale) if visit.category else None,
-        "asks": visit.gets_them and not visit.always_gets,
+        "asks": asks,
         "only_in": only_in,
+        "mutes": mutes,
         "offers_undo": visit.can_resume and not visit.always_gets,
         "resume": RESUME,
         # Relative, so that it is also right where a proxy serves the gateway below a path of its own.
