@@ -35,7 +35,7 @@ from support.servers import create_database
 from tidings.gateway.digests.rescheduling import SPREADING
 from tidings.kit.telemetry import configure_logging
 
-FOLLOWERS, REQUESTS, EVENTS_IN_DIGEST, ROUNDS = 100, 20, 5, 3
+FOLLOWERS, REQUESTS, EVENTS_IN_DIGEST, ROUNDS = 100, 20, 5, 8
 MOST_SECONDS = 30.0
 NOISE = 1.15
 """Two measurements of the same work can differ by this factor. Accepting an event gets no such margin."""
@@ -165,8 +165,12 @@ async def _measure(waiting: int, engines: Engines, sink: Sink, folder: Path) -> 
 
 async def _compare(names: tuple[str, str], ours: Measure, other: Measure) -> float:
     """Print the medians of rounds in which the two take turns, after one to warm up; returns their ratio."""
-    rounds = [(await ours(), await other()) for _ in range(1 + ROUNDS)][1:]
-    first, second = map(median, zip(*rounds, strict=True))
+    results: dict[Measure, list[float]] = {ours: [], other: []}
+    for number in range(1 + ROUNDS):
+        # Whichever comes first also pays for caches that have expired.
+        for measure in (ours, other) if number % 2 else (other, ours):
+            results[measure].append(await measure())
+    first, second = (median(one[1:]) for one in results.values())
     print_row(names[0], f"{first:,.0f}", names[1], f"{second:,.0f}", f"{first / second:.2f}")
     return first / second
 
