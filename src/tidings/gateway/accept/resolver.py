@@ -16,24 +16,24 @@ from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient
-from tidings.contracts.secrets import CONTENT, VARIABLES, deleted_paths, json_path
+from tidings.contracts.secrets import CONTENT, VARIABLES
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.email_options import Enclosed, enclosed, parts_for
 from tidings.gateway.accept.fan_out import FanOut, Holds
 from tidings.gateway.accept.ids import new_ids
-from tidings.gateway.accept.inline_content import UNUSED_VARIABLES, check_content, content_for
+from tidings.gateway.accept.inline_content import check_content, content_for
 from tidings.gateway.accept.recipients import RecipientFinder, zone_in
 from tidings.gateway.accept.room import Room
 from tidings.gateway.accept.senders import SenderChecks
 from tidings.gateway.accept.templates import CheckedTemplate, TemplateChecks
-from tidings.gateway.accept.timing import Timing, check_expiry, timing_of
+from tidings.gateway.accept.timing import Timing, timing_of
 from tidings.gateway.accept.warnings import UNKNOWN_ACTOR, content_warnings
 from tidings.gateway.outbox.business_keys import BusinessKeyClaim
 from tidings.gateway.outbox.resolved import NewRow, Reach, ResolvedRequest
 from tidings.kit.auth import Principal
-from tidings.kit.errors import FieldFault, Unprocessable, invalid_field, invalid_fields
+from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
 from tidings.rendering.secrets import all_paths
@@ -56,7 +56,7 @@ class _CheckedContent(NamedTuple):
 
 
 class RequestResolver:
-    """Turns requests into notifications. Notifications that are sent again pass the same checks.
+    """Turns requests into notifications.
 
     If the user service or the template service is not responding, a request is accepted unchecked where that
     is possible, and the worker checks it.
@@ -245,44 +245,6 @@ class RequestResolver:
             await self.senders.check(requested, template.category, caller.senders)
         return _CheckedContent(channels, email, template, version is not None)
 
-    async def resolve_again(
-        self,
-        message: DeliveryMessage,
-        *,
-        version: int | None,
-        key_senders: Sequence[str],
-        fresh: bool = False,
-    ) -> DeliveryMessage:
-        """A stored message, checked like a new request, with the `version` of its template that is sent.
-
-        Without a `version`, that is the newest. `key_senders` are those of the caller.
-
-        Raises:
-            Forbidden: the caller cannot use the sender.
-            Unprocessable: the message could not be delivered, has expired, or lacks a deleted secret value.
-            Unavailable: `fresh` is set, and the template service is not responding.
-        """
-        _refuse_deleted(message)
-        check_expiry(message.expires_at)
-        await self.recipients.check(message.user_id)
-        channels = {message.channel: "$.channel"}
-        if message.content is not None:
-            if message.variables:
-                raise invalid_fields([UNUSED_VARIABLES])
-            message = await self.senders.check_again(message, message.content.category, key_senders)
-            return msgspec.structs.replace(message, template_version=INLINE_VERSION)
-        # The worker adds the `actors` of a digest, whose category is that of its events.
-        variables = {"actors": [], **message.variables} if message.is_digest else message.variables
-        template = await self.templates.check(
-            message.template_id, variables, channels, version=version, fresh=fresh
-        )
-        category = variables.get("category", template.category) if message.is_digest else template.category
-        secrets = message.secrets
-        if template.secrets is not None:
-            secrets = [[VARIABLES, *path] for path in template.secrets]
-        message = await self.senders.check_again(message, category, key_senders)
-        return msgspec.structs.replace(message, template_version=template.version, secrets=secrets)
-
 
 def no_channel() -> Unprocessable:
     """The error for a request with neither a channel nor a template."""
@@ -435,13 +397,3 @@ def _claims(
         )
         for row in rows[:: len(request.channels)]
     ]
-
-
-def _refuse_deleted(message: DeliveryMessage) -> None:
-    gone = list(dict.fromkeys(map(json_path, deleted_paths(message))))
-    if gone:
-        raise Unprocessable(
-            f"Secret values are deleted after sending. Give them again: {', '.join(gone)}",
-            code="deleted_secret",
-            errors=[FieldFault(field=one, message="This secret value was deleted") for one in gone],
-        )

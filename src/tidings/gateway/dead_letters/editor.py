@@ -20,6 +20,7 @@ from tidings.contracts.secrets import (
 from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.inline_content import edited_content
 from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.stored_messages import resolve_again
 from tidings.gateway.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.kit.auth import Principal
 from tidings.kit.datetimes import storable_time
@@ -92,8 +93,8 @@ class DeadLetterEditor:
         new_expiry = message.expires_at if patch.expires_at is not UNSET else None
         message = msgspec.structs.replace(message, expires_at=new_expiry)
         storable(message)
-        message = await self._resolver.resolve_again(
-            message, version=message.template_version, key_senders=caller.senders
+        message = await resolve_again(
+            self._resolver, message, version=message.template_version, key_senders=caller.senders
         )
         if edits.variables is not UNSET:
             edits = msgspec.structs.replace(edits, secrets=message.secrets or UNSET)

@@ -22,6 +22,7 @@ from tidings.contracts.secrets import (
 from tidings.gateway.accept.client import ChannelServices
 from tidings.gateway.accept.inline_content import edited_content
 from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.stored_messages import resolve_again
 from tidings.gateway.limits.usage import RateLimitUsage
 from tidings.gateway.outbox.attachments import with_own_files
 from tidings.gateway.outbox.dispatch_store import Dispatch
@@ -88,7 +89,9 @@ class Resender:
         try:
             # A notification that has arrived is sent unchanged. One that failed may need the fixed template.
             version = None if stored.status in FAILED else message.template_version
-            message = await self._resolver.resolve_again(message, version=version, key_senders=caller.senders)
+            message = await resolve_again(
+                self._resolver, message, version=version, key_senders=caller.senders
+            )
             fresh = msgspec.structs.replace(
                 readdressed(message, stored.address, to_current_address=options.to_current_address),
                 notification_id=new_id(),

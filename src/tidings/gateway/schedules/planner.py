@@ -12,6 +12,7 @@ from tidings.contracts.secrets import HIDDEN, hidden_variables
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.accept.fingerprints import storable
 from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.stored_messages import resolve_again
 from tidings.gateway.accept.timing import LONGEST_AHEAD, too_far_ahead
 from tidings.gateway.outbox.resolved import ResolvedRequest
 from tidings.gateway.schedules.due import first_after
@@ -90,7 +91,7 @@ class Planner:
         if caller.senders:
             owner = msgspec.structs.replace(caller, senders=tuple(stored.senders))
             resolved = await self._resolve(as_request(stored.schedule.notification), owner)
-            await self._resolver.resolve_again(resolved.first, version=None, key_senders=caller.senders)
+            await resolve_again(self._resolver, resolved.first, version=None, key_senders=caller.senders)
 
     async def shown(self, stored: StoredSchedule) -> Schedule:
         """The schedule with its next five times, and dots for its secrets."""

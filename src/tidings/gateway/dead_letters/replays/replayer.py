@@ -11,6 +11,7 @@ from prometheus_client import Counter
 
 from tidings.contracts.codes import Status
 from tidings.gateway.accept.resolver import RequestResolver
+from tidings.gateway.accept.stored_messages import resolve_again
 from tidings.gateway.dead_letters.editor import found, revised
 from tidings.gateway.dead_letters.replays.store import Replay, ReplayStore, Slice
 from tidings.gateway.dead_letters.store import BATCH_TIMEOUT, DeadLetterStore, StoredDeadLetter
@@ -124,8 +125,8 @@ class Replayer:
         if not terms.skip_expired and message.expires_at is not None and message.expires_at <= now():
             message = msgspec.structs.replace(message, expires_at=None)
         # The template may just have been fixed, and an older version would fail the same way.
-        message = await self._resolver.resolve_again(
-            message, version=message.template_version, key_senders=terms.senders, fresh=True
+        message = await resolve_again(
+            self._resolver, message, version=message.template_version, key_senders=terms.senders, fresh=True
         )
         message = readdressed(message, letter.address, to_current_address=terms.to_current_address)
         message, copies = with_own_files(message)
