@@ -104,7 +104,7 @@ async def test_nothing_is_lost_by_a_restore(folder: Path, simulator: Simulator) 
         await old.start("users", "templates", "gateway", "email")
         key = "TIDINGS_API_KEY_FILE=secrets/gateway_bootstrap_api_key"
         made = await old.run(f"{key} tidings init templates --url {old.url('gateway')}")
-        assert made.count(" created") == 7
+        assert made.count(" created") == 8
         callers = Callers(old.http, await new_user(old.http))
         sending = [asyncio.create_task(callers.send()) for _ in range(4)]
         await eventually(lambda: len(callers.accepted) >= BEFORE, within=PATIENT)
