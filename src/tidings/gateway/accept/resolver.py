@@ -123,7 +123,7 @@ class RequestResolver:
             people = await self.recipients.find_people(request, caller, dry_run=dry_run)
             build = partial(_rows, request, owner=caller.owner, schedule_id=schedule_id)
             fan_out = FanOut(self.recipients, self._holds, build, request, content.template.category)
-            # A schedule goes on while its recipient has muted it, and the worker suppresses each occurrence.
+            # A schedule goes on while its topic is muted, and the worker suppresses each occurrence.
             rows = await fan_out.rows(common, people, room, heed_mutes=schedule_id is None)
             reach = Reach({one.user_id: one.place for one in people.wanted.values()}, people.left_out)
             contacts = {one.user_id: one.named.contact for one in people.wanted.values() if one.named.contact}

@@ -46,7 +46,7 @@ _LEFT_OUT = {
 
 @dataclass(slots=True)
 class _Plan:
-    """What becomes of due events. `digests` has the id of each digest's template, and its events."""
+    """The decisions about due events. `digests` has the id of each digest's template, and its events."""
 
     left_out: dict[Held, Reason] = field(default_factory=dict)
     postponed: dict[Held, datetime] = field(default_factory=dict)

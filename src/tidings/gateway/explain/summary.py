@@ -154,7 +154,7 @@ def summary(found: Notification, waits: Awaited | None) -> str:
 
 
 def left_out(found: Notification) -> str | None:
-    """Who was left out of an event that no one gets; None if no one was, or if that was not recorded."""
+    """The reasons why an event has no recipients, with a count for each; None if none are recorded."""
     return next((one.detail for one in found.timeline if one.reason is Reason.NO_RECIPIENTS), None)
 
 

@@ -1,1 +1,1 @@
-"""Topics: who follows them, and who has muted them."""
+"""The followers and mutes of topics."""

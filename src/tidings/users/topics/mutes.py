@@ -15,7 +15,7 @@ _GIVEN = "select $1::uuid, * from unnest($2::text[], $3::text[], $4::text[])"
 _ADD = f"insert into mutes {_GIVEN} on conflict do nothing returning true"
 _REMOVE = f"delete from mutes where (user_id, topic, category, channel) in ({_GIVEN}) returning true"  # noqa: S608 - a constant of ours
 _COUNT = "select count(*) from mutes where user_id = $1"
-# A placeholder that was changed is never deleted.
+# This makes a placeholder an ordinary user, so it is not deleted with its mutes.
 _TOUCH = "update users set updated_at = now() where id = $1"
 
 
