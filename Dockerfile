@@ -40,7 +40,7 @@ FROM base AS simulator
 COPY --from=build /opt/tidings /opt/tidings
 
 FROM build AS services
-RUN rm -r /opt/tidings/lib/python3*/site-packages/tidings/simulator
+RUN rm -r /opt/tidings/lib/python3*/site-packages/tidings/lab/simulator
 
 FROM base
 COPY --from=services /opt/tidings /opt/tidings

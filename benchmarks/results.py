@@ -15,8 +15,8 @@ from support.migrated import create_migrated_database
 from support.servers import open_schema, provision
 from tidings.contracts.results import MailboxProvider, ResultSplit
 from tidings.contracts.statistics import Interval
-from tidings.gateway.results.store import ResultQuery, ResultStore
-from tidings.gateway.statistics.periods import periods_in, span_asked_for
+from tidings.gateway.history.results.store import ResultQuery, ResultStore
+from tidings.gateway.history.statistics.periods import periods_in, span_asked_for
 from tidings.kit.ids import now
 from tidings.kit.telemetry import configure_logging
 from tidings.kit.wall_clock import zone_named

@@ -4,9 +4,13 @@ import ast
 from collections.abc import Iterator
 from pathlib import Path
 
+from tidings.cli import ports
+
 ROOT = Path(__file__).parents[2]
 PACKAGE = ROOT / "src" / "tidings"
-SERVICES = ("gateway", "users", "templates", "email", "push", "inbox", "sms", "intake", "outbox", "simulator")
+LAB = PACKAGE / "lab"
+SERVICES = tuple("lab/simulator" if name == "simulator" else name for name in ports.SERVICES)
+"""The folder of each service that `tidings run` knows."""
 
 Function = ast.FunctionDef | ast.AsyncFunctionDef
 

@@ -83,7 +83,7 @@ def behind_in(text: str) -> Iterator[str]:
 @pytest.mark.parametrize("service", SERVICES)
 def test_settings_have_a_description_and_example(service: str) -> None:
     """The error for a missing variable shows both."""
-    module = importlib.import_module(f"tidings.{service}.settings")
+    module = importlib.import_module(f"tidings.{service.replace('/', '.')}.settings")
     kinds = [kind for kind in vars(module).values() if isinstance(kind, type) and issubclass(kind, Settings)]
     assert kinds
     silent = {

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from architecture.sources import PACKAGE, ROOT, SERVICES, shown, sources
+from architecture.sources import LAB, PACKAGE, ROOT, SERVICES, shown, sources
 from tidings.contracts.channels import SINGLE_KINDS, channels_with
 from tidings.contracts.codes import Channel
 
@@ -54,7 +54,7 @@ def test_class_names_are_unique_within_their_package() -> None:
     """A public class has a unique name in its service, or in `kit`, `contracts` and the like."""
     places = defaultdict(list)
     for path in SOURCE:
-        package = path.relative_to(PACKAGE).parts[0]
+        package = path.relative_to(LAB if path.is_relative_to(LAB) else PACKAGE).parts[0]
         for node in ast.parse(path.read_text()).body:
             if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
                 places[package, node.name].append(shown(path))
@@ -75,7 +75,7 @@ def code_of(path: Path) -> str:
 @pytest.mark.parametrize(("word", "channel"), NAMES.items())
 def test_few_files_name_a_channel(word: str, channel: Channel) -> None:
     """Outside a channel's folder and contract, code reads its definition instead of naming it."""
-    own = (f"{channel}/", f"contracts/{channel}.py", "simulator/")
+    own = (f"{channel}/", f"contracts/{channel}.py", "lab/simulator/")
     files = [
         *SOURCE,
         *(path for suffix in ("html", "js", "sql", "toml") for path in PACKAGE.rglob(f"*.{suffix}")),

@@ -6,13 +6,13 @@ from uuid import UUID
 import pytest
 
 from support.commands import run_command
-from tidings.cli.prove import digests
-from tidings.cli.prove.callers import AcceptedRequest
-from tidings.cli.prove.events import Event
-from tidings.cli.prove.relays import Arrival
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.digests import MOST_LISTED
 from tidings.contracts.notifications import Notification
+from tidings.lab.prove import digests
+from tidings.lab.prove.callers import AcceptedRequest
+from tidings.lab.prove.events import Event
+from tidings.lab.prove.relays import Arrival
 
 AT = datetime(2026, 1, 1, tzinfo=UTC)
 ADA, BOB = "1", "2"

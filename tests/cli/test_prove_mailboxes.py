@@ -4,9 +4,9 @@ from datetime import UTC, datetime
 from uuid import UUID
 
 from support.commands import run_command
-from tidings.cli.prove.mailboxes import compare_mailboxes
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.notifications import Notification
+from tidings.lab.prove.mailboxes import compare_mailboxes
 
 USERS = {"ada": "ada@example.com", "bob": "bob@example.com", "eve": "eve@example.com"}
 FOR_ADA, FOR_BOB, SECOND_FOR_ADA = (UUID(int=number) for number in (1, 2, 3))

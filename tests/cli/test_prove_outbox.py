@@ -7,11 +7,11 @@ import pytest
 from msgspec.structs import replace
 
 from support.commands import run_command
-from tidings.cli.prove import orders
-from tidings.cli.prove.proof import compare
-from tidings.cli.prove.report import verdict_on
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.notifications import Notification
+from tidings.lab.prove import orders
+from tidings.lab.prove.proof import compare
+from tidings.lab.prove.report import verdict_on
 
 AT = datetime(2026, 1, 1, tzinfo=UTC)
 SENT = Notification(

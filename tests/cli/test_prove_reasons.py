@@ -4,8 +4,8 @@ from uuid import UUID
 
 import pytest
 
-from tidings.cli.prove.kills import Kill
-from tidings.cli.prove.proof import compare
+from tidings.lab.prove.kills import Kill
+from tidings.lab.prove.proof import compare
 
 ID = UUID(int=7)
 SENT_AT = 1_000.0

@@ -8,8 +8,8 @@ import aiohttp
 
 from support.polling import eventually
 from support.ports import free_port_base
-from tidings.cli.prove.receiving import receiving_end
 from tidings.contracts.codes import Channel
+from tidings.lab.prove.receiving import receiving_end
 
 
 async def test_lost_email_stays_lost_if_it_is_sent_again() -> None:

@@ -25,7 +25,7 @@ from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.results import Reaction
 from tidings.contracts.users import NewUser
-from tidings.gateway.results.reactions import BITS
+from tidings.gateway.history.results.reactions import BITS
 from tidings.kit.ids import now
 
 IMAGES = Path(__file__).parents[2] / "docs" / "images"

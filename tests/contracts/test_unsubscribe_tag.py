@@ -7,7 +7,7 @@ from tidings.contracts.base import UnfitText
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import INLINE, InlineContent, MessageContent
 from tidings.contracts.unsubscribe_tag import TAG, has_tag, tag_warnings, with_link
-from tidings.gateway.accept.inline_content import content_faults, content_for, edited_content
+from tidings.gateway.sending.accept.inline_content import content_faults, content_for, edited_content
 
 URL = "https://example.com/a&b/unsubscribe/" + "x" * 150
 

@@ -32,7 +32,7 @@ from tidings.contracts.users import FrequencyCap
 from tidings.delivery.frequency import FrequencyCaps
 from tidings.email.app import open_app
 from tidings.email.settings import EmailSettings
-from tidings.gateway.cancel.ledger import CancelLedger
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker, Message
 from tidings.kit.cache import open_redis

@@ -21,7 +21,7 @@ from tidings.contracts.ledger import WORKERS_HERE
 from tidings.delivery.ledger import Ledger, open_ledger
 from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
-from tidings.gateway.cancel.ledger import AT_ONCE, CancelLedger
+from tidings.gateway.sending.cancel.ledger import AT_ONCE, CancelLedger
 from tidings.kit.broker.port import Acknowledge, Delay
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now

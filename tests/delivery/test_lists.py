@@ -20,7 +20,7 @@ from support.world import fresh_address
 from tidings.contracts.codes import Priority, Reason, Status, Step
 from tidings.contracts.email import Attachment, EmailParts
 from tidings.delivery.providers.sandbox import SandboxProvider
-from tidings.gateway.cancel.ledger import CancelLedger
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Acknowledge, Delay, Reject
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now

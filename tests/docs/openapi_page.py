@@ -4,8 +4,8 @@ import json
 from importlib import import_module
 from pathlib import Path
 
+from tidings.gateway.front.schema.documents import SERVICES, forwarded_part, whole_api
 from tidings.gateway.routes import API
-from tidings.gateway.schema.documents import SERVICES, forwarded_part, whole_api
 
 PAGE = Path(__file__).parents[2] / "docs" / "openapi.json"
 LEVELS = 5

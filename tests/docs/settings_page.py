@@ -20,9 +20,9 @@ from tidings.inbox.settings import InboxSettings
 from tidings.intake.settings import IntakeSettings
 from tidings.kit.openid import OpenIdSettings
 from tidings.kit.settings import HttpSettings, Settings, StorageSettings
+from tidings.lab.simulator.settings import SimulatorSettings
 from tidings.outbox.settings import OutboxSettings
 from tidings.push.settings import PushSettings
-from tidings.simulator.settings import SimulatorSettings
 from tidings.sms.settings import SmsSettings
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.settings import UsersSettings

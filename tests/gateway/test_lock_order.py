@@ -19,19 +19,19 @@ from tidings.contracts.codes import Channel, Priority, Reached, Reason, Status
 from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.users import Erasure
-from tidings.gateway.accept.ids import MOST_OTHERS, sibling_id
-from tidings.gateway.callbacks.outbox import CallbackOutbox
-from tidings.gateway.callbacks.store import EndpointStore
-from tidings.gateway.callbacks.subscriptions import Subscriptions
-from tidings.gateway.cancel.store import CancelStore, CancelTerms
-from tidings.gateway.dead_letters.store import DeadLetterStore, FailedMessage
-from tidings.gateway.outbox.dispatch_store import DispatchStore
-from tidings.gateway.outbox.resolved import NewRow
-from tidings.gateway.outbox.store import add_notifications
-from tidings.gateway.retention.erasures import HistoryErasures
-from tidings.gateway.retention.redaction import RedactionStore
-from tidings.gateway.retention.secrets import SecretsStore
-from tidings.gateway.tracking.store import TrackingStore
+from tidings.gateway.history.tracking.store import TrackingStore
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.store import EndpointStore
+from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.dispatch.store import DispatchStore
+from tidings.gateway.notifications.redaction import RedactionStore
+from tidings.gateway.notifications.secrets import SecretsStore
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.accept.ids import MOST_OTHERS, sibling_id
+from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
+from tidings.gateway.sending.dead_letters.store import DeadLetterStore, FailedMessage
+from tidings.gateway.upkeep.retention.erasures import HistoryErasures
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now

@@ -7,7 +7,7 @@ import aiohttp
 import httpx
 import pytest
 
-from gateway.dead_letters.letters import Letters
+from gateway.sending.dead_letters.letters import Letters
 from http_contract.asking import EVERYTHING, Api
 from http_contract.stocking import TIMES, VARIABLES, Stock
 from support.polling import eventually

@@ -21,7 +21,7 @@ from http_contract.hostile import hostile_bodies, hostile_queries
 from http_contract.stocking import TIMES
 from support.servers import PATIENCE
 from tidings.contracts.scopes import RECIPIENT_SCOPE
-from tidings.gateway.callbacks.examples import NEW as CALLED_BACK
+from tidings.gateway.notifications.callbacks.examples import NEW as CALLED_BACK
 
 NO_IDS = ("No such form", "%00", "%ff", "x" * 300)
 NO_CURSORS = ("", "No such form", "\0", "x" * 300)

@@ -10,7 +10,7 @@ import tidings
 from tidings.kit.http.patterns import WORDS, in_words
 
 SOURCE = Path(tidings.__file__).parent
-FOLDERS = ("contracts", "gateway", "users", "templates", "kit", "simulator")
+FOLDERS = ("contracts", "gateway", "users", "templates", "kit", "lab/simulator")
 
 
 def patterns_in(path: Path) -> set[str]:

@@ -13,7 +13,7 @@ from support.polling import eventually
 from support.reports import Reports
 from support.world import World
 from tidings.contracts.codes import Status
-from tidings.gateway.cancel.ledger import CancelLedger
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Broker
 from tidings.kit.cache import open_redis
 from tidings.push.app import open_app

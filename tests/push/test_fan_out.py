@@ -15,11 +15,11 @@ from support.reports import Reports
 from support.world import World
 from tidings.contracts.codes import Reason, Status, Step
 from tidings.kit.broker.port import Broker
+from tidings.lab.simulator.providers.apns.key import KEY_ID, TEAM_ID
+from tidings.lab.simulator.providers.http import API_KEY
+from tidings.lab.simulator.providers.onesignal import APP_ID
 from tidings.push.app import open_app
 from tidings.push.settings import PushSettings
-from tidings.simulator.providers.apns.key import KEY_ID, TEAM_ID
-from tidings.simulator.providers.http import API_KEY
-from tidings.simulator.providers.onesignal import APP_ID
 
 pytestmark = pytest.mark.usefixtures("worker")
 

@@ -22,6 +22,9 @@ from tidings.delivery.outcome import Answer
 from tidings.delivery.providers_file import ProviderConfig
 from tidings.kit.ids import now
 from tidings.kit.outbound import open_outbound
+from tidings.lab.simulator.providers.apns.key import KEY_ID, TEAM_ID
+from tidings.lab.simulator.providers.http import API_KEY
+from tidings.lab.simulator.providers.onesignal import APP_ID
 from tidings.push.outbound_message import PushProvider
 from tidings.push.providers.apns.provider import ApnsConfig
 from tidings.push.providers.expo.provider import ExpoConfig
@@ -31,9 +34,6 @@ from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.resources import PushResources
 from tidings.push.providers.webpush.keys import make_vapid_keys
 from tidings.push.providers.webpush.provider import WebPushConfig
-from tidings.simulator.providers.apns.key import KEY_ID, TEAM_ID
-from tidings.simulator.providers.http import API_KEY
-from tidings.simulator.providers.onesignal import APP_ID
 
 CONTENT = RenderedPush(title="Grüße", body="An order is here", link="https://example.com/7")
 ALL = ("fcm", "webpush", "apns", "onesignal", "expo")

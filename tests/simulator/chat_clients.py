@@ -10,7 +10,7 @@ from microsoft_teams import cards
 from slack_sdk.models import blocks
 from slack_sdk.webhook import WebhookClient
 
-from tidings.simulator.providers.chat.telegram import BOT_TOKEN
+from tidings.lab.simulator.providers.chat.telegram import BOT_TOKEN
 
 with warnings.catch_warnings(action="ignore", category=DeprecationWarning):  # it imports `audioop`
     import discord

@@ -1,6 +1,6 @@
 """Requests to the simulator's chat services."""
 
-from tidings.simulator.providers.chat.telegram import BOT_TOKEN
+from tidings.lab.simulator.providers.chat.telegram import BOT_TOKEN
 
 
 def card(*body, **more):

@@ -14,7 +14,7 @@ from twilio.http.http_client import TwilioHttpClient
 from twilio.rest import Client as TwilioClient
 
 from simulator.email_clients import KEY, KEY_ID, SECRET
-from tidings.simulator.providers.twilio.messages import ACCOUNT_SID
+from tidings.lab.simulator.providers.twilio.messages import ACCOUNT_SID
 
 SENDER, SUBJECT = "hello@example.com", "Grüße"
 

@@ -10,7 +10,7 @@ import httpx
 from support.connections import http_client
 from support.ports import free_port
 from support.serving import ServiceProcess, service_process
-from tidings.simulator.settings import SimulatorSettings
+from tidings.lab.simulator.settings import SimulatorSettings
 
 
 @dataclass(frozen=True)

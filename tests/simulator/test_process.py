@@ -8,7 +8,7 @@ import pytest
 
 from simulator.running import Simulator, running, settings_in
 from tidings.kit.settings import SettingsError
-from tidings.simulator.app import run
+from tidings.lab.simulator.app import run
 
 
 async def test_simulator_stops_with_open_connections(tmp_path: Path) -> None:

@@ -3,8 +3,8 @@
 import ssl
 from pathlib import Path
 
-from tidings.simulator.faults import Faults
-from tidings.simulator.providers.smtp.certificates import AUTHORITY_FILE, open_certificates
+from tidings.lab.simulator.faults import Faults
+from tidings.lab.simulator.providers.smtp.certificates import AUTHORITY_FILE, open_certificates
 
 
 class Certificates:

@@ -4,8 +4,8 @@ import httpx
 import pytest
 
 from gateway.conftest import API_KEY, Gateway
-from gateway.discussions.conftest import Discussion, add_comments
-from gateway.retention.stored import storing
+from gateway.sending.discussions.conftest import Discussion, add_comments
+from gateway.upkeep.retention.stored import storing
 from support.migrated import create_migrated_database
 from support.ports import free_port
 from support.servers import PATIENCE, SERVICE_SECRET, provision

@@ -4,8 +4,8 @@ import httpx
 import pytest
 
 from gateway.conftest import API_KEY, Gateway
-from gateway.retention.sent_broadcast import broadcast, short
-from gateway.retention.stored import storing
+from gateway.upkeep.retention.sent_broadcast import broadcast, short
+from gateway.upkeep.retention.stored import storing
 from support.migrated import create_migrated_database
 from support.polling import eventually
 from support.ports import free_port

@@ -14,9 +14,9 @@ class LazyCommand(click.Command):
     `summary` repeats the first sentence of its docstring, so that `--help` can list it without an import.
     """
 
-    def __init__(self, name: str, module: str, summary: str) -> None:
+    def __init__(self, name: str, module: str, summary: str, *, package: str = "cli") -> None:
         super().__init__(name, help=summary)
-        self._module = f"tidings.cli.{module}"
+        self._module = f"tidings.{package}.{module}"
         self._function = name.replace("-", "_")
 
     def load(self) -> click.Command:
@@ -66,9 +66,13 @@ COMMANDS = [
             LazyCommand("templates", "init.templates", "Store the ready-made templates."),
         ],
     ),
-    LazyCommand("demo", "demo.commands", "Run a demo of a shop's day on a running `tidings up`."),
+    LazyCommand(
+        "demo", "demo.commands", "Run a demo of a shop's day on a running `tidings up`.", package="lab"
+    ),
     LazyCommand("doctor", "doctor.commands", "Find problems in an installation and how to fix them."),
-    LazyCommand("prove", "prove.commands", "Prove on this machine that no notification is lost."),
+    LazyCommand(
+        "prove", "prove.commands", "Prove on this machine that no notification is lost.", package="lab"
+    ),
     LazyCommand("send", "notifications.commands", "Send a notification and print its id."),
     LazyCommand("search", "notifications.search", "List notifications, newest first."),
     LazyCommand("status", "notifications.commands", "Show the state and timeline of a notification."),

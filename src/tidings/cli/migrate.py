@@ -8,7 +8,7 @@ from tidings.cli.options import run_async
 from tidings.cli.output import exit_unless
 from tidings.cli.ports import STORING, set_up
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.gateway.outbox.short_rows import ShortRowStore
+from tidings.gateway.notifications.storage.short_rows import ShortRowStore
 from tidings.kit.database import open_database
 from tidings.kit.indexes import build_beside
 from tidings.kit.migrations import (

@@ -9,8 +9,8 @@ from tidings.cli.migrate import MigrationSettings
 from tidings.cli.options import run_async
 from tidings.cli.output import counted
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
-from tidings.gateway.outbox.dispatch_store import DispatchStore
-from tidings.gateway.restore.store import leave_out_restored_steps
+from tidings.gateway.notifications.dispatch.store import DispatchStore
+from tidings.gateway.upkeep.restore.store import leave_out_restored_steps
 from tidings.kit.database import open_database
 from tidings.kit.settings import load_settings
 from tidings.kit.telemetry import configure_logging

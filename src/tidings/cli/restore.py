@@ -12,7 +12,7 @@ from tidings.cli.options import run_async
 from tidings.cli.output import counted, moment, out
 from tidings.cli.processes.entry_point import exit_on_wrong_settings
 from tidings.cli.schedules import tables as schedules
-from tidings.gateway.restore.store import HeldWork, hold_work
+from tidings.gateway.upkeep.restore.store import HeldWork, hold_work
 from tidings.kit.database import open_database
 from tidings.kit.database_urls import connect
 from tidings.kit.errors import Unavailable

@@ -9,47 +9,47 @@ import msgspec
 
 from tidings.client.http import RemoteProblem
 from tidings.contracts.codes import Priority
-from tidings.gateway.broadcasts.counts import CountStore
-from tidings.gateway.broadcasts.dry_runs import NEXT_DRY_RUN
-from tidings.gateway.broadcasts.receivers import NEXT_COPY
-from tidings.gateway.broadcasts.replacing import NEXT_REPLACING
-from tidings.gateway.broadcasts.retrying import NEXT_RETRY
-from tidings.gateway.broadcasts.watching import RefusalWatch
-from tidings.gateway.broadcasts.worker import (
+from tidings.gateway.access.credentials.verification import KeyChecks
+from tidings.gateway.access.idempotency.middleware import IdempotencyMiddleware
+from tidings.gateway.front.diagnosis.gauges import FindingsGauge
+from tidings.gateway.front.inbox.feed import CountFeed
+from tidings.gateway.history.events.feed import CHANNEL, Feed
+from tidings.gateway.history.results.store import ResultStore
+from tidings.gateway.history.statistics.store import OutcomeStore
+from tidings.gateway.notifications.callbacks.app import Callbacks
+from tidings.gateway.notifications.callbacks.changes import ChangeFollower
+from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
+from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.store import next_dispatch
+from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
+from tidings.gateway.notifications.storage.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
+from tidings.gateway.sending.broadcasts.counts import CountStore
+from tidings.gateway.sending.broadcasts.dry_runs import NEXT_DRY_RUN
+from tidings.gateway.sending.broadcasts.receivers import NEXT_COPY
+from tidings.gateway.sending.broadcasts.replacing import NEXT_REPLACING
+from tidings.gateway.sending.broadcasts.retrying import NEXT_RETRY
+from tidings.gateway.sending.broadcasts.watching import RefusalWatch
+from tidings.gateway.sending.broadcasts.worker import (
     NEXT_HALTING,
     NEXT_LISTING,
     NEXT_SENDING,
     WHILE_RUNNING,
     BroadcastWorkers,
 )
-from tidings.gateway.callbacks.app import Callbacks
-from tidings.gateway.callbacks.changes import ChangeFollower
-from tidings.gateway.callbacks.delivery_store import NEXT_CALLBACK
-from tidings.gateway.credentials.verification import KeyChecks
-from tidings.gateway.dead_letters.consumer import DeadLetterRecorder
-from tidings.gateway.dead_letters.replays.store import NEXT_REPLAY
-from tidings.gateway.dead_letters.replays.worker import ReplayWorker
-from tidings.gateway.diagnosis.gauges import FindingsGauge
-from tidings.gateway.digests.closing import DigestCloser
-from tidings.gateway.digests.rescheduling import DigestRescheduler
-from tidings.gateway.digests.store import NEXT_DIGEST, WHILE_HELD
-from tidings.gateway.events.feed import CHANNEL, Feed
-from tidings.gateway.idempotency.middleware import IdempotencyMiddleware
-from tidings.gateway.inbox.feed import CountFeed
-from tidings.gateway.outbox.dispatch_store import next_dispatch
-from tidings.gateway.outbox.dispatcher import Dispatcher
-from tidings.gateway.outbox.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
-from tidings.gateway.removals.store import NEXT_REMOVAL
-from tidings.gateway.removals.worker import Removals
-from tidings.gateway.results.store import ResultStore
-from tidings.gateway.retention.erasures import NEXT_ERASURE, ErasureFollower
-from tidings.gateway.retention.secrets import NEXT_SECRET, SecretsStore
-from tidings.gateway.retention.worker import RetentionWorker
-from tidings.gateway.schedules.time_zone_changes import TimeZoneFollower
-from tidings.gateway.schedules.worker import ScheduleWorker
-from tidings.gateway.schedules.worker_store import NEXT_SCHEDULE
+from tidings.gateway.sending.dead_letters.consumer import DeadLetterRecorder
+from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY
+from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
+from tidings.gateway.sending.digests.closing import DigestCloser
+from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
+from tidings.gateway.sending.digests.store import NEXT_DIGEST, WHILE_HELD
+from tidings.gateway.sending.removals.store import NEXT_REMOVAL
+from tidings.gateway.sending.removals.worker import Removals
+from tidings.gateway.sending.schedules.time_zone_changes import TimeZoneFollower
+from tidings.gateway.sending.schedules.worker import ScheduleWorker
+from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE
 from tidings.gateway.settings import GatewaySettings
-from tidings.gateway.statistics.store import OutcomeStore
+from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, ErasureFollower
+from tidings.gateway.upkeep.retention.worker import RetentionWorker
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.database import Database
 from tidings.kit.jobs import Job, Jobs, Look

@@ -7,44 +7,44 @@ from litestar import Request, Response
 from litestar.handlers import HTTPRouteHandler
 
 import tidings
-from tidings.gateway.accept import api as accept
-from tidings.gateway.audit import api as audit
-from tidings.gateway.batches import api as batches
-from tidings.gateway.broadcasts import api as broadcasts
-from tidings.gateway.broadcasts import correction_api as broadcast_corrections
-from tidings.gateway.broadcasts import dry_run_api as broadcast_dry_runs
-from tidings.gateway.callbacks import api as callbacks
-from tidings.gateway.callbacks import delivery_api as callback_deliveries
-from tidings.gateway.callbacks.examples import WEBHOOKS
-from tidings.gateway.cancel import api as cancel
-from tidings.gateway.credentials import api as credentials
-from tidings.gateway.credentials import token_api as tokens
-from tidings.gateway.credentials.sessions import api as sessions
-from tidings.gateway.dead_letters import api as dead_letters
-from tidings.gateway.dead_letters.replays import api as replays
-from tidings.gateway.description import describe
-from tidings.gateway.diagnosis import api as diagnosis
-from tidings.gateway.diagnosis import buffering
-from tidings.gateway.events import api as events
-from tidings.gateway.explain import api as explain
-from tidings.gateway.idempotency.middleware import IdempotencyMiddleware, keep_responses
-from tidings.gateway.inbox.api import INBOX_ROUTES
-from tidings.gateway.limits import api as limits
-from tidings.gateway.limits.middleware import count_request, tell_what_is_left
-from tidings.gateway.limits.usage import CallerLimits
-from tidings.gateway.outbox.attachments import read_attachment
-from tidings.gateway.providers import api as providers
-from tidings.gateway.proxy import webhooks
-from tidings.gateway.proxy.public_pages import PUBLIC_PAGES
-from tidings.gateway.proxy.services import forwarding_routes
-from tidings.gateway.resend import api as resend
-from tidings.gateway.results import api as results
-from tidings.gateway.schedules import api as schedules
-from tidings.gateway.schema.api import service_page_routes
-from tidings.gateway.search import api as search
-from tidings.gateway.statistics import api as statistics
-from tidings.gateway.statistics import backlog, rejections
-from tidings.gateway.tracking.engagement import take_engagement
+from tidings.gateway.access.audit import api as audit
+from tidings.gateway.access.credentials import api as credentials
+from tidings.gateway.access.credentials import token_api as tokens
+from tidings.gateway.access.credentials.sessions import api as sessions
+from tidings.gateway.access.idempotency.middleware import IdempotencyMiddleware, keep_responses
+from tidings.gateway.access.limits import api as limits
+from tidings.gateway.access.limits.middleware import count_request, tell_what_is_left
+from tidings.gateway.access.limits.usage import CallerLimits
+from tidings.gateway.front.diagnosis import api as diagnosis
+from tidings.gateway.front.diagnosis import buffering
+from tidings.gateway.front.inbox.api import INBOX_ROUTES
+from tidings.gateway.front.proxy import webhooks
+from tidings.gateway.front.proxy.public_pages import PUBLIC_PAGES
+from tidings.gateway.front.proxy.services import forwarding_routes
+from tidings.gateway.front.schema.api import service_page_routes
+from tidings.gateway.front.schema.description import describe
+from tidings.gateway.history.events import api as events
+from tidings.gateway.history.explain import api as explain
+from tidings.gateway.history.providers import api as providers
+from tidings.gateway.history.results import api as results
+from tidings.gateway.history.search import api as search
+from tidings.gateway.history.statistics import api as statistics
+from tidings.gateway.history.statistics import backlog, rejections
+from tidings.gateway.history.tracking.engagement import take_engagement
+from tidings.gateway.notifications.callbacks import api as callbacks
+from tidings.gateway.notifications.callbacks import delivery_api as callback_deliveries
+from tidings.gateway.notifications.callbacks.examples import WEBHOOKS
+from tidings.gateway.notifications.storage.attachments import read_attachment
+from tidings.gateway.sending.accept import api as accept
+from tidings.gateway.sending.batches import api as batches
+from tidings.gateway.sending.broadcasts import api as broadcasts
+from tidings.gateway.sending.broadcasts import correction_api as broadcast_corrections
+from tidings.gateway.sending.broadcasts import dry_run_api as broadcast_dry_runs
+from tidings.gateway.sending.cancel import api as cancel
+from tidings.gateway.sending.dead_letters import api as dead_letters
+from tidings.gateway.sending.dead_letters.replays import api as replays
+from tidings.gateway.sending.resend import api as resend
+from tidings.gateway.sending.schedules import api as schedules
 from tidings.kit.auth import Principal
 from tidings.kit.http.collaborators import collaborator
 from tidings.kit.http.query_parameters import refuse_unknown_parameters

@@ -6,8 +6,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from playwright.async_api import Browser, Page
 
 from console.conftest import sign_in
-from tidings.cli.demo.narrator import StoryLink
 from tidings.cli.ready_file import Ready
+from tidings.lab.demo.narrator import StoryLink
 
 SIZE = {"width": 1060, "height": 660}
 SHARP = 1.6

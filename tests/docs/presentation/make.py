@@ -19,10 +19,10 @@ sys.path.insert(0, str(Path(__file__).parents[2]))
 from docs.presentation.camera import Camera
 from docs.presentation.proofs import cost_of, loss_of
 from push.browser.chromium import chromium
-from tidings.cli.demo.app import play
-from tidings.cli.demo.narrator import StoryRecord, written
 from tidings.cli.home import DEFAULT_HOME, Home
 from tidings.cli.ready_file import read_ready
+from tidings.lab.demo.app import play
+from tidings.lab.demo.narrator import StoryRecord, written
 
 HERE = Path(__file__).parent
 PAGE = HERE.parents[2] / "docs" / "presentation" / "index.html"

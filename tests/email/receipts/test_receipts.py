@@ -23,7 +23,7 @@ from tidings.delivery.ledger_entries import UnconfirmedSend
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
 from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.publisher import PublishEvents, PublishReceipts
-from tidings.gateway.cancel.ledger import CancelLedger
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
 

@@ -10,7 +10,7 @@ import msgspec
 import pytest
 
 from gateway.conftest import API_KEY, NewBody
-from gateway.dead_letters.letters import Letters
+from gateway.sending.dead_letters.letters import Letters
 from support.ports import free_port
 from support.servers import PATIENCE
 from support.serving import serving

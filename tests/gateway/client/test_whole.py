@@ -39,7 +39,7 @@ from tidings.contracts.users import (
     SuppressionReason,
     UserPatch,
 )
-from tidings.gateway.proxy.services import service_of
+from tidings.gateway.front.proxy.services import service_of
 from tidings.inbox.items import back_end_api
 
 ID = UUID("01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5a")

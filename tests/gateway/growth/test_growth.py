@@ -11,27 +11,27 @@ from tidings.contracts.broadcasts import BroadcastOutcome, BroadcastStatus
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.dead_letters import DeadLetterFilter, NewReplayJob
 from tidings.contracts.schedules import ScheduleStatus
-from tidings.gateway.broadcasts.recipients import RecipientStore, forget_recipient, take_due
-from tidings.gateway.broadcasts.watching import RefusalWatch
-from tidings.gateway.broadcasts.worker import NEXT_HALTING, NEXT_LISTING, NEXT_SENDING, WHILE_RUNNING
-from tidings.gateway.callbacks.delivery_store import NEXT_CALLBACK
-from tidings.gateway.callbacks.outbox import CallbackOutbox
-from tidings.gateway.callbacks.store import EndpointStore
-from tidings.gateway.callbacks.subscriptions import Subscriptions
-from tidings.gateway.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
-from tidings.gateway.dead_letters.store import DeadLetterStore
-from tidings.gateway.explain.store import ExplanationStore
-from tidings.gateway.monitoring.store import MonitoringStore
-from tidings.gateway.outbox.dispatch_store import next_dispatch
-from tidings.gateway.removals.store import NEXT_REMOVAL, FollowerRemoval, RemovalStore
-from tidings.gateway.retention.actors import caused_by, forget_actor
-from tidings.gateway.retention.erasures import NEXT_ERASURE
-from tidings.gateway.retention.secrets import NEXT_SECRET
-from tidings.gateway.schedules.store import ScheduleStore
-from tidings.gateway.schedules.worker_store import NEXT_SCHEDULE
-from tidings.gateway.search.filters import NotificationFilter
-from tidings.gateway.search.store import SearchStore
-from tidings.gateway.statistics.backlog import BacklogStore
+from tidings.gateway.history.explain.store import ExplanationStore
+from tidings.gateway.history.search.filters import NotificationFilter
+from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.history.statistics.backlog import BacklogStore
+from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.store import EndpointStore
+from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.dispatch.store import next_dispatch
+from tidings.gateway.notifications.secrets import NEXT_SECRET
+from tidings.gateway.sending.broadcasts.recipients import RecipientStore, forget_recipient, take_due
+from tidings.gateway.sending.broadcasts.watching import RefusalWatch
+from tidings.gateway.sending.broadcasts.worker import NEXT_HALTING, NEXT_LISTING, NEXT_SENDING, WHILE_RUNNING
+from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
+from tidings.gateway.sending.dead_letters.store import DeadLetterStore
+from tidings.gateway.sending.removals.store import NEXT_REMOVAL, FollowerRemoval, RemovalStore
+from tidings.gateway.sending.schedules.store import ScheduleStore
+from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE
+from tidings.gateway.upkeep.monitoring.store import MonitoringStore
+from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
+from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE
 from tidings.kit.ids import now
 
 BROADCAST = UUID("01990000-0000-7000-8000-00000000ca57")

@@ -2,7 +2,7 @@
 
 from tidings.contracts.notifications import NotificationFilter
 from tidings.contracts.subjects import SubjectSearch
-from tidings.gateway.search.store import SearchStore
+from tidings.gateway.history.search.store import SearchStore
 
 
 async def test_search_continues_to_the_oldest_notification(watched):

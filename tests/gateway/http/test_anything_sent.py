@@ -23,7 +23,7 @@ from schemathesis.specs.openapi.checks import (
 )
 
 from gateway.conftest import API_KEY, NewBody
-from gateway.dead_letters.letters import Letters
+from gateway.sending.dead_letters.letters import Letters
 from support.ports import free_port
 from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, serving
 from support.world import World, fresh_address

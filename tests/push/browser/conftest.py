@@ -16,12 +16,12 @@ from push.browser.chromium import Browser, Tab, browsing, chromium
 from support.ports import free_port
 from support.serving import serving
 from tidings.kit.ids import now
+from tidings.lab.simulator.api import list_pushes
+from tidings.lab.simulator.demo.api import PushService, demo_routes
+from tidings.lab.simulator.providers.webpush.subscriptions import Browsers, subscription_routes
+from tidings.lab.simulator.pushes import ArrivedPush, PushJournal
 from tidings.push.browser.api import routes
 from tidings.push.providers.webpush.keys import make_vapid_keys
-from tidings.simulator.api import list_pushes
-from tidings.simulator.demo.api import PushService, demo_routes
-from tidings.simulator.providers.webpush.subscriptions import Browsers, subscription_routes
-from tidings.simulator.pushes import ArrivedPush, PushJournal
 
 WORKER = "/demo/worker.js"
 _START = """

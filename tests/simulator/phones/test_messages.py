@@ -6,7 +6,7 @@ from uuid import uuid4
 import httpx
 
 from simulator.running import Simulator
-from tidings.simulator.providers.twilio.messages import ACCOUNT_SID
+from tidings.lab.simulator.providers.twilio.messages import ACCOUNT_SID
 
 
 async def send(simulator: Simulator, to: str, text: str = "Hello", sender: str = "Acme") -> None:

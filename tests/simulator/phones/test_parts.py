@@ -5,7 +5,7 @@ import random
 import pytest
 
 from tidings.kit.gsm import length_of
-from tidings.simulator.phones.parts import parts_of
+from tidings.lab.simulator.phones.parts import parts_of
 
 ALPHABETS = (
     "abc XYZ 019 @£$¥èéùìòÇØøÅåÆæßÉ\n\r!\"#¤%&'()*+,-./:;<=>?¡ÄÖÑÜ§¿äöñüà_",

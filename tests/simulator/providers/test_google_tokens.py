@@ -11,7 +11,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from simulator.running import Simulator, running, settings_in
 from simulator.sender import GRANT_TYPE, account, exchange, signed_in
 from tidings.kit.settings import SettingsError
-from tidings.simulator.app import run
+from tidings.lab.simulator.app import run
 
 
 async def test_valid_assertion_gets_access_token(simulator: Simulator) -> None:

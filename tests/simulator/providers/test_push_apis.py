@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from simulator.running import Simulator
-from tidings.simulator.providers.onesignal import APP_ID
+from tidings.lab.simulator.providers.onesignal import APP_ID
 
 ONESIGNAL = {"Authorization": "Key simulator-key"}
 TOKEN = "ExponentPushToken[abc]"

@@ -11,7 +11,7 @@ import pytest
 from simulator.running import Simulator, running, settings_in
 from support.ports import free_port
 from tidings.kit.settings import SettingsError
-from tidings.simulator.app import run
+from tidings.lab.simulator.app import run
 
 RAW = b"Subject: test\r\n\r\nHello\r\n"
 

@@ -10,7 +10,7 @@ from twilio.request_validator import RequestValidator
 from simulator.receiver import Got, Receiver, listening, subscribe
 from simulator.running import Simulator
 from support.polling import eventually
-from tidings.simulator.providers.twilio.messages import ACCOUNT_SID
+from tidings.lab.simulator.providers.twilio.messages import ACCOUNT_SID
 
 MESSAGES = f"/twilio/2010-04-01/Accounts/{ACCOUNT_SID}/Messages"
 KEY = "simulator-key"

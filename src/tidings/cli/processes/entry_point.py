@@ -40,7 +40,8 @@ def run_service(name: str) -> None:
 
 
 def _service(name: str) -> "Service[Any]":
-    service: Service[Any] = importlib.import_module(f"tidings.{name}.app").SERVICE
+    package = "lab.simulator" if name == "simulator" else name
+    service: Service[Any] = importlib.import_module(f"tidings.{package}.app").SERVICE
     return service
 
 

@@ -1,0 +1,1 @@
+"""Access: who is calling, what the caller may do, and how often."""

@@ -1,0 +1,157 @@
+"""The HTTP side of the audit logs."""
+
+import asyncio
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Annotated, Literal, get_args
+from uuid import UUID
+
+import msgspec
+from litestar.di import NamedDependency
+from litestar.params import QueryParameter
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.gateway.access.credentials.sessions.people import PeopleStore
+from tidings.gateway.access.credentials.store import KeyStore
+from tidings.kit.audit.entries import AuditEntries, AuditFilter
+from tidings.kit.audit.parameters import (
+    EXAMPLE,
+    REFUSALS,
+    Action,
+    Actor,
+    Correlation,
+    Since,
+    Subject,
+    asked,
+)
+from tidings.kit.audit.store import AuditLog
+from tidings.kit.auth import requires
+from tidings.kit.errors import Unavailable
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.pages import Cursor, PageSize, position_of
+from tidings.kit.http.routes import Routes
+
+LoggingService = Literal["gateway", "users", "templates", "inbox"]
+Log = Literal[LoggingService, "all"]
+
+
+class AuditLogs:
+    """Reads the gateway's log from its database, and the others over HTTP.
+
+    Ids of entries are in the order of time, whoever wrote them, so that one cursor leads through all logs.
+    """
+
+    def __init__(self, own: AuditLog, others: Mapping[str, ServiceHttp]) -> None:
+        self._own = own
+        self._others = others
+
+    async def page(
+        self, log: Log, wanted: AuditFilter, *, partial: bool, cursor: str | None, limit: int
+    ) -> AuditEntries:
+        """At most `limit` matching entries after `cursor`, newest first, of one log or of all.
+
+        During an outage, people ask what was changed before it. So if a service is not responding, a
+        `partial` page of all logs contains the entries of the others.
+
+        Raises:
+            Malformed: the cursor does not come from a page.
+            Unavailable: the service whose log was requested is not responding.
+        """
+        if log != "all":
+            return await self._page(log, wanted, cursor=cursor, limit=limit)
+        logs = [one for one in get_args(LoggingService) if one == "gateway" or one in self._others]
+        read = self._part if partial else self._page
+        pages = await asyncio.gather(*(read(one, wanted, cursor=cursor, limit=limit) for one in logs))
+        found = sorted((entry for page in pages for entry in page.entries), key=lambda entry: entry.id)[::-1]
+        more = len(found) > limit or any(page.next_cursor for page in pages)
+        return AuditEntries(
+            entries=found[:limit],
+            next_cursor=str(found[:limit][-1].id) if more else None,
+            unavailable=[name for page in pages for name in page.unavailable],
+        )
+
+    async def _part(
+        self, service: LoggingService, wanted: AuditFilter, *, cursor: str | None, limit: int
+    ) -> AuditEntries:
+        """The page of one log for a partial list of all logs."""
+        try:
+            return await self._page(service, wanted, cursor=cursor, limit=limit)
+        except Unavailable:
+            if service == "gateway":
+                raise
+            return AuditEntries(entries=[], unavailable=[service])
+
+    async def _page(
+        self, service: LoggingService, wanted: AuditFilter, *, cursor: str | None, limit: int
+    ) -> AuditEntries:
+        before = position_of(cursor)
+        if service == "gateway":
+            return await self._own.page(wanted, before=before, limit=limit)
+        if service not in self._others:
+            return AuditEntries(entries=[])  # an installation without an inbox
+        asked = {**msgspec.to_builtins(wanted), "cursor": cursor, "limit": limit}
+        params = {name: str(value) for name, value in asked.items() if value is not None}
+        try:
+            return await self._others[service].read(AuditEntries, "/audit-log", params=params)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            raise Unavailable(
+                f"The {service} service is not responding", code=f"{service}_unavailable"
+            ) from error
+
+
+Service = Annotated[Log, QueryParameter(description="Service whose log to read. `all` combines all logs")]
+Partial = Annotated[
+    bool,
+    QueryParameter(
+        description="For `all`: if a service is not responding, list the entries of the others, and name the "
+        "service in `unavailable`. Otherwise the request is rejected"
+    ),
+]
+
+
+routes = Routes("/v1/audit-log", guards=[requires("audit-log:read")], tags=["audit log"])
+
+
+@routes.get(
+    summary="List changes, newest first",
+    operation_class=example_of(answer=EXAMPLE),
+    errors={
+        **REFUSALS,
+        503: "`database_unavailable`, or `users_unavailable`, `templates_unavailable` or "
+        "`inbox_unavailable` for their logs, unless the list may be `partial`",
+    },
+)
+async def list_audit_entries(
+    *,
+    audit_logs: NamedDependency[AuditLogs],
+    key_store: NamedDependency[KeyStore],
+    people_store: NamedDependency[PeopleStore],
+    service: Service = "gateway",
+    partial: Partial = False,
+    actor: Actor = None,
+    action: Action = None,
+    subject: Subject = None,
+    since: Since = None,
+    correlation_id: Correlation = None,
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> AuditEntries:
+    """Lists who changed what and when.
+
+    The gateway logs changes to API keys, callbacks and dead letters. The logs `users` and `templates` contain
+    changes to users and templates, and `inbox` contains withdrawn messages. An entry is written in the same
+    transaction as its change, and is never altered.
+    """
+    wanted = asked(actor=actor, action=action, subject=subject, since=since, correlation_id=correlation_id)
+    page = await audit_logs.page(service, wanted, partial=partial, cursor=cursor, limit=limit)
+    keys = await key_store.names(_ids_in(page))
+    people = await people_store.renamed({entry.actor for entry in page.entries})
+    return msgspec.structs.replace(page, names=people | keys)
+
+
+def _ids_in(page: AuditEntries) -> set[UUID]:
+    found = set()
+    for text in {text for entry in page.entries for text in (entry.actor, entry.subject)}:
+        with suppress(ValueError):
+            found.add(UUID(text))
+    return found

@@ -1,0 +1,180 @@
+"""The HTTP side of API keys."""
+
+from datetime import UTC, datetime
+from typing import Annotated
+from uuid import UUID
+
+from litestar import Response
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody, QueryParameter
+
+from tidings.contracts.keys import (
+    ApiKey,
+    ApiKeys,
+    IssuedApiKey,
+    KeyCheck,
+    KeyOwner,
+    KeyRotation,
+    NewApiKey,
+)
+from tidings.contracts.scopes import Scope
+from tidings.gateway.access.credentials.management import KeyManagement, issued
+from tidings.gateway.access.credentials.store import KeyStore
+from tidings.gateway.access.credentials.verification import KeyOrSessionChecks
+from tidings.kit.auth import AuthenticatedRequest, authenticated, only_services, requires
+from tidings.kit.errors import NotFound
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.routes import Routes
+
+SHOWN_ONCE = {"Cache-Control": "no-store"}
+INVALID = "`invalid_request`: `errors` lists each invalid field"
+UNKNOWN = "`unknown_api_key`: No API key has this id"
+CANNOT_GRANT = (
+    "`missing_scope` or `cannot_grant`: You can only grant scopes that you have yourself, and not for "
+    "longer than you have them. The same applies to senders"
+)
+UNAVAILABLE = "`database_unavailable`"
+
+NEW = NewApiKey(name="billing", scopes=[Scope.NOTIFICATIONS_WRITE, Scope.USERS_READ])
+EXAMPLE = ApiKey(
+    id=UUID("01990c3e-8a10-7b2f-9c64-2d1e0f3a4b5c"),
+    name="billing",
+    prefix="tdg_live_Jx3k",
+    scopes=["notifications:write", "users:read"],
+    mode="live",
+    created_at=datetime(2026, 11, 20, 9, 30, tzinfo=UTC),
+    created_by="Ada",
+    creator_active=True,
+)
+ISSUED = issued(EXAMPLE, "tdg_live_Jx3k and 39 characters more")
+
+Management = NamedDependency[KeyManagement]
+Force = Annotated[bool, QueryParameter(description="Revoke the key even if no other key can create keys")]
+
+
+routes = Routes(
+    "/v1/api-keys",
+    guards=[requires("api-keys:read")],
+    write_guards=[requires("api-keys:write")],
+    tags=["api keys"],
+    not_found=UNKNOWN,
+    errors={503: UNAVAILABLE},
+)
+
+
+@routes.post(
+    summary="Create an API key",
+    operation_class=example_of(request=NEW, answer=ISSUED),
+    errors={
+        403: f"{CANNOT_GRANT}. `sender_not_allowed`: The key cannot use the sender of `smtp_category`",
+        422: f"`unknown_sender`, `unknown_category`, or {INVALID}",
+        503: f"{UNAVAILABLE} or `users_unavailable`",
+    },
+)
+async def create_api_key(
+    data: JSONBody[NewApiKey], request: AuthenticatedRequest, key_management: Management
+) -> Response[IssuedApiKey]:
+    """Only this response contains the secret, because Tidings stores only its hash.
+
+    If the credential that creates the key expires, the key expires with it or earlier.
+    """
+    made = await key_management.create(data, request.user)
+    headers = SHOWN_ONCE | {"Location": f"/v1/api-keys/{made.id}"}
+    return Response(made, status_code=201, headers=headers)
+
+
+@routes.get(
+    summary="List API keys, newest first",
+    operation_class=example_of(answer=ApiKeys(api_keys=[EXAMPLE])),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
+)
+async def list_api_keys(
+    request: AuthenticatedRequest,
+    key_store: NamedDependency[KeyStore],
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> ApiKeys:
+    """Lists all keys without their secrets, even revoked and expired ones. A test key sees test keys only."""
+    found = await key_store.page(before=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox)
+    page, next_cursor = page_of(found, limit)
+    return ApiKeys(api_keys=page, next_cursor=next_cursor)
+
+
+@routes.get(
+    "/current",
+    guards=[authenticated],
+    summary="Read your own API key",
+    operation_class=example_of(answer=EXAMPLE),
+    errors={403: "`api_key_required`: You have signed in without an API key"},
+)
+async def read_current_api_key(request: AuthenticatedRequest, key_management: Management) -> ApiKey:
+    """Returns the API key of the request without its secret, also for an access token or a session."""
+    return await key_management.current(request.user)
+
+
+@routes.get("/{key_id:uuid}", summary="Read an API key", operation_class=example_of(answer=EXAMPLE))
+async def read_api_key(
+    key_id: FromPath[UUID], request: AuthenticatedRequest, key_management: Management
+) -> ApiKey:
+    """Returns a key without its secret, even if it was revoked or has expired."""
+    return await key_management.read(key_id, request.user)
+
+
+@routes.post(
+    "/{key_id:uuid}/rotate",
+    status_code=200,
+    summary="Replace an API key's secret",
+    operation_class=example_of(request=KeyRotation(overlap_seconds=3_600), answer=ISSUED),
+    errors={403: CANNOT_GRANT, 409: "`ended_api_key`: The key was revoked or has expired", 422: INVALID},
+)
+async def rotate_api_key(
+    key_id: FromPath[UUID],
+    request: AuthenticatedRequest,
+    key_management: Management,
+    data: JSONBody[KeyRotation | None] = None,
+) -> Response[IssuedApiKey]:
+    """The old secret works for `overlap_seconds`. With 0, all old secrets end within 10 s."""
+    return Response(
+        await key_management.rotate(key_id, data or KeyRotation(), request.user), headers=SHOWN_ONCE
+    )
+
+
+@routes.delete(
+    "/{key_id:uuid}",
+    summary="Revoke an API key",
+    errors={
+        403: "`missing_scope` or `cannot_grant`: A test key cannot revoke a live key",
+        409: "`last_api_key`: No other key can create keys",
+        422: INVALID,
+    },
+)
+async def revoke_api_key(
+    key_id: FromPath[UUID], request: AuthenticatedRequest, key_management: Management, *, force: Force = False
+) -> None:
+    """The key stops working at gateways within 10 s, and at other services within 40 s.
+
+    Revoking a key twice is not an error.
+    """
+    await key_management.revoke(key_id, request.user, force=force)
+
+
+internal_routes = Routes(
+    "/internal/api-keys/check", guards=[requires("api-keys:check"), only_services], include_in_schema=False
+)
+
+
+@internal_routes.post(status_code=200)
+async def check_key(
+    data: JSONBody[KeyCheck], credential_checks: NamedDependency[KeyOrSessionChecks]
+) -> KeyOwner:
+    """For our own services: whose key a caller showed them."""
+    principal = await credential_checks.check(data.key)
+    if principal is None:
+        raise NotFound("This API key does not exist or was revoked", code="unknown_api_key")
+    return KeyOwner(
+        owner=principal.owner,
+        scopes=sorted(principal.scopes),
+        sandbox=principal.sandbox,
+        senders=list(principal.senders),
+    )

@@ -1,0 +1,97 @@
+"""Puts the checks and the management of credentials together."""
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from datetime import timedelta
+from functools import partial
+
+import aiohttp
+
+from tidings.client.http import ServiceHttp
+from tidings.client.internal.users import UsersClient
+from tidings.gateway.access.credentials.management import KeyManagement
+from tidings.gateway.access.credentials.recipient_tokens import (
+    RECIPIENT_AUDIENCE,
+    RecipientChecks,
+    TokenRecipients,
+)
+from tidings.gateway.access.credentials.secrets import SecretSeal
+from tidings.gateway.access.credentials.sessions.checks import SessionChecks
+from tidings.gateway.access.credentials.sessions.openid import IdTokens
+from tidings.gateway.access.credentials.sessions.people import PeopleStore
+from tidings.gateway.access.credentials.sessions.store import SessionStore
+from tidings.gateway.access.credentials.signing_keys import SigningKeys, SigningStore
+from tidings.gateway.access.credentials.store import KeyStore
+from tidings.gateway.access.credentials.token_api import TokenExchange
+from tidings.gateway.access.credentials.verification import (
+    KeyChecks,
+    KeyOrSessionChecks,
+    LivingTokens,
+    refuse_first_keys_in_use,
+)
+from tidings.gateway.settings import GatewaySettings
+from tidings.kit.access_tokens import AccessTokens, KeyRing
+from tidings.kit.auth import KeyCheck, ServiceTokens, TokenCheck
+from tidings.kit.database import Database
+from tidings.kit.openid import OpenIdProvider
+
+
+@dataclass(frozen=True, slots=True)
+class Credentials:
+    """The checks of credentials, and the dependencies of the routes that manage them."""
+
+    api_keys: KeyChecks
+    check_key: KeyCheck
+    check_token: TokenCheck
+    recipients: RecipientChecks
+    check_first_keys: Callable[[], Awaitable[None]]
+    provides: list[object]
+
+
+async def build_credentials(
+    settings: GatewaySettings, session: aiohttp.ClientSession, database: Database, tokens: ServiceTokens
+) -> Credentials:
+    """Register the first keys from the environment, and put the checks together."""
+    store = KeyStore(database)
+    api_keys = KeyChecks(store)
+    for key in (settings.bootstrap_api_key, settings.bootstrap_test_api_key):
+        if key is not None:
+            await api_keys.bootstrap(key)
+    secrets = SecretSeal(settings.service_secrets)
+    signing_keys = SigningKeys(SigningStore(database), settings.service_secrets)
+    session_store, lifetime = SessionStore(database), timedelta(hours=settings.session_hours)
+    people = PeopleStore(database)
+    sessions = SessionChecks(session_store, people, store, api_keys, lifetime=lifetime)
+    checks = KeyOrSessionChecks(api_keys, sessions.check)
+    access_tokens = AccessTokens(trusted := KeyRing(signing_keys.trusted))
+    users = UsersClient(ServiceHttp(session, settings.users_url, partial(tokens.sign, "users")))
+    return Credentials(
+        api_keys=api_keys,
+        check_key=checks.check,
+        check_token=LivingTokens(access_tokens, api_keys, secrets).check,
+        recipients=RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
+        check_first_keys=partial(refuse_first_keys_in_use, store),
+        provides=[
+            checks,
+            sessions,
+            _id_tokens(settings, session),
+            session_store,
+            people,
+            store,
+            KeyManagement(store, api_keys, users),
+            TokenExchange(signing_keys, secrets, TokenRecipients(users)),
+            signing_keys,
+            settings,
+        ],
+    )
+
+
+def _id_tokens(settings: GatewaySettings, session: aiohttp.ClientSession) -> IdTokens | None:
+    if settings.openid_issuer is None or settings.openid_client_id is None:
+        return None
+    return IdTokens(
+        OpenIdProvider(session, settings.openid_issuer),
+        settings.openid_client_id,
+        roles_claim=settings.openid_roles_claim,
+        roles=settings.openid_roles,
+    )

@@ -1,0 +1,182 @@
+"""Tokens of recipients: each opens the inbox of one user, from a browser.
+
+They have an audience of their own, so every other route rejects them, whatever they contain.
+"""
+
+from collections.abc import Awaitable, Callable, Mapping
+from contextlib import suppress
+from datetime import UTC, datetime
+from functools import partial
+from typing import Any, Final
+from uuid import UUID
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.channels import kind_of
+from tidings.contracts.codes import Channel
+from tidings.contracts.keys import NewAccessToken, TokenRecipient
+from tidings.contracts.recipients import FoundRecipient, Recipient, WantedRecipient
+from tidings.contracts.scopes import Scope
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.access.credentials.management import refuse_missing
+from tidings.gateway.access.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, SecretSeal
+from tidings.gateway.access.credentials.verification import KeyChecks
+from tidings.kit.access_tokens import AccessTokens
+from tidings.kit.auth import Principal
+from tidings.kit.errors import FieldFault, Unauthenticated, Unavailable, invalid_field, invalid_fields
+
+RECIPIENT_AUDIENCE: Final = "tidings/recipient"
+INBOX: Final = str(Channel.INBOX)
+PREFERENCES: Final = "preferences"
+"""The scopes of these tokens. No API key has them."""
+_KEY_CLAIM: Final = "key"
+_PLACEHOLDER_CLAIM: Final = "placeholder"
+"""The `external_id`, if the user was only stored for tokens. It may still pass to a user with an address."""
+
+
+class TokenRecipients:
+    """Finds the user for whom a token is issued."""
+
+    def __init__(self, users: UsersClient) -> None:
+        self._users = users
+
+    async def claims(
+        self, wanted: NewAccessToken, recipient: str | TokenRecipient, caller: Principal
+    ) -> dict[str, Any]:
+        """The claims that identify the user and what the token opens.
+
+        Raises:
+            Forbidden: the caller may not read and send notifications, or not change these preferences.
+            Unprocessable: there are scopes, too, or the user is invalid or unknown.
+            Unavailable: the user service is not responding.
+        """
+        if wanted.scopes is not None:
+            raise invalid_field("$.scopes", "The token of a `recipient` cannot have scopes. Leave them out")
+        # Reading a message can cancel its fallback, so the right to read is not enough.
+        needed = [Scope.NOTIFICATIONS_READ, Scope.NOTIFICATIONS_WRITE]
+        needed += [Scope.USERS_WRITE] if wanted.preferences else []
+        refuse_missing(caller, needed)
+        given = recipient if isinstance(recipient, TokenRecipient) else TokenRecipient(external_id=recipient)
+        found = await self._find(given, caller)
+        return {
+            "aud": RECIPIENT_AUDIENCE,
+            "sub": str(found.user_id),
+            "scope": f"{INBOX} {PREFERENCES}" if wanted.preferences else INBOX,
+            _KEY_CLAIM: caller.owner,
+            **({_PLACEHOLDER_CLAIM: given.external_id} if found.placeholder else {}),
+        }
+
+    async def _find(self, given: TokenRecipient, caller: Principal) -> FoundRecipient:
+        names = (given.external_id, given.email, given.phone, given.user_id)
+        if sum(one is not None for one in names) != 1:
+            message = "Give exactly one of `external_id`, `email`, `phone` and `user_id`"
+            raise invalid_field("$.recipient", message)
+        if given.external_id is not None and not given.external_id.strip():
+            raise invalid_field("$.recipient", "The id is blank. Give the id of the user who is signed in")
+        try:
+            if given.user_id is not None:
+                if await self._users.contact(str(given.user_id)) is None:
+                    raise invalid_field(
+                        "$.recipient.user_id", f"There is no user {given.user_id}", code="unknown_user"
+                    )
+                return FoundRecipient(user_id=given.user_id)
+            # A new user is stored, so that the bell works before the first message.
+            to = Recipient(external_id=given.external_id, email=given.email, phone=given.phone)
+            found = await self._users.token_holder(
+                WantedRecipient(to=to, actor=caller.owner, id_is_enough=True)
+            )
+        except (RemoteUnavailable, RemoteProblem) as error:
+            message = f"Cannot look up the recipient, because the user service is not responding: {error}"
+            raise Unavailable(message, code="users_unavailable", retry_after=2) from error
+        if found.user_id is None:
+            faults = [(f"$.recipient{one.field.removeprefix('$')}", one.message) for one in found.errors]
+            raise invalid_fields([FieldFault(field=field, message=message) for field, message in faults])
+        return found
+
+
+def warnings_about(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[RequestWarning]:
+    """A warning if an address was given as a new `external_id`.
+
+    It stays an id: people who can choose their id must not open the inbox of any address.
+    """
+    given = wanted.recipient
+    kind = kind_of(given) if isinstance(given, str) and _PLACEHOLDER_CLAIM in claims else None
+    if kind is None:
+        return []
+    message = (
+        "A `recipient` that is a text is an `external_id`, and nothing has been sent to this one. For the "
+        f'inbox of the address, write {{"{kind.name}": "{given}"}}'
+    )
+    return [RequestWarning(code="recipient_is_external_id", field="$.recipient", message=message)]
+
+
+class RecipientChecks:
+    """Checks the tokens of recipients, and that the API key behind each is still valid."""
+
+    def __init__(
+        self, tokens: AccessTokens, api_keys: KeyChecks, secrets: SecretSeal, users: UsersClient
+    ) -> None:
+        self._users = users
+        self._tokens = tokens
+        self._api_keys = api_keys
+        self._secrets = secrets
+
+    async def check(self, header: str | None) -> Principal:
+        """The person with the token in an `Authorization` header.
+
+        Raises:
+            Unauthenticated: there is no token, or it is not valid, not one of a recipient, or has expired, or
+                its API key was revoked or got another secret.
+            Unavailable: the database is not responding.
+        """
+        scheme, _, token = (header or "").partition(" ")
+        if scheme.lower() != "bearer" or not token:
+            raise Unauthenticated(
+                "Send the token of a recipient as `Authorization: Bearer <token>`", code="missing_credential"
+            )
+        if token.startswith(ANY_PREFIX):
+            raise Unauthenticated(
+                "This needs the token of a recipient, not an API key. To create one, send a `recipient` to "
+                "POST /v1/tokens",
+                code="invalid_token",
+            )
+        claims = await self._tokens.claims(token)
+        if not await self._is_key_valid(self._digest_in(claims), claims):
+            raise Unauthenticated(
+                "The API key behind this token was revoked or rotated, or has expired", code="invalid_token"
+            )
+        return Principal(
+            owner=str(await self._user_in(claims)),
+            kind="recipient",
+            scopes=frozenset(str(claims["scope"]).split()),
+            sandbox=claims.get("sandbox") is True,
+            ends_at=datetime.fromtimestamp(claims["exp"], UTC),
+        )
+
+    async def permission(self, header: str | None) -> Callable[[], Awaitable[bool]]:
+        """A function that checks the API key behind a valid token again, at little cost.
+
+        Raises:
+            Unauthenticated, Unavailable: as for `check`.
+        """
+        claims = await self._tokens.claims((header or "").partition(" ")[2])
+        return partial(self._is_key_valid, self._digest_in(claims), claims)
+
+    async def _user_in(self, claims: Mapping[str, Any]) -> UUID:
+        """The user of a token. The token of a placeholder follows its `external_id`."""
+        user_id = None
+        if _PLACEHOLDER_CLAIM in claims:
+            wanted = WantedRecipient(
+                to=Recipient(external_id=claims[_PLACEHOLDER_CLAIM]), actor=claims[_KEY_CLAIM]
+            )
+            with suppress(RemoteUnavailable, RemoteProblem):  # inboxes work without the user service
+                user_id = (await self._users.token_holder(wanted)).user_id
+        return user_id or UUID(claims["sub"])
+
+    def _digest_in(self, claims: Mapping[str, Any]) -> bytes | None:
+        return self._secrets.open(claims["jti"], claims.get(SECRET_CLAIM, ""))
+
+    async def _is_key_valid(self, digest: bytes | None, claims: Mapping[str, Any]) -> bool:
+        if digest is None:  # sealed with a service secret that was replaced
+            return await self._api_keys.holder(UUID(claims[_KEY_CLAIM])) is not None
+        return await self._api_keys.holder_of_secret(digest) is not None

@@ -1,0 +1,147 @@
+"""Starts sessions, and checks their tokens."""
+
+import secrets
+from datetime import timedelta
+from uuid import UUID
+
+from cachetools import TTLCache
+
+from tidings.contracts.scopes import ROLE_SCOPES
+from tidings.contracts.sessions import IssuedSession, Session
+from tidings.gateway.access.credentials.secrets import SESSION_PREFIX, digest_of
+from tidings.gateway.access.credentials.sessions.openid import Identity
+from tidings.gateway.access.credentials.sessions.people import PeopleStore
+from tidings.gateway.access.credentials.sessions.store import SessionStore, SignedIn
+from tidings.gateway.access.credentials.store import KeyStore
+from tidings.gateway.access.credentials.verification import REMEMBERED_SECONDS, KeyChecks
+from tidings.kit.auth import Principal
+from tidings.kit.errors import Forbidden
+from tidings.kit.http.resources import Resource
+from tidings.kit.ids import new_id, now
+
+SESSION = Resource("session", code="unknown_session")
+
+
+class SessionChecks:
+    """Sessions of people.
+
+    Each is cached for 10 s, so another gateway may accept it that long after its end.
+    """
+
+    def __init__(
+        self,
+        store: SessionStore,
+        people: PeopleStore,
+        keys: KeyStore,
+        api_keys: KeyChecks,
+        *,
+        lifetime: timedelta,
+    ) -> None:
+        self._store = store
+        self._people = people
+        self._keys = keys
+        self._api_keys = api_keys
+        self._lifetime = lifetime
+        self._known: TTLCache[bytes, SignedIn] = TTLCache(10_000, REMEMBERED_SECONDS)
+
+    async def start(self, caller: Principal, shown: str) -> IssuedSession:
+        """Exchange the caller's API key for a session. It ends no later than the key's secret.
+
+        Raises:
+            Forbidden: the caller's credential is not an API key.
+        """
+        key = await self._keys.key(UUID(caller.owner)) if caller.kind == "api_key" else None
+        if key is None:
+            raise Forbidden("Only an API key can be exchanged for a session", code="api_key_required")
+        ends_at = now() + self._lifetime
+        if caller.ends_at is not None:
+            ends_at = min(ends_at, caller.ends_at)
+        secret = digest_of(shown)
+        return await self._issue(
+            SignedIn(new_id(), key.name, caller.owner, key.id, secret, role=None, ends_at=ends_at)
+        )
+
+    async def start_for(self, identity: Identity) -> IssuedSession:
+        """Start a session for a person who signed in with the OpenID provider.
+
+        Raises:
+            Forbidden: the person has no role here.
+        """
+        if identity.role is None:
+            await self._people.refuse(identity)
+            raise Forbidden(
+                f"{identity.name} has no role in this installation: {identity.claimed}", code="no_role"
+            )
+        person = await self._people.known(identity)
+        ends_at = now() + self._lifetime
+        return await self._issue(
+            SignedIn(new_id(), person.name, person.owner, None, None, role=identity.role, ends_at=ends_at)
+        )
+
+    async def check(self, token: str) -> Principal | None:
+        """The caller whose session this is; None if the session or the secret behind it has ended.
+
+        Raises:
+            Unavailable: the database is not responding, and the session was not checked recently.
+        """
+        signed_in = await self._holder(token)
+        if signed_in is None:
+            return None
+        if signed_in.secret is None:
+            scopes = ROLE_SCOPES[signed_in.role] if signed_in.role else frozenset[str]()
+            return Principal(owner=signed_in.owner, kind="session", scopes=frozenset(scopes))
+        key = await self._api_keys.holder_of_secret(signed_in.secret)
+        if key is None:
+            return None
+        return Principal(
+            owner=str(key.id),
+            kind="session",
+            scopes=key.scopes,
+            sandbox=key.sandbox,
+            ends_at=key.ends_at,
+            senders=key.senders,
+        )
+
+    async def current(self, token: str) -> Session:
+        """The session of a token.
+
+        Raises:
+            Forbidden: the token does not belong to a session.
+        """
+        signed_in = await self._holder(token)
+        found = await self._store.session(signed_in.id) if signed_in else None
+        if found is None:
+            raise Forbidden(
+                "This credential is not a session. Sign in with POST /v1/sessions", code="session_required"
+            )
+        return found
+
+    async def end(self, session_id: UUID, caller: Principal) -> None:
+        """End a session: here immediately, in other gateways within 10 s. Repeating it is harmless.
+
+        Raises:
+            Forbidden: a test key would end the session of a live one.
+        """
+        session = await self._store.session(session_id) if caller.sandbox else None
+        if session is not None and not session.sandbox:
+            raise Forbidden("A test key cannot end the session of a live key", code="cannot_grant")
+        await self._store.end(session_id, actor=caller.owner)
+        self._known.clear()
+
+    async def _issue(self, signed_in: SignedIn) -> IssuedSession:
+        token = f"{SESSION_PREFIX}{secrets.token_urlsafe(32)}"
+        await self._store.add(signed_in, digest_of(token))
+        session = SESSION.found(await self._store.session(signed_in.id), signed_in.id)
+        return IssuedSession(
+            token=token, **{name: getattr(session, name) for name in Session.__struct_fields__}
+        )
+
+    async def _holder(self, token: str) -> SignedIn | None:
+        if not token.startswith(SESSION_PREFIX):
+            return None
+        digest = digest_of(token)
+        signed_in = self._known.get(digest) or await self._store.holder(digest)
+        if signed_in is None or signed_in.ends_at <= now():
+            return None
+        self._known[digest] = signed_in
+        return signed_in

@@ -1,0 +1,79 @@
+"""People who sign in with an OpenID provider, identified by issuer and subject, not by name."""
+
+from collections.abc import Iterable, Iterator
+from dataclasses import dataclass
+from hashlib import sha256
+from typing import Final
+
+from tidings.gateway.access.credentials.sessions.openid import NAME_CHARS, Identity
+from tidings.kit.database import Database
+from tidings.kit.ids import now
+
+MOST_SUBJECT_CHARS: Final = 40
+
+
+@dataclass(frozen=True, slots=True)
+class Person:
+    """A person. `name` is shown to others, and `owner` is the id under which their data is stored."""
+
+    owner: str
+    name: str
+
+
+class PeopleStore:
+    """SQL for people who have signed in with an OpenID provider."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def known(self, identity: Identity) -> Person:
+        """The person with this issuer and subject, stored at their first sign-in.
+
+        Earlier releases stored people's data under their names. It belongs to the first person who signs in
+        with that name. Others with the same name are shown with their subject.
+        """
+        async with self._database.transaction() as connection:
+            # Two people with the same name must not sign in for the first time at the same time.
+            await connection.execute("lock table people in share row exclusive mode")
+            wanted = list(_names_for(identity))
+            taken = {
+                row["taken"]
+                for row in await connection.fetch(_TAKEN, wanted, identity.issuer, identity.subject)
+            }
+            name = next(name for name in wanted if name not in taken)
+            (row,) = await connection.fetch(
+                _SIGN_IN, identity.issuer, identity.subject, name, identity.role, now()
+            )
+        return Person(row["owner"], row["name"])
+
+    async def refuse(self, identity: Identity) -> None:
+        """Record that the provider no longer gives a person a role."""
+        await self._database.execute(_REFUSE, identity.issuer, identity.subject)
+
+    async def renamed(self, owners: Iterable[str]) -> dict[str, str]:
+        """The current names of people who were renamed, by owner."""
+        rows = await self._database.fetch(_RENAMED, list(owners))
+        return {row["owner"]: row["name"] for row in rows}
+
+
+def _names_for(identity: Identity) -> Iterator[str]:
+    """Possible names for a person: their own name, then the name with a part that is unique to them."""
+    yield identity.name
+    subject = identity.subject
+    digest = sha256(f"{identity.issuer} {subject}".encode()).hexdigest()[:MOST_SUBJECT_CHARS]
+    for suffix in (subject, digest) if len(subject) <= MOST_SUBJECT_CHARS else (digest,):
+        yield f"{identity.name[: NAME_CHARS - len(suffix) - 3]} ({suffix})"
+
+
+_TAKEN = """
+select taken from people, lateral (values (owner), (name)) as used (taken)
+where taken = any($1) and (issuer, subject) <> ($2, $3)
+"""
+_SIGN_IN = """
+insert into people (issuer, subject, owner, name, role, signed_in_at) values ($1, $2, $3, $3, $4, $5)
+on conflict (issuer, subject) do update
+    set name = excluded.name, role = excluded.role, signed_in_at = excluded.signed_in_at
+returning owner, name
+"""
+_REFUSE = "update people set role = null where issuer = $1 and subject = $2"
+_RENAMED = "select owner, name from people where owner = any($1) and name <> owner"

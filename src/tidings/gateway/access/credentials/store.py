@@ -1,0 +1,278 @@
+"""SQL for API keys. Each change adds an entry to the audit log in the same transaction."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from enum import Enum, auto
+from uuid import UUID
+
+import asyncpg
+
+from tidings.contracts.codes import Priority
+from tidings.contracts.keys import ApiKey
+from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
+from tidings.gateway.access.credentials.secrets import Secret
+from tidings.kit.audit.store import record
+from tidings.kit.database import Connection, Database
+from tidings.kit.ids import now
+
+
+@dataclass(frozen=True, slots=True)
+class Holder:
+    """The owner and the expiry of a key. For a replaced secret, the expiry is the end of its overlap."""
+
+    id: UUID
+    scopes: frozenset[str]
+    sandbox: bool
+    ends_at: datetime | None
+    senders: tuple[str, ...]
+
+
+class Revocation(Enum):
+    """The result of revoking a key."""
+
+    DONE = auto()
+    UNKNOWN = auto()
+    LAST = auto()
+
+
+class KeyStore:
+    """API keys. They are checked by digest and managed by id."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def holders(self, digests: Sequence[bytes]) -> dict[bytes, Holder]:
+        """The valid keys with these digests, without revoked and expired ones."""
+        rows = await self._database.fetch(_HOLDERS, list(digests), now())
+        return {row["digest"]: _holder(row) for row in rows}
+
+    async def holders_by_id(self, ids: Sequence[UUID]) -> dict[UUID, Holder]:
+        """The valid keys with these ids, without revoked and expired ones."""
+        rows = await self._database.fetch(_HOLDERS_BY_ID, list(ids), now())
+        return {row["id"]: _holder(row) for row in rows}
+
+    async def note_uses(self, uses: Mapping[UUID, datetime]) -> None:
+        """Store when keys were last used, unless a later time is stored."""
+        await self._database.execute(_NOTE_USES, list(uses), list(uses.values()))
+
+    async def add_first(self, key_id: UUID, secret: Secret) -> None:
+        """Store a key with all scopes, unless its secret belongs or belonged to a key."""
+        await self._database.execute(
+            _INSERT_FIRST, key_id, secret.prefix, secret.digest, [Scope.EVERYTHING], secret.sandbox, now()
+        )
+
+    async def add(self, key: ApiKey, secret: Secret, *, actor: str) -> None:
+        """Store a new key."""
+        async with self._database.transaction() as connection:
+            await connection.execute(
+                _INSERT,
+                key.id,
+                key.name,
+                secret.prefix,
+                secret.digest,
+                [] if key.role else key.scopes,
+                key.role,
+                secret.sandbox,
+                key.created_at,
+                key.expires_at,
+                key.created_by,
+                actor,
+                key.senders or [],
+                key.smtp_category,
+                key.smtp_priority,
+            )
+            detail: dict[str, object] = {
+                "name": key.name,
+                "scopes": key.scopes,
+                "role": key.role,
+                "mode": key.mode,
+            }
+            optional = {name: getattr(key, name) for name in ("senders", "smtp_category", "smtp_priority")}
+            detail |= {name: value for name, value in optional.items() if value is not None}
+            await record(connection, actor, "api_key.created", str(key.id), detail)
+
+    async def key(self, key_id: UUID) -> ApiKey | None:
+        """A key, even if it was revoked or has expired."""
+        row = await self._database.fetchrow(_READ_ONE, key_id)
+        return None if row is None else _key(row)
+
+    async def names(self, ids: Iterable[UUID]) -> dict[str, str]:
+        """The names of API keys by id, including revoked keys."""
+        rows = await self._database.fetch("select id, name from api_keys where id = any($1)", list(ids))
+        return {str(row["id"]): row["name"] for row in rows}
+
+    async def naming_sender(self, sender_id: str) -> list[str]:
+        """The names of the valid keys that are limited to this sender and others."""
+        rows = await self._database.fetch(_NAMING_SENDER, sender_id, now())
+        return [row["name"] for row in rows]
+
+    async def naming_category(self, category_id: str) -> list[str]:
+        """The names of the valid keys whose emails over SMTP have this category by default."""
+        rows = await self._database.fetch(_NAMING_CATEGORY, category_id, now())
+        return [row["name"] for row in rows]
+
+    async def first_key_in_use(self) -> bool:
+        """Whether a live key from the environment is over a week old and was used within a day."""
+        return bool(await self._database.fetchval(_FIRST_IN_USE))
+
+    async def page(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[ApiKey]:
+        """Keys, newest first, starting after `before`."""
+        rows = await self._database.fetch(_PAGE, before, limit, only_tests)
+        return [_key(row) for row in rows]
+
+    async def replace_secret(
+        self, key_id: UUID, secret: Secret, *, until: datetime, actor: str
+    ) -> ApiKey | None:
+        """Replace the secret of a key. Earlier secrets stay valid until `until`, or until their own end.
+
+        None if there is no such key, or if it was revoked or has expired.
+        """
+        async with self._database.transaction() as connection:
+            old = await connection.fetchval(_LOCK, key_id, now())
+            if old is None:
+                return None
+            await connection.execute(_SHORTEN_REPLACED, key_id, until)
+            await connection.execute(_KEEP_REPLACED, old, key_id, until)
+            await connection.execute(_REPLACE, key_id, secret.digest, secret.prefix)
+            row = await connection.fetchrow(_READ_ONE, key_id)
+            detail = {"prefix": secret.prefix, "old_secret_until": until}
+            await record(connection, actor, "api_key.rotated", str(key_id), detail)
+        return None if row is None else _key(row)
+
+    async def revoke(self, key_id: UUID, *, actor: str, even_last: bool) -> Revocation:
+        """Revoke a key, unless it is the last one that can create keys. Revoking it twice is not an error."""
+        async with self._database.transaction() as connection:
+            # Two callers that revoke the last two keys at the same time must not both see another key.
+            await connection.execute("lock table api_keys in share row exclusive mode")
+            row = await connection.fetchrow(_READ_ONE, key_id)
+            if row is None:
+                return Revocation.UNKNOWN
+            if not even_last and await _is_last(connection, _key(row)):
+                return Revocation.LAST
+            revoked = await connection.fetchval(_REVOKE, key_id, now())
+            if revoked is not None:
+                await record(connection, actor, "api_key.revoked", str(key_id), {"name": row["name"]})
+        return Revocation.DONE
+
+
+async def _is_last(connection: Connection, key: ApiKey) -> bool:
+    if key.revoked_at is not None or key.mode == "test" or not _MANAGING & set(key.scopes):
+        return False
+    others = await connection.fetchval(_OTHER_MANAGERS, key.id, list(_MANAGING), _MANAGING_ROLES, now())
+    return int(others) == 0
+
+
+def _holder(row: asyncpg.Record) -> Holder:
+    scopes, senders = frozenset(_scopes(row)), tuple(row["senders"])
+    return Holder(row["id"], scopes, row["sandbox"], row["ends_at"], senders)
+
+
+def _key(row: asyncpg.Record) -> ApiKey:
+    return ApiKey(
+        id=row["id"],
+        name=row["name"],
+        prefix=row["prefix"],
+        scopes=_scopes(row),
+        role=Role(row["role"]) if row["role"] else None,
+        mode="test" if row["sandbox"] else "live",
+        created_at=row["created_at"],
+        created_by=row["created_by"],
+        creator_active=row["creator_active"],
+        last_used_at=row["last_used_at"],
+        expires_at=row["expires_at"],
+        revoked_at=row["revoked_at"],
+        senders=row["senders"] or None,
+        smtp_category=row["smtp_category"],
+        smtp_priority=Priority(row["smtp_priority"]) if row["smtp_priority"] else None,
+    )
+
+
+def _scopes(row: asyncpg.Record) -> list[str]:
+    return sorted(ROLE_SCOPES[Role(row["role"])]) if row["role"] else sorted(row["scopes"])
+
+
+_MANAGING = frozenset({Scope.EVERYTHING, Scope.API_KEYS_WRITE})
+_MANAGING_ROLES = [role for role, scopes in ROLE_SCOPES.items() if scopes & _MANAGING]
+
+# A lookup by digest needs no comparison in constant time. Its duration may reveal a part of a digest, but
+# it is impossible to find a secret with that digest.
+_HOLDERS = """
+select shown.digest, k.id, k.scopes, k.role, k.sandbox, k.senders,
+    least(k.expires_at, shown.valid_until) as ends_at
+from (
+    select digest, id as key_id, null::timestamptz as valid_until from api_keys where digest = any($1)
+    union all
+    select digest, key_id, valid_until from replaced_secrets where digest = any($1) and valid_until > $2
+) as shown
+join api_keys k on k.id = shown.key_id
+where k.revoked_at is null and (k.expires_at is null or k.expires_at > $2)
+"""
+_HOLDERS_BY_ID = """
+select id, scopes, role, sandbox, senders, expires_at as ends_at from api_keys
+where id = any($1) and revoked_at is null and (expires_at is null or expires_at > $2)
+"""
+_NOTE_USES = """
+update api_keys set last_used_at = used.at
+from unnest($1::uuid[], $2::timestamptz[]) as used (id, at)
+where api_keys.id = used.id and (last_used_at is null or last_used_at < used.at)
+"""
+_INSERT_FIRST = """
+insert into api_keys (id, name, prefix, digest, scopes, sandbox, created_at)
+select $1, 'bootstrap', $2, $3, $4, $5, $6
+where not exists (select from replaced_secrets where digest = $3)
+on conflict (digest) do nothing
+"""
+_NAMING_SENDER = """
+select distinct name from api_keys
+where $1 = any(senders) and revoked_at is null and (expires_at is null or expires_at > $2) order by name
+"""
+_NAMING_CATEGORY = """
+select distinct name from api_keys
+where smtp_category = $1 and revoked_at is null and (expires_at is null or expires_at > $2) order by name
+"""
+_FIRST_IN_USE = """
+select exists (
+    select from api_keys where name = 'bootstrap' and not sandbox and revoked_at is null
+        and created_at < now() - interval '7 days' and last_used_at > now() - interval '1 day'
+)
+"""
+_INSERT = """
+insert into api_keys
+    (id, name, prefix, digest, scopes, role, sandbox, created_at, expires_at, created_by, creator, senders,
+    smtp_category, smtp_priority)
+values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)
+"""
+# The creator is the id of a key, or a person who signed in with the OpenID provider. If no sign-in of that
+# person is stored, the creation of the key counts as their last one.
+_READ = """
+select k.id, k.name, k.prefix, k.scopes, k.role, k.sandbox, k.created_at, k.created_by, k.last_used_at,
+    k.expires_at, k.revoked_at, k.senders, k.smtp_category, k.smtp_priority,
+    case
+        when k.creator is null then null
+        when maker.id is not null
+            then maker.revoked_at is null and (maker.expires_at is null or maker.expires_at > now())
+        else (person.owner is null or person.role is not null)
+            and coalesce(person.signed_in_at, k.created_at) > now() - interval '90 days'
+    end as creator_active
+from api_keys k
+left join api_keys maker on maker.id = case when k.creator ~ '^[0-9a-f-]{36}$' then k.creator::uuid end
+left join people person on person.owner = k.creator
+"""
+_READ_ONE = f"{_READ} where k.id = $1"
+_PAGE = f"{_READ} where ($1::uuid is null or k.id < $1) and (k.sandbox or not $3) order by k.id desc limit $2"
+_LOCK = """
+select digest from api_keys
+where id = $1 and revoked_at is null and (expires_at is null or expires_at > $2) for update
+"""
+_SHORTEN_REPLACED = """
+update replaced_secrets set valid_until = least(valid_until, $2) where key_id = $1
+"""
+_KEEP_REPLACED = "insert into replaced_secrets (digest, key_id, valid_until) values ($1, $2, $3)"
+_REPLACE = "update api_keys set digest = $2, prefix = $3 where id = $1"
+_REVOKE = "update api_keys set revoked_at = $2 where id = $1 and revoked_at is null returning id"
+_OTHER_MANAGERS = """
+select count(*) from api_keys
+where id <> $1 and not sandbox and revoked_at is null and (expires_at is null or expires_at > $4)
+  and (scopes && $2 or role = any($3))
+"""

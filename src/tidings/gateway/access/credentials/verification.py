@@ -1,0 +1,176 @@
+"""Checks API keys and access tokens."""
+
+from collections.abc import Sequence
+from datetime import datetime
+from uuid import UUID
+
+import msgspec
+import structlog
+from cachetools import TTLCache
+
+from tidings.gateway.access.credentials.secrets import (
+    SECRET_CLAIM,
+    SESSION_PREFIX,
+    SecretSeal,
+    digest_of,
+    secret_of,
+)
+from tidings.gateway.access.credentials.store import Holder, KeyStore
+from tidings.kit.access_tokens import AccessTokens, Claims, principal_of
+from tidings.kit.auth import KeyCheck, Principal
+from tidings.kit.batching import Batcher
+from tidings.kit.errors import Unauthenticated, Unavailable
+from tidings.kit.ids import new_id, now
+
+REMEMBERED_SECONDS = 10
+
+log = structlog.get_logger(__name__)
+
+
+class KeyChecks:
+    """Checks API keys. A key is cached for 10 s, so a revoked key may work that long.
+
+    Concurrent checks share one query, so that a burst does not use up all database connections.
+    """
+
+    def __init__(self, store: KeyStore) -> None:
+        self._store = store
+        self._by_digest: TTLCache[bytes, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
+        self._by_id: TTLCache[UUID, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
+        self._digests: Batcher[bytes, Holder | None] = Batcher(self._look_up)
+        self._ids: Batcher[UUID, Holder | None] = Batcher(self._look_up_ids)
+        self._uses: dict[UUID, datetime] = {}
+
+    async def check(self, key: str) -> Principal | None:
+        """The caller with this key; None if it is unknown, revoked or expired.
+
+        Raises:
+            Unavailable: the database is not responding, and the key was not checked recently.
+        """
+        holder = await self.holder_of_secret(digest_of(key))
+        if holder is None:
+            return None
+        return Principal(
+            owner=str(holder.id),
+            kind="api_key",
+            scopes=holder.scopes,
+            sandbox=holder.sandbox,
+            ends_at=holder.ends_at,
+            senders=holder.senders,
+        )
+
+    async def holder_of_secret(self, digest: bytes) -> Holder | None:
+        """The key with this secret; None if the secret is unknown or replaced, or the key has ended."""
+        holder = self._by_digest.get(digest)
+        if holder is None:
+            holder = await self._digests.submit(digest)
+            if holder is None:
+                return None
+            self._by_digest[digest] = holder
+        return self._used(holder)
+
+    async def holder(self, key_id: UUID) -> Holder | None:
+        """The key with this id; None if it is unknown, revoked or expired."""
+        holder = self._by_id.get(key_id)
+        if holder is None:
+            holder = await self._ids.submit(key_id)
+            if holder is None:
+                return None
+            self._by_id[key_id] = holder
+        return self._used(holder)
+
+    async def bootstrap(self, key: str) -> None:
+        """Register a first key with all scopes. Its prefix tells whether it is a test key."""
+        await self._store.add_first(new_id(), secret_of(key))
+
+    def forget(self) -> None:
+        """Clear the cache, so that a change through this gateway applies here immediately."""
+        self._by_digest.clear()
+        self._by_id.clear()
+
+    async def store_uses(self) -> None:
+        """Store when keys were last used. If the database is down, try again next time."""
+        uses, self._uses = self._uses, {}
+        if not uses:
+            return
+        try:
+            await self._store.note_uses(uses)
+        except Unavailable:
+            log.warning("key_uses_not_stored", keys=len(uses))
+            self._uses = uses | self._uses
+
+    def _used(self, holder: Holder) -> Holder | None:
+        moment = now()
+        if holder.ends_at is not None and holder.ends_at <= moment:
+            return None
+        self._uses[holder.id] = moment
+        return holder
+
+    async def _look_up(self, digests: list[bytes]) -> Sequence[Holder | None]:
+        found = await self._store.holders(digests)
+        return [found.get(digest) for digest in digests]
+
+    async def _look_up_ids(self, ids: list[UUID]) -> Sequence[Holder | None]:
+        found = await self._store.holders_by_id(ids)
+        return [found.get(key_id) for key_id in ids]
+
+
+class KeyOrSessionChecks:
+    """Checks credentials that begin like an API key: API keys, and the tokens of sessions."""
+
+    def __init__(self, api_keys: KeyChecks, check_session: KeyCheck) -> None:
+        self._api_keys = api_keys
+        self._check_session = check_session
+
+    async def check(self, credential: str) -> Principal | None:
+        """The caller; None if the credential is unknown or has ended.
+
+        Raises:
+            Unavailable: the database is not responding, and the credential was not seen lately.
+        """
+        if credential.startswith(SESSION_PREFIX):
+            return await self._check_session(credential)
+        return await self._api_keys.check(credential)
+
+
+async def refuse_first_keys_in_use(store: KeyStore) -> None:
+    """Raise if callers still use a key from the environment a week after it was made."""
+    if await store.first_key_in_use():
+        raise ValueError(
+            "the first API key, which may do everything, is still in use. Give each caller a key of its own, "
+            "with a role, and revoke this one"
+        )
+
+
+class LivingTokens:
+    """Checks access tokens, and that the API key and the secret behind each are still valid."""
+
+    def __init__(self, tokens: AccessTokens, api_keys: KeyChecks, secrets: SecretSeal) -> None:
+        self._tokens = tokens
+        self._api_keys = api_keys
+        self._secrets = secrets
+
+    async def check(self, token: str) -> Principal:
+        """The caller with this token.
+
+        Raises:
+            Unauthenticated: the token is not valid or has expired, or its key was revoked or got another
+                secret at least 10 s ago.
+            Unavailable: the database is not responding.
+        """
+        claims = await self._tokens.claims(token)
+        holder = await self._holder(claims)
+        if holder is None:
+            raise Unauthenticated(
+                "The API key behind this access token was revoked or rotated, or has expired",
+                code="invalid_token",
+            )
+        # A gateway of the previous release leaves the senders out of the token.
+        return msgspec.structs.replace(principal_of(claims), senders=holder.senders)
+
+    async def _holder(self, claims: Claims) -> Holder | None:
+        digest = self._secrets.open(claims["jti"], claims.get(SECRET_CLAIM, ""))
+        # Tokens of the previous release do not say which secret they were made with.
+        if digest is None:
+            return await self._api_keys.holder(UUID(claims["sub"]))
+        return await self._api_keys.holder_of_secret(digest)

@@ -1,0 +1,61 @@
+"""Requests about a caller's own limits."""
+
+from litestar import Request
+from litestar.datastructures import State
+from litestar.di import NamedDependency
+from litestar.openapi import ResponseSpec
+from litestar.openapi.spec import Example
+
+from tidings.contracts.limits import Limits, LimitState
+from tidings.gateway.access.limits.counters import Standing
+from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
+from tidings.gateway.access.limits.rules import Limit
+from tidings.gateway.access.limits.usage import CallerLimits
+from tidings.kit.auth import Principal, authenticated
+from tidings.kit.http.routes import Routes
+
+_EXAMPLE = Limits(
+    enforced=True,
+    limits=[
+        LimitState(name="requests", per="key", quota=50_000, window=10, remaining=49_998, resets_in=3),
+        LimitState(
+            name="notifications", per="key", quota=300_000, window=60, remaining=299_999, resets_in=41
+        ),
+        LimitState(name="recipient", per="recipient", quota=10_000, window=3_600),
+    ],
+)
+
+
+routes = Routes("/v1/limits", guards=[authenticated], tags=["limits"])
+
+
+@routes.get(
+    opt={COUNTS_ITSELF: True},
+    summary="Read your limits",
+    responses={
+        200: ResponseSpec(Limits, description="Your current limits", examples=[Example(value=_EXAMPLE)]),
+    },
+    errors={403: None},  # any credential will do
+)
+async def read_limits(
+    request: Request[Principal, None, State], limits: NamedDependency[CallerLimits]
+) -> Limits:
+    """Returns your credential's limits and what is left of them. This request counts too."""
+    usage = usage_of(request)
+    await usage.look()
+    every = (*limits.policies.request, *limits.policies.notification)
+    return Limits(
+        enforced=bool(usage.standings),
+        limits=[_state(limit, usage.standings.get(limit.name)) for limit in every],
+    )
+
+
+def _state(limit: Limit, standing: Standing | None) -> LimitState:
+    return LimitState(
+        name=limit.name,
+        per=limit.per,
+        quota=limit.quota,
+        window=limit.window,
+        remaining=standing.left if standing else None,
+        resets_in=standing.seconds if standing else None,
+    )

@@ -1,0 +1,247 @@
+"""Counts requests in Redis for all gateways. Concurrent requests share one round trip."""
+
+import asyncio
+from collections.abc import Awaitable, Sequence
+from operator import attrgetter
+from typing import Any
+
+import msgspec
+import structlog
+from prometheus_client import Counter
+from redis.asyncio import Redis
+from redis.exceptions import RedisError
+
+from tidings.gateway.access.limits.rules import Limit
+from tidings.kit.batching import Batcher
+from tidings.kit.breaker import CallBreaker
+from tidings.kit.redis_servers import redis_reason
+
+REST_SECONDS = 1.0
+"""How long Redis is skipped after a timeout. It is also how often that is logged."""
+AT_ONCE = 100
+"""Number of requests in one round trip. The script then blocks Redis for about a millisecond."""
+PREFIX = "gateway:limits:"
+
+UNCHECKED = Counter(
+    "tidings_limits_unchecked_total",
+    "Requests accepted without counting, because Redis did not respond in time",
+)
+
+_limit_of = attrgetter("limit")
+
+log = structlog.get_logger(__name__)
+
+
+class Charge(msgspec.Struct, frozen=True):
+    """An amount to count against a limit, under `key`. 0 only reads the counter; a negative one is a refund.
+
+    Charges made together are only counted if all limits permit them. A charge marked as `alone` is counted
+    whatever the limits after it say.
+    """
+
+    limit: Limit
+    key: str
+    amount: int
+    alone: bool = False
+
+
+class Standing(msgspec.Struct, frozen=True):
+    """The remainder of a limit. It grows after `seconds`; after a rejection, enough for that charge."""
+
+    limit: Limit
+    left: int
+    seconds: int
+
+
+class LimitVerdict(msgspec.Struct, frozen=True):
+    """The state of each limit after a charge, in the same order; `refused` is the limit that was exceeded."""
+
+    standings: tuple[Standing, ...]
+    refused: Standing | None
+
+
+class Counters:
+    """Counts charges against limits.
+
+    If Redis fails or takes longer than `patience` seconds, nothing is refused. The failure is counted and
+    logged, and Redis is skipped for a second, so that no other request waits.
+    """
+
+    def __init__(self, redis: Redis, *, patience: float) -> None:
+        self._redis = redis
+        self._script = redis.register_script(_COUNT)
+        self._patience = patience
+        # Open after the first failure, so that requests that waited for a failed call do not wait for
+        # another.
+        self._breaker = CallBreaker(failures=1, seconds=REST_SECONDS)
+        self._batches: Batcher[Sequence[Charge], LimitVerdict | None] = Batcher(self._count, max_size=AT_ONCE)
+        self._behind: set[asyncio.Task[LimitVerdict | None]] = set()
+
+    def count(self, charges: Sequence[Charge]) -> asyncio.Future[LimitVerdict | None]:
+        """Count the charges of a request, at least one; None if Redis is not responding."""
+        return self._batches.add(charges)
+
+    def count_later(self, charges: Sequence[Charge]) -> None:
+        """Count charges in the background."""
+        task = asyncio.create_task(self._batches.submit(charges))
+        self._behind.add(task)
+        task.add_done_callback(self._behind.discard)
+
+    async def ping(self) -> None:
+        """Check that Redis responds."""
+        await self._redis.ping()
+
+    async def finish(self) -> None:
+        """Wait until all charges in the background are counted."""
+        if self._behind:
+            await asyncio.wait(self._behind)
+
+    async def _count(self, batch: list[Sequence[Charge]]) -> Sequence[LimitVerdict | None]:
+        if not self._breaker.admits():
+            UNCHECKED.inc(len(batch))
+            return [None] * len(batch)
+        keys: dict[str, int] = {}
+        asked = [_wire(charges, keys) for charges in batch]
+        try:
+            reply = await self._within_patience(
+                self._script(keys=[PREFIX + key for key in keys], args=[msgspec.json.encode(asked)])
+            )
+        except (RedisError, OSError, TimeoutError) as error:
+            self._breaker.failed()
+            UNCHECKED.inc(len(batch))
+            log.warning("limits_unchecked", seconds_without=REST_SECONDS, error=redis_reason(error))
+            return [None] * len(batch)
+        self._breaker.succeeded()
+        answers = msgspec.json.decode(reply, type=list[list[int]])
+        return [_verdict(charges, answer) for charges, answer in zip(batch, answers, strict=True)]
+
+    async def _within_patience(self, call: Awaitable[Any]) -> bytes:
+        """Wait for half of the patience, because a request may also have to wait for an earlier call.
+
+        Raises:
+            TimeoutError: no response in time.
+        """
+        task = asyncio.ensure_future(_awaited(call))
+        # In two steps: if this process was blocked, the first one may time out although the response has
+        # arrived.
+        for _ in range(2):
+            await asyncio.wait([task], timeout=self._patience / 4)
+            if task.done():
+                return task.result()
+        task.add_done_callback(_forget)
+        task.cancel()
+        raise TimeoutError(f"no answer within {self._patience / 2:g} s")
+
+
+async def _awaited(call: Awaitable[Any]) -> bytes:
+    return bytes(await call)
+
+
+def _forget(task: asyncio.Task[bytes]) -> None:
+    if not task.cancelled():
+        task.exception()
+
+
+def _wire(charges: Sequence[Charge], keys: dict[str, int]) -> list[tuple[int, ...]]:
+    """The charges as the script reads them. `keys` collects their counters, each with its number."""
+    return [
+        (
+            keys.setdefault(one.limit.counter + one.key, len(keys) + 1),
+            one.amount,
+            one.limit.quota,
+            one.limit.window * 1_000,
+            one.limit.rolling,
+            one.alone,
+        )
+        for one in charges
+    ]
+
+
+def _verdict(charges: Sequence[Charge], answer: list[int]) -> LimitVerdict:
+    refused = answer[0]
+    standings = tuple(map(Standing, map(_limit_of, charges), answer[1::2], answer[2::2]))
+    return LimitVerdict(standings, standings[refused - 1] if refused else None)
+
+
+# A sliding window from two counters: the current one, and the part of the previous one that is still in the
+# window. All gateways share the clock of Redis. Each counter is read and written once, however many requests
+# of the batch it counts. Its text contains the window's number, its count and the previous count.
+_COUNT = """
+local requests = cjson.decode(ARGV[1])
+local time = redis.call('TIME')
+local now = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
+local held = redis.call('MGET', unpack(KEYS))
+local counters = {}
+
+local function counter_of(charge)
+  local index, window = charge[1], charge[4]
+  local counter = counters[index]
+  if counter then return counter end
+  counter = {number = math.floor(now / window), count = 0, before = 0, window = window}
+  counter.rolling = charge[5]
+  if held[index] then
+    local number, count, before = string.match(held[index], '(%d+) (%d+) (%d+)')
+    number = tonumber(number)
+    if number >= counter.number then
+      counter.number, counter.count, counter.before = number, tonumber(count), tonumber(before)
+    elseif number == counter.number - 1 then
+      counter.before = tonumber(count)
+    end
+  end
+  counter.elapsed = math.max(0, now - counter.number * window)
+  counters[index] = counter
+  return counter
+end
+
+local function left_of(counter, quota)
+  local within = 0
+  if counter.rolling then within = counter.before * (1 - counter.elapsed / counter.window) end
+  return math.floor(quota - counter.count - within)
+end
+
+local function wait_of(counter, quota, amount)
+  local window, rest = counter.window, counter.window - counter.elapsed
+  local room = quota - counter.count - amount
+  if not counter.rolling then return rest end
+  if room >= 0 then return math.max(1, window * (1 - room / counter.before) - counter.elapsed) end
+  return rest + window * math.min(1, math.max(0, 1 - (quota - amount) / counter.count))
+end
+
+local function add(counter, amount)
+  counter.count = counter.count + amount
+  if counter.count < 0 then
+    counter.before, counter.count = math.max(0, counter.before + counter.count), 0
+  end
+  counter.changed = counter.changed or amount ~= 0
+end
+
+local answers = {}
+for number, charges in ipairs(requests) do
+  local refused, wait = 0, 0
+  for index, charge in ipairs(charges) do
+    local counter, amount = counter_of(charge), charge[2]
+    if refused == 0 and amount > 0 and left_of(counter, charge[3]) < amount then
+      refused, wait = index, wait_of(counter, charge[3], amount)
+    end
+    if refused == 0 and charge[6] then add(counter, amount) end
+  end
+  local answer = {refused}
+  for index, charge in ipairs(charges) do
+    local counter = counter_of(charge)
+    if refused == 0 and not charge[6] then add(counter, charge[2]) end
+    answer[2 * index] = math.max(0, left_of(counter, charge[3]))
+    answer[2 * index + 1] = math.ceil((index == refused and wait or counter.window - counter.elapsed) / 1000)
+  end
+  answers[number] = answer
+end
+
+for index, counter in pairs(counters) do
+  if counter.changed then
+    local windows = counter.rolling and 2 or 1
+    local ends = (counter.number + windows) * counter.window
+    redis.call('SET', KEYS[index],
+      string.format('%.0f %.0f %.0f', counter.number, counter.count, counter.before), 'PX', ends - now)
+  end
+end
+return cjson.encode(answers)
+"""

@@ -1,0 +1,87 @@
+"""Applies limits to all authenticated requests, and adds headers with the rest of each limit."""
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any
+
+from litestar import Request
+from litestar.connection import ASGIConnection
+from litestar.types import ASGIApp, Message, Receive, Scope, Send
+
+from tidings.gateway.access.limits.counters import Counters
+from tidings.gateway.access.limits.rules import policies_of
+from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
+from tidings.gateway.settings import GatewaySettings
+from tidings.kit.auth import Principal
+from tidings.kit.cache import open_redis
+
+COUNTS_ITSELF = "counts_itself"
+"""Option of routes that count the request together with its notifications, in one round trip."""
+
+
+@asynccontextmanager
+async def open_limits(settings: GatewaySettings) -> AsyncIterator[CallerLimits]:
+    """Open the limits from the settings, counted in Redis. Without Redis, nothing is limited."""
+    policies = policies_of(settings)
+    if settings.cache_url is None:
+        yield CallerLimits(None, policies)
+        return
+    async with open_redis(settings.cache_url) as redis:
+        counters = Counters(redis, patience=settings.limit_patience)
+        try:
+            yield CallerLimits(counters, policies)
+        finally:
+            await counters.finish()
+
+
+async def count_request(limits: CallerLimits, request: Request[Principal | None, Any, Any]) -> None:
+    """Count an authenticated request. It runs in `before_request`: after the guards, before the body is read.
+
+    Raises:
+        TooManyRequests: the caller sends too many requests.
+    """
+    caller = request.scope.get("user")
+    if caller is None:  # the route is open to everyone
+        return
+    usage = request.scope["state"]["usage"] = RateLimitUsage(limits, caller)
+    if not request.route_handler.opt.get(COUNTS_ITSELF):
+        await usage.count_request()
+
+
+def usage_of(connection: ASGIConnection[Any, Any, Any, Any]) -> RateLimitUsage:
+    """The charges of the current request."""
+    usage: RateLimitUsage = connection.scope["state"]["usage"]
+    return usage
+
+
+def tell_what_is_left(app: ASGIApp) -> ASGIApp:
+    """Middleware that adds the rest of each counted limit to the response headers."""
+
+    async def middleware(scope: Scope, receive: Receive, send: Send) -> None:
+        await app(scope, receive, telling_what_is_left(lambda: scope["state"].get("usage"), send))
+
+    return middleware
+
+
+def telling_what_is_left(tally_at_hand: Callable[[], RateLimitUsage | None], send: Send) -> Send:
+    """`send` for one response. By then, the request may have been charged."""
+
+    async def send_with_limits(message: Message) -> None:
+        if message["type"] == "http.response.start":
+            usage = tally_at_hand()
+            if usage is not None:
+                await usage.settle()
+                message["headers"] = [*message["headers"], *headers_of(usage)]
+        await send(message)
+
+    return send_with_limits
+
+
+def headers_of(usage: RateLimitUsage) -> list[tuple[bytes, bytes]]:
+    """The headers for all limits that were counted."""
+    standings = usage.standings.values()
+    if not standings:
+        return []
+    policies = ", ".join([one.limit.policy for one in standings])
+    left = ", ".join([f'"{one.limit.name}";r={one.left};t={one.seconds}' for one in standings])
+    return [(b"ratelimit-policy", policies.encode()), (b"ratelimit", left.encode())]

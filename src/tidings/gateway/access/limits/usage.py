@@ -1,0 +1,284 @@
+"""Charges a request to its caller's limits."""
+
+from asyncio import Future, gather
+from collections.abc import Collection, Iterable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+
+import msgspec
+from msgspec.structs import replace
+from prometheus_client import Counter
+
+from tidings.contracts.codes import Channel
+from tidings.gateway.access.limits.counters import AT_ONCE, Charge, Counters, LimitVerdict, Standing
+from tidings.gateway.access.limits.rules import Policies
+from tidings.kit.auth import Principal
+from tidings.kit.errors import ContentTooLarge, TooManyRequests
+from tidings.kit.http.service import Check
+
+REFUSED = Counter("tidings_limits_refused_total", "Requests rejected because a limit was used up", ["limit"])
+
+
+@dataclass(frozen=True, slots=True)
+class CallerLimits:
+    """The limits of all callers. Without Redis there are no `counters`, and nothing is limited."""
+
+    counters: Counters | None
+    policies: Policies
+
+    @property
+    def checks(self) -> dict[str, Check]:
+        """The dependencies that `/health/ready` checks."""
+        return {} if self.counters is None else {"redis": self.counters.ping}
+
+
+@dataclass(slots=True)
+class RateLimitUsage:
+    """Charges a request, and each notification in it, to the caller's limits.
+
+    If `request_counted` is set, only notifications are left to count. `standings` maps the names of limits to
+    their state at the last check. Requests from Tidings' own services are not limited.
+    """
+
+    limits: CallerLimits
+    caller: Principal
+    request_counted: bool = False
+    standings: dict[str, Standing] = field(default_factory=dict)
+
+    async def count_request(self) -> None:
+        """Count the request, unless it was counted before.
+
+        Raises:
+            TooManyRequests: a limit is used up.
+        """
+        await self._count(self._for_request())
+
+    async def settle(self) -> None:
+        """Count the request if it was rejected before it was counted, because it could not be read."""
+        if not self.request_counted:
+            with suppress(TooManyRequests):  # the response says what is wrong with it
+                await self.count_request()
+
+    async def look(self) -> None:
+        """Count the request, and read the caller's other limits."""
+        await self._count([*self._for_request(), *self._for_key(0)])
+
+    async def look_for(self, user_id: str, channels: Sequence[Channel]) -> Standing | None:
+        """The limit that would reject notifications to a user on these channels. Only the request is counted.
+
+        Raises:
+            TooManyRequests: a limit on requests is used up.
+        """
+        requests = self._for_request()
+        charges = self._for_notifications(user_id, channels)
+        verdict = await self._count([*requests, *(replace(charge, amount=0) for charge in charges)])
+        if verdict is None:  # nothing is limited at the moment
+            return None
+        standings = zip(charges, verdict.standings[len(requests) :], strict=True)
+        return next((standing for charge, standing in standings if standing.left < charge.amount), None)
+
+    async def count_notifications(self, user_id: str, channels: Sequence[Channel]) -> "CountedNotifications":
+        """Count the request and a notification on each channel to one user: all of them, or none.
+
+        Raises:
+            TooManyRequests: a limit is used up.
+        """
+        return await self.start_count(user_id, channels).finish()
+
+    async def count_event(
+        self, user_ids: Sequence[str], channels: Sequence[Channel], *, dry_run: bool = False
+    ) -> "CountedEvent":
+        """Count a notification on each channel to several users, except those whose own limit is used up.
+
+        A `dry_run` only counts the request.
+
+        Raises:
+            ContentTooLarge: `event_too_large`: they are more than a limit of the API key ever permits.
+            TooManyRequests: a limit of the API key is used up, or those of all users are.
+        """
+        of_key = self._for_key(len(user_ids) * len(channels))
+        for charge in of_key if self.counters else ():
+            if charge.amount > charge.limit.quota:
+                raise _too_large(charge)
+        await self.count_request()
+        event = CountedEvent(self, channels)
+        verdict = await self._count([replace(one, amount=0) for one in of_key] if dry_run else of_key)
+        for charge, standing in zip(of_key, verdict.standings, strict=True) if verdict and dry_run else ():
+            if standing.left < charge.amount:
+                raise _refusal(standing)
+        event.for_key = verdict is not None and not dry_run
+        for user_id, own in (await self.count_each(user_ids, channels, 0 if dry_run else 1)).items():
+            used_up = next((one for one in own.standings if one.left < 1), None) if dry_run else own.refused
+            if used_up:
+                event.limited[user_id] = used_up
+            elif not dry_run:
+                event.for_users.add(user_id)
+        await event.refund(event.limited)
+        if len(event.limited) == len(user_ids):
+            raise _refusal(event.limited[user_ids[0]])
+        return event
+
+    async def count_each(
+        self, user_ids: Sequence[str], channels: Sequence[Channel], amount: int
+    ) -> dict[str, LimitVerdict]:
+        """Charge the limits of each user separately. Other requests get a turn after each round trip."""
+        verdicts: dict[str, LimitVerdict] = {}
+        for start in range(0, len(user_ids), AT_ONCE):
+            counts = {
+                user_id: count
+                for user_id in user_ids[start : start + AT_ONCE]
+                if (count := self._start(self._for_user(user_id, channels, amount)))
+            }
+            verdicts |= {
+                user_id: one
+                for user_id, one in zip(counts, await gather(*counts.values()), strict=True)
+                if one
+            }
+        return verdicts
+
+    def refund_key(self, count: int) -> None:
+        """Refund notifications to the limits of the API key, in the background."""
+        if count:
+            CountedNotifications(self.counters, self._for_key(count)).refund()
+
+    @property
+    def counters(self) -> Counters | None:
+        """The counters, unless the caller is not limited."""
+        return None if self.caller.kind == "service" else self.limits.counters
+
+    def start_count(self, user_id: str | None, channels: Sequence[Channel]) -> "RunningCount":
+        """Start to count notifications, so that several requests can share a round trip to Redis.
+
+        Without a user, only the request is counted.
+        """
+        notifications = [] if user_id is None else self._for_notifications(user_id, channels)
+        return RunningCount(self, notifications, self._start([*self._for_request(), *notifications]))
+
+    async def _count(self, charges: Sequence[Charge]) -> LimitVerdict | None:
+        return await self.finish(self._start(charges))
+
+    def _start(self, charges: Sequence[Charge]) -> Future[LimitVerdict | None] | None:
+        self.request_counted = True
+        counters = self.counters
+        return counters.count(charges) if counters and charges else None
+
+    async def finish(self, count: Future[LimitVerdict | None] | None) -> LimitVerdict | None:
+        """Wait for a count, and note the state of each limit.
+
+        Raises:
+            TooManyRequests: a limit is used up.
+        """
+        verdict = None if count is None else await count
+        if verdict:
+            self.standings |= {standing.limit.name: standing for standing in verdict.standings}
+            if verdict.refused:
+                raise _refusal(verdict.refused)
+        return verdict
+
+    def _for_request(self) -> list[Charge]:
+        if self.request_counted:
+            return []
+        policies = self.limits.policies
+        limits = policies.own if self.caller.kind == "recipient" else policies.request
+        return [Charge(limit, self.caller.owner, 1, alone=True) for limit in limits]
+
+    def _for_notifications(self, user_id: str, channels: Sequence[Channel]) -> list[Charge]:
+        owner, charges = self.caller.owner, []
+        for limit in self.limits.policies.notification:
+            if limit.per == "key":
+                charges.append(Charge(limit, owner, len(channels)))
+            else:
+                charges += [Charge(limit, f"{owner}:{channel}:{user_id}", 1) for channel in channels]
+        return charges
+
+    def _for_key(self, count: int) -> list[Charge]:
+        limits = self.limits.policies.notification
+        return [Charge(limit, self.caller.owner, count) for limit in limits if limit.per == "key"]
+
+    def _for_user(self, user_id: str, channels: Sequence[Channel], amount: int) -> list[Charge]:
+        charges = self._for_notifications(user_id, channels)
+        return [Charge(one.limit, one.key, amount) for one in charges if one.limit.per != "key"]
+
+
+@dataclass(slots=True)
+class CountedEvent:
+    """The notifications of an event that were counted `for_key` and `for_users`, and who is `limited`."""
+
+    usage: RateLimitUsage
+    channels: Sequence[Channel]
+    for_key: bool = False
+    for_users: set[str] = field(default_factory=set)
+    limited: dict[str, Standing] = field(default_factory=dict)
+
+    async def refund(self, user_ids: Collection[str]) -> None:
+        """Refund the notifications to these users."""
+        self.usage.refund_key(len(user_ids) * len(self.channels) if self.for_key else 0)
+        await self.usage.count_each([one for one in user_ids if one in self.for_users], self.channels, -1)
+
+
+class RunningCount(msgspec.Struct, frozen=True):
+    """A request and its notifications that are being counted."""
+
+    usage: RateLimitUsage
+    notifications: Sequence[Charge]
+    verdict: Future[LimitVerdict | None] | None
+
+    async def finish(self) -> "CountedNotifications":
+        """The counted notifications.
+
+        Raises:
+            TooManyRequests: a limit is used up.
+        """
+        verdict = await self.usage.finish(self.verdict)
+        return CountedNotifications(self.usage.limits.counters, self.notifications if verdict else [])
+
+
+class CountedNotifications(msgspec.Struct, frozen=True):
+    """Notifications that were counted."""
+
+    counters: Counters | None
+    charges: Sequence[Charge]
+
+    def refund(self) -> None:
+        """Refund the notifications of a repeated request, in the background."""
+        if self.counters and self.charges:
+            self.counters.count_later([replace(charge, amount=-charge.amount) for charge in self.charges])
+
+
+def _too_large(charge: Charge) -> ContentTooLarge:
+    limit = charge.limit
+    error = ContentTooLarge(
+        f"The request would create {charge.amount:,} notifications, but the limit `{limit.name}` is "
+        f"{limit.quota:,} {limit.words}. Send it to fewer users at a time, or have the limit raised",
+        code="event_too_large",
+    )
+    error.limit = limit.name
+    return error
+
+
+def _refusal(refused: Standing) -> TooManyRequests:
+    limit = refused.limit
+    REFUSED.labels(limit.name).inc()
+    seconds = max(1, refused.seconds)
+    return TooManyRequests(
+        f"The limit `{limit.name}` is used up: {limit.quota:,} {limit.words}. Try again in {seconds:,} s",
+        code="rate_limited",
+        limit=limit.name,
+        retry_after=seconds,
+    )
+
+
+async def count_together(
+    requests: Iterable[tuple[RateLimitUsage, str | None, Sequence[Channel]]],
+) -> list[CountedNotifications | TooManyRequests]:
+    """Count several requests, each with its notifications to one user, in one round trip to Redis.
+
+    Without a user, only the request is counted. A request whose limit is used up gets its own error.
+    """
+    results: list[CountedNotifications | TooManyRequests] = []
+    for count in [usage.start_count(user_id, channels) for usage, user_id, channels in requests]:
+        try:
+            results.append(await count.finish())
+        except TooManyRequests as error:
+            results.append(error)
+    return results

@@ -1,0 +1,92 @@
+"""Puts the gateway's diagnosis together."""
+
+from collections.abc import Iterable, Mapping
+
+import aiohttp
+
+from tidings.client.http import ServiceHttp
+from tidings.client.internal.templates import TemplatesClient
+from tidings.contracts.codes import Channel
+from tidings.contracts.queues import topology
+from tidings.gateway.access.credentials.recipient_tokens import INBOX
+from tidings.gateway.front.diagnosis.broadcasts import look_at_broadcasts
+from tidings.gateway.front.diagnosis.buffering import look_at_stream
+from tidings.gateway.front.diagnosis.collector import SERVICE_TIMEOUT, Diagnoses
+from tidings.gateway.front.diagnosis.digests import look_at_digests
+from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
+from tidings.gateway.front.diagnosis.senders import look_at_senders
+from tidings.gateway.front.diagnosis.store import ExpectedStore
+from tidings.gateway.history.explain.outages import OutageFinder
+from tidings.gateway.history.providers.client import ProviderReader
+from tidings.gateway.settings import GatewaySettings
+from tidings.kit.broker.port import Broker
+from tidings.kit.database import Database
+from tidings.kit.diagnosis.configuration import look_at_settings
+from tidings.kit.diagnosis.examination import DiagnosticCheck, Examination
+from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.diagnosis.postgresql import look_at_database
+from tidings.kit.diagnosis.queues import look_at_broker, look_at_queues
+from tidings.kit.http.service import Check
+
+SERVICES = ("users", "templates", *Channel)
+
+
+def diagnoses(
+    settings: GatewaySettings,
+    database: Database,
+    broker: Broker,
+    *,
+    session: aiohttp.ClientSession,
+    concerns: Mapping[str, Check],
+    services: Mapping[str, ServiceHttp],
+) -> Diagnoses:
+    """Put together the checks of the gateway and the requests to the other `services`."""
+    production = settings.environment == "production"
+    queues = topology(settings.retry_delays, without=settings.absent_channels)
+    own = [
+        look_at_settings(concerns),
+        *look_at_database(database, settings.database_url, schema="gateway", production=production),
+        look_at_broadcasts(database),
+        look_at_digests(services["users"], TemplatesClient(services["templates"])),
+        look_at_broker(broker),
+        look_at_queues(broker, queues),
+        look_for_lost_messages(
+            ExpectedStore(database), broker, OutageFinder(ProviderReader(services), broker)
+        ),
+    ]
+    if settings.rabbitmq_api_url is not None:
+        # Imported here, because RabbitMQ's client takes megabytes that other installations do not need.
+        from tidings.kit.diagnosis.rabbitmq import look_at_rabbitmq  # noqa: PLC0415 - see above
+
+        api, broker_url = settings.rabbitmq_api_url, settings.broker_url
+        own.append(look_at_rabbitmq(session, api, broker_url, queues))
+    elif settings.broker_url.startswith("amqp"):
+        own.append(_unseen_rabbitmq())
+    if "email" in services:
+        own.append(look_at_senders(services["users"], services["email"]))
+    if INBOX in services and settings.public_url:
+        own.append(look_at_stream(session, settings.public_url))
+    known = {**services, **front_ends(settings, session, SERVICE_TIMEOUT)}
+    names = (*SERVICES, *settings.front_end_urls)
+    others = {name: known.get(name) for name in names if name not in settings.absent_channels}
+    return Diagnoses(Examination("gateway", own), others, settings.cache_url)
+
+
+def front_ends(
+    settings: GatewaySettings, session: aiohttp.ClientSession, seconds: float
+) -> dict[str, ServiceHttp]:
+    """The console, intake and relays that have an address. They cannot check tokens, so they get none."""
+    urls = settings.front_end_urls
+    return {
+        name: ServiceHttp(session, url, lambda: "none", seconds=seconds) for name, url in urls.items() if url
+    }
+
+
+def _unseen_rabbitmq() -> DiagnosticCheck:
+    subject = Subject(Area.BROKER, "rabbitmq")
+
+    async def examine() -> Iterable[Finding]:
+        detail = "Its policies, free disk and copies of queues were not checked"
+        return [subject.unknown(detail, "Set TIDINGS_GATEWAY_RABBITMQ_API_URL")]
+
+    return DiagnosticCheck(subject, examine)

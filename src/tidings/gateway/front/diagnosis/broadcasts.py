@@ -1,0 +1,36 @@
+"""Names the broadcasts that Tidings has paused, because they wait until a person acts."""
+
+from collections.abc import Iterable
+from typing import Final
+from uuid import UUID
+
+from tidings.contracts.broadcasts import PAUSED_SUBJECT
+from tidings.gateway.sending.broadcasts.store import BY_REQUEST
+from tidings.kit.database import Database
+from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.findings import Area, Finding, Subject
+
+NEWEST: Final = 20
+
+
+def look_at_broadcasts(database: Database) -> DiagnosticCheck:
+    """The check for broadcasts that were not paused by request."""
+
+    async def examine() -> Iterable[Finding]:
+        return [_paused(*row) for row in await database.fetch(_PAUSED, BY_REQUEST, NEWEST)]
+
+    return DiagnosticCheck(Subject(Area.DATABASE, "broadcasts"), examine)
+
+
+def _paused(broadcast_id: UUID, name: str | None, because: str) -> Finding:
+    # Consoles and commands of earlier releases could not read a new area.
+    return Subject(Area.SERVICES, f"{PAUSED_SUBJECT}{broadcast_id}").warning(
+        f"{f'“{name}”' if name else 'It'} was paused automatically. {because}",
+        f"Resume it with `tidings broadcasts resume {broadcast_id}`, or stop it",
+    )
+
+
+_PAUSED = """
+select id, request ->> 'name', status_because from broadcasts
+where status = 'paused' and status_because <> $1 order by id desc limit $2
+"""

@@ -1,0 +1,44 @@
+"""The stream of a person's counts, over HTTP."""
+
+from collections.abc import AsyncGenerator
+from random import randint
+from time import monotonic
+from typing import Final
+
+from litestar.response import Stream
+from prometheus_client import Gauge
+
+from tidings.contracts.inboxes import InboxPart
+from tidings.gateway.front.inbox.feed import CountFeed, Permission
+from tidings.kit.auth import Principal
+from tidings.kit.ids import now
+
+EVENT_STREAM: Final = "text/event-stream"
+HEARTBEAT_SECONDS: Final = 20.0
+RETRY_MS: Final = (1_000, 8_000)
+"""The delay before a reader connects again. It is random, so that readers do not all return together."""
+HEADERS: Final = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
+_HEARTBEAT = b": still here\n\n"
+
+STREAMS = Gauge("tidings_inbox_streams", "Open streams of inbox counts")
+
+
+def stream_of(caller: Principal, part: InboxPart, feed: CountFeed, permission: Permission) -> Stream:
+    """Server-sent events with the counts now and after each change, until the token expires.
+
+    Raises:
+        Unavailable, TooManyRequests: as for `admit`.
+    """
+    feed.admit(part.owner)
+    left = (caller.ends_at - now()).total_seconds() if caller.ends_at else 0.0
+    return Stream(_events(feed, part, permission, left), media_type=EVENT_STREAM, headers=HEADERS)
+
+
+async def _events(
+    feed: CountFeed, part: InboxPart, permission: Permission, left: float
+) -> AsyncGenerator[bytes, None]:
+    with feed.subscribed(part, permission) as stream, STREAMS.track_inprogress():
+        yield f"retry: {randint(*RETRY_MS)}\n\n".encode()  # noqa: S311 - no secret
+        deadline = monotonic() + left
+        while not stream.ended and (left := deadline - monotonic()) > 0:
+            yield await stream.take(within=min(HEARTBEAT_SECONDS, left)) or _HEARTBEAT

@@ -1,0 +1,167 @@
+"""Checks changes of senders, categories and audiences before they are forwarded.
+
+The user service cannot do this, because it has no access to domains, templates, API keys and broadcasts.
+"""
+
+from collections.abc import Mapping
+from typing import Final
+from uuid import UUID
+
+import msgspec
+from litestar import Request
+from litestar.datastructures import State
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.client.internal.templates import TemplatesClient
+from tidings.contracts.base import is_slug
+from tidings.contracts.scopes import Scope
+from tidings.contracts.senders import NewSender, SendingDomains
+from tidings.contracts.users import Categories, NewCategory
+from tidings.gateway.access.credentials.store import KeyStore
+from tidings.gateway.sending.broadcasts.needs import BroadcastNeeds
+from tidings.gateway.sending.broadcasts.receivers import ReceiverCopier
+from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
+from tidings.kit.auth import Principal
+from tidings.kit.errors import Conflict, Unavailable, invalid_field
+from tidings.kit.http.service import MAX_BODY_BYTES
+from tidings.kit.ids import uuid_of
+from tidings.kit.mail.addresses import ascii_domain, normal_email
+
+MOST_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "audiences": MAX_BODY_BYTES}
+"""Limits for the bodies that the gateway reads itself. All other bodies are streamed."""
+
+
+class ForwardedChanges:
+    """Rejects unknown domains, unfit digest templates, and deletions of what API keys or broadcasts need."""
+
+    def __init__(
+        self,
+        services: Mapping[str, ServiceHttp],
+        api_keys: KeyStore,
+        needs: BroadcastNeeds,
+        receivers: ReceiverCopier,
+    ) -> None:
+        self._users = services["users"]
+        self._templates = TemplatesClient(services["templates"])
+        self._email = services.get("email")
+        self._api_keys = api_keys
+        self._needs = needs
+        self._receivers = receivers
+
+    async def check(self, name: str, request: Request[Principal, None, State]) -> None:
+        """Check a request to a path below `/v1/{name}`. The user service finds all other errors.
+
+        Raises:
+            Unprocessable: `unknown_domain`, or `invalid_request` for a digest's template.
+            Conflict: `sender_in_use`, `category_in_use` or `audience_in_use`.
+            Unavailable: the email service or the database is not responding.
+        """
+        changed_id = str(request.path_params.get("rest", "")).strip("/")
+        is_preview = (request.method, name, changed_id) == ("POST", "audiences", "preview")
+        if not request.user.may(Scope.USERS_READ if is_preview else Scope.USERS_WRITE):
+            return
+        if is_preview or (request.method, name) == ("PUT", "audiences"):
+            await self._receivers.name(_broadcasts_in(await request.body()), request.user)
+        match request.method, name:
+            case "PUT", "senders":
+                domain = _domain_in(await request.body())
+                if domain is not None:
+                    await self._check_domain(domain)
+            case "PUT", "categories":
+                await self._check_digest(await request.body())
+            # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
+            case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
+                await self._refuse_used_sender(changed_id)
+                await self._needs.keep_sender(changed_id)
+            case "DELETE", "audiences" if is_slug(changed_id):
+                await self._needs.keep_audience(changed_id)
+            case "DELETE", "categories" if is_slug(changed_id):
+                await self._refuse_used_category(changed_id)
+
+    async def _check_domain(self, domain: str) -> None:
+        if self._email is None:
+            message = (
+                "The gateway does not know the address of the email service. Set TIDINGS_GATEWAY_EMAIL_URL"
+            )
+            raise Unavailable(message, code="email_unavailable")
+        try:
+            known = (await self._email.read(SendingDomains, "/sending-domains")).domains
+        except (RemoteUnavailable, RemoteProblem) as error:
+            message = f"Cannot check the domain, because the email service is not responding: {error}"
+            raise Unavailable(message, code="email_unavailable") from error
+        if domain not in known:
+            message = (
+                f'Tidings cannot send from {domain} yet. Add a table [domains."{domain}"] to the providers '
+                "file of the email service, and restart the service"
+            )
+            raise invalid_field("$.address", message, code="unknown_domain")
+
+    async def _check_digest(self, body: bytes) -> None:
+        """The template may be created later. If it cannot be read now, the doctor checks it."""
+        try:
+            digest = msgspec.json.decode(body, type=NewCategory).digest
+            template = await self._templates.newest(digest.template_id, fresh=True) if digest else None
+        except (ValueError, RecursionError, RemoteUnavailable, RemoteProblem):
+            return
+        if template and (fault := unfit_for_digests(template)):
+            raise invalid_field("$.digest.template_id", f"{fault}. {REMEDY}")
+
+    async def _refuse_used_sender(self, sender_id: str) -> None:
+        """If only categories use the sender, the user service rejects the request."""
+        names = await self._api_keys.naming_sender(sender_id)
+        if not names:
+            return
+        message = (
+            f"These API keys are limited to the sender {sender_id}: {', '.join(names)}. Revoke them first"
+        )
+        if categories := await self._categories_from(sender_id):
+            message += (
+                f". Emails of these categories also come from the sender: {', '.join(categories)}. "
+                "Give the categories another sender"
+            )
+        raise Conflict(message, code="sender_in_use")
+
+    async def _categories_from(self, sender_id: str) -> list[str]:
+        try:
+            found = await self._users.read(Categories, "/categories", params={"limit": "200"})
+        except (RemoteUnavailable, RemoteProblem):
+            return []  # the API keys are reason enough
+        return [category.id for category in found.categories if category.sender == sender_id]
+
+    async def _refuse_used_category(self, category_id: str) -> None:
+        names = await self._api_keys.naming_category(category_id)
+        if names:
+            message = (
+                f"Emails over SMTP with these API keys have the category {category_id}: {', '.join(names)}. "
+                "Revoke them first"
+            )
+            raise Conflict(message, code="category_in_use")
+
+
+def _broadcasts_in(body: bytes) -> list[UUID]:
+    """The broadcasts that the filter in a request names. The user service rejects invalid filters."""
+    try:
+        parts = [msgspec.json.decode(body)]
+    except (ValueError, RecursionError):
+        return []
+    named: set[UUID | None] = set()
+    while parts:
+        match parts.pop():
+            case {"field": "broadcast", "is": str(one)}:
+                named.add(uuid_of(one))
+            case {"field": "broadcast", "in": list(several)}:
+                named.update(uuid_of(one) for one in several if isinstance(one, str))
+            case dict(part):
+                parts += [part.get(name) for name in ("filter", "all", "any", "not") if name in part]
+            case list(several):
+                parts += several
+    return [one for one in named if one is not None]
+
+
+def _domain_in(body: bytes) -> str | None:
+    """The domain of the address in a request, in lower case and in ASCII; None if the request is invalid."""
+    try:
+        address = msgspec.json.decode(body, type=NewSender).address
+        return ascii_domain(normal_email(address).rpartition("@")[2])
+    except (ValueError, RecursionError):  # errors of msgspec and of addresses are ValueErrors
+        return None

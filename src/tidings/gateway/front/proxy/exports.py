@@ -1,0 +1,153 @@
+"""The export of a user's data: from the user service, with the gateway's data and the inbox."""
+
+import re
+from collections.abc import AsyncIterator, Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from uuid import UUID
+
+import msgspec
+from litestar import Request
+from litestar.datastructures import State
+from litestar.response.base import ASGIResponse
+from litestar.response.streaming import ASGIStreamingResponse
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.inboxes import InboxesClient
+from tidings.contracts.inboxes import InboxItem, InboxOwner
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import Notification, NotificationFilter
+from tidings.contracts.secrets import hidden
+from tidings.contracts.users.people import ExportedContent, WaitingBroadcast
+from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
+from tidings.gateway.sending.schedules.planner import Planner
+from tidings.gateway.sending.schedules.store import ScheduleStore
+from tidings.kit.auth import Principal
+from tidings.kit.database import Database
+from tidings.kit.errors import Unavailable
+
+PAGE = 200
+CONTENTS_AT_ONCE = 20
+"""Each can have 2 MiB."""
+_EXPORT = re.compile(r"/v1/users/([0-9A-Fa-f-]+)/export")
+
+
+@dataclass(frozen=True, slots=True)
+class UserExports:
+    """Completes exports. `inboxes` is None if this installation runs no inbox service."""
+
+    database: Database
+    inboxes: InboxesClient | None
+
+    async def complete(
+        self, request: Request[Principal, None, State], answer: ASGIResponse, planner: Planner
+    ) -> ASGIResponse:
+        """Add the gateway's data and the inbox to the response, if the caller may read them.
+
+        Responses other than an export do not change. The notifications are read while they are sent, page by
+        page.
+        """
+        asked = _EXPORT.fullmatch(request.url.path)
+        is_export = asked and request.method == "GET" and answer.status_code == HTTPStatus.OK
+        if not asked or not is_export or not request.user.may("notifications:read"):
+            return answer
+        user_id, only_tests = UUID(asked[1]), request.user.sandbox
+        pages = _pages(SearchStore(self.database), str(user_id), only_tests=only_tests)
+        first = await anext(pages)  # a database that is down is a 503, and not half an export
+        schedules = await ScheduleStore(self.database).of_user(user_id, only_tests=only_tests)
+        parts: dict[str, object] = {
+            "schedules": [await planner.without_secrets(one) for one in schedules],
+            "broadcasts": await _waiting_broadcasts(self.database, user_id, only_tests=only_tests),
+        }
+        if self.inboxes is not None:
+            parts["inbox_messages"] = await _messages(self.inboxes, user_id, only_tests=only_tests)
+        return ASGIStreamingResponse(
+            iterator=_extended(self.database, answer.body, parts, first, pages),
+            media_type="application/json",
+            headers={"Cache-Control": "no-store"},
+        )
+
+
+async def _messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) -> list[InboxItem]:
+    """All messages to a user, then those of test keys."""
+    owners = [InboxOwner(user_id=user_id, sandbox=test) for test in (False, True) if test or not only_tests]
+    try:
+        return [message for owner in owners for message in await inboxes.messages(owner)]
+    except (RemoteUnavailable, RemoteProblem) as error:
+        raise Unavailable(f"Cannot export the inbox: {error}", code="channel_unavailable") from error
+
+
+async def _pages(
+    search_store: SearchStore, user_id: str, *, only_tests: bool
+) -> AsyncIterator[list[Notification]]:
+    """Pages of notifications, newest first; at least one page."""
+    wanted, before = NotificationFilter(user_id=user_id), None
+    while True:
+        page = await search_store.page(
+            wanted, before=before, limit=PAGE, only_tests=only_tests, reads_users=True
+        )
+        yield page
+        if len(page) < PAGE:
+            return
+        before = page[-1].id
+
+
+async def _extended(
+    database: Database,
+    export: bytes,
+    parts: dict[str, object],
+    page: list[Notification],
+    pages: AsyncIterator[list[Notification]],
+) -> AsyncIterator[bytes]:
+    """The exported object with the fields in `parts`, and with `notifications` and `contents`."""
+    yield export.rstrip().removesuffix(b"}")
+    yield b"," + msgspec.json.encode(parts)[1:-1]
+    yield b',"notifications":['
+    ids: list[UUID] = []
+    while page:
+        yield (b"," if ids else b"") + msgspec.json.encode(page)[1:-1]
+        ids += [one.id for one in page]
+        page = await anext(pages, [])
+    yield b'],"contents":['
+    separator = b""
+    for start in range(0, len(ids), CONTENTS_AT_ONCE):
+        if contents := await _contents_of(database, ids[start : start + CONTENTS_AT_ONCE]):
+            yield separator + msgspec.json.encode(contents)[1:-1]
+            separator = b","
+    yield b"]}"
+
+
+async def _waiting_broadcasts(
+    database: Database, user_id: UUID, *, only_tests: bool
+) -> list[WaitingBroadcast]:
+    """The broadcasts that have listed the user and have not ended, oldest first."""
+    rows = await database.fetch(_WAITING, user_id, only_tests)
+    return [msgspec.convert(dict(row), WaitingBroadcast) for row in rows]
+
+
+async def _contents_of(database: Database, ids: Sequence[UUID]) -> list[ExportedContent]:
+    """The variables and the content that notifications came with, newest first, with dots for secrets."""
+    rows = await database.fetch(_MESSAGES, *span_of(ids))
+    return [
+        ExportedContent(
+            notification_id=row["id"],
+            variables=message.variables,
+            content=msgspec.to_builtins(message.content),
+        )
+        for row in rows
+        for message in [hidden(msgspec.convert(row["message"], DeliveryMessage))]
+    ]
+
+
+_MESSAGES = f"""
+select id, {WHOLE_MESSAGE.format(row="n")} as message from notifications n
+where id = any($1::uuid[]) and id between $2 and $3 and redacted_at is null order by id desc
+"""  # noqa: S608 - a constant of ours
+_WAITING = """
+select b.id, b.request ->> 'name' as name, b.status, b.sandbox, r.due_at
+from broadcast_recipients r join broadcasts b on b.id = r.broadcast_id
+where r.user_id = $1 and r.due_at is not null and b.finished_at is null and (b.sandbox or not $2)
+order by b.id
+"""

@@ -1,0 +1,172 @@
+"""Forwards `/v1/users…`, `/v1/templates…` and similar paths to the services, after checking the API key."""
+
+import re
+from dataclasses import dataclass
+from urllib.parse import unquote
+from uuid import UUID
+
+import aiohttp
+from litestar import Request, route
+from litestar.datastructures import State
+from litestar.di import NamedDependency
+from litestar.handlers import HTTPRouteHandler
+from litestar.response.base import ASGIResponse
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.followers import ParticipantQuery
+from tidings.contracts.notifications import NotificationFilter
+from tidings.gateway.front.proxy.changes import MOST_READ_BYTES, ForwardedChanges
+from tidings.gateway.front.proxy.exports import UserExports
+from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
+from tidings.gateway.front.proxy.withdrawals import cancel_fallback, cancel_for_removed
+from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.removals.worker import Removals
+from tidings.gateway.sending.schedules.planner import Planner
+from tidings.kit.auth import Principal, ServiceTokens, authenticated
+from tidings.kit.errors import ContentTooLarge, Unavailable
+
+LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
+"""An import may take minutes, but never ten seconds without any data."""
+
+MAX_BODY_BYTES = 64 * 1024 * 1024
+MAX_UNREAD_BYTES = 1024**3
+REQUEST_HEADERS = ("if-match", "if-none-match", "accept")
+RESPONSE_HEADERS = ("content-type", "location", "retry-after", "etag", "cache-control", "vary")
+FORWARDED = {
+    "users": ("users", "audiences", "categories", "senders", "suppressions", "replies", "topics"),
+    "templates": ("templates", "partials"),
+}
+"""First parts of the paths under `/v1` that each service answers."""
+INBOX = "inbox"
+"""The service that answers below `/users/{id}/inbox`, and below `/inbox` for people in your application."""
+_INBOX_OF_USER = re.compile(r"/v1/users/([^/]+)(/inbox(?:/.*)?)")
+
+
+@dataclass(frozen=True, slots=True)
+class InboxOwners:
+    """Finds the user whom the path of an inbox names. The inbox service does not know any `external_id`."""
+
+    users: UsersClient
+    notifications: SearchStore
+
+    async def with_our_id(self, path: str) -> str:
+        """A percent-encoded path with the user's `id`. Other paths, and those of unknown users, stay.
+
+        Raises:
+            Unavailable: the user service is not responding, and the path may contain an `external_id`.
+        """
+        asked = _INBOX_OF_USER.fullmatch(path)
+        if asked is None:
+            return path
+        name = unquote(asked[1])
+        try:
+            user_id = (await self.users.participants(ParticipantQuery(actor=name))).actor_id
+        except (RemoteUnavailable, RemoteProblem) as error:
+            if await self._is_our_id(name):
+                return path
+            message = f"Cannot look up the user, because the user service is not responding: {error}"
+            raise Unavailable(message, code="users_unavailable", retry_after=2) from error
+        return path if user_id is None else f"/v1/users/{user_id}{asked[2]}"
+
+    async def _is_our_id(self, name: str) -> bool:
+        """Whether there is a notification for this `id`. An `external_id` can be a UUID too."""
+        try:
+            wanted = NotificationFilter(user_id=str(UUID(name)))
+        except ValueError:
+            return False
+        return bool(
+            await self.notifications.page(wanted, before=None, limit=1, only_tests=False, reads_users=False)
+        )
+
+
+def service_of(path: str) -> str | None:
+    """The service that answers a path below `/v1`, which `path` leaves out."""
+    first, *others = path.removeprefix("/").split("/")
+    if first == INBOX or (first == "users" and others[1:2] == [INBOX]):
+        return INBOX
+    return next((service for service, names in FORWARDED.items() if first in names), None)
+
+
+def forwarding_routes() -> list[HTTPRouteHandler]:
+    """A route for each name below `/v1` that belongs to another service."""
+    return [_route(name) for names in FORWARDED.values() for name in names]
+
+
+def _route(name: str) -> HTTPRouteHandler:
+
+    @route(
+        [f"/v1/{name}", f"/v1/{name}/{{rest:path}}"],
+        http_method=["GET", "POST", "PUT", "PATCH", "DELETE"],
+        guards=[authenticated],
+        status_code=200,
+        include_in_schema=False,
+        request_max_body_size=MOST_READ_BYTES.get(name),
+    )
+    async def hand_on(
+        *,
+        request: Request[Principal, None, State],
+        forwarder: NamedDependency[Forwarder],
+        tokens: NamedDependency[ServiceTokens],
+        search_store: NamedDependency[SearchStore],
+        forwarded_changes: NamedDependency[ForwardedChanges],
+        user_exports: NamedDependency[UserExports],
+        inbox_owners: NamedDependency[InboxOwners],
+        planner: NamedDependency[Planner],
+        canceller: NamedDependency[Canceller],
+        removals: NamedDependency[Removals],
+    ) -> ASGIResponse:
+        await _refuse_too_large(request)
+        await forwarded_changes.check(name, request)
+        path = await inbox_owners.with_our_id(request.scope["raw_path"].decode("ascii"))
+        response = await forwarder.forward(request, _policy(request, path.removeprefix("/v1"), tokens))
+        if request.method == "DELETE":
+            await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)
+        response = await cancel_for_removed(request, response, removals)
+        return await user_exports.complete(request, response, planner)
+
+    return hand_on
+
+
+def _policy(request: Request[Principal, None, State], path: str, tokens: ServiceTokens) -> ForwardingPolicy:
+    """The policy for a request. The service gets a token with the caller's owner and scopes."""
+    caller = request.user
+    service = service_of(path) or ""
+    token = tokens.sign(
+        service,
+        sorted(caller.scopes),
+        on_behalf_of=caller.owner,
+        sandbox=caller.sandbox,
+        senders=caller.senders,
+    )
+    headers = {name: request.headers[name] for name in REQUEST_HEADERS if name in request.headers}
+    return ForwardingPolicy(
+        service=service,
+        path=path + query_of(request),
+        headers={**headers, "Authorization": f"Bearer {token}"},
+        response_headers=RESPONSE_HEADERS,
+        timeout=LIMIT,
+    )
+
+
+async def _refuse_too_large(request: Request[Principal, None, State]) -> None:
+    # If the length is unknown, the service counts the bytes itself, because it may respond before the limit.
+    announced = request.headers.get("content-length", "")
+    if announced.isdigit() and int(announced) > MAX_BODY_BYTES:
+        await _let_finish(request)
+        message = f"The body is larger than {MAX_BODY_BYTES // 1024**2} MiB. Split it into several requests"
+        raise ContentTooLarge(message, code="body_too_large")
+
+
+async def _let_finish(request: Request[Principal, None, State]) -> None:
+    """Read the rest of the body, up to a limit.
+
+    Many clients read the response only after they have sent everything.
+    """
+    taken = 0
+    while taken <= MAX_UNREAD_BYTES:
+        message = await request.receive()
+        if message["type"] != "http.request" or not message["more_body"]:
+            return
+        taken += len(message["body"])

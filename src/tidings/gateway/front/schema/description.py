@@ -1,0 +1,109 @@
+"""The parts of the OpenAPI description that all operations share."""
+
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+from litestar.handlers import HTTPRouteHandler
+from litestar.openapi import ResponseSpec
+from litestar.openapi.spec import Operation, Parameter, Schema
+from litestar.openapi.spec.enums import OpenAPIType
+
+from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, MAX_KEY_LENGTH, WRITES
+from tidings.kit.errors import Problem
+from tidings.kit.http.problems import PROBLEM_JSON, refusals, with_refusals
+from tidings.kit.http.query_parameters import has_known_parameters
+
+_OF_ALL = refusals({429: "`rate_limited`: The limit named in `limit` is used up. Retry after `Retry-After`"})
+_WITHOUT_DATABASE = refusals(
+    {
+        503: "`database_unavailable`: PostgreSQL is not responding. Nothing was stored. Retry after "
+        "`Retry-After`"
+    }
+)
+_OF_WRITES = refusals(
+    {
+        403: "`response_withheld`: The `Idempotency-Key` was used with another credential that has more "
+        "permissions",
+        409: "`idempotency_in_progress` or `answer_not_kept`: The `Idempotency-Key` is already in use",
+        422: "`idempotency_key_reused` or `too_long_for_a_key`: The `Idempotency-Key` cannot be "
+        "used for this request",
+    }
+)
+_KEY = Parameter(
+    name="Idempotency-Key",
+    param_in="header",
+    required=False,
+    description=(
+        "Makes the request safe to repeat. Repeated requests do nothing and get the same "
+        "response, with `Idempotent-Replayed: true`. The key is kept for 24 hours unless the "
+        "installation sets another time"
+    ),
+    schema=Schema(type=OpenAPIType.STRING, min_length=1, max_length=MAX_KEY_LENGTH),
+)
+
+
+def describe(route: HTTPRouteHandler) -> None:
+    """Add the shared responses and headers to a route's description, unless it is open to everyone."""
+    if not has_known_parameters(route):
+        return
+    route.responses = {503: _WITHOUT_DATABASE[503], **with_refusals(route.responses, {429: _OF_ALL[429]})}
+    if route.http_methods & WRITES and not route.opt.get(HAS_KEYS_OF_ITS_OWN):
+        route.responses = with_refusals(route.responses, _OF_WRITES)
+        route.operation_class = _taking_a_key(route.operation_class)
+
+
+def described_by(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
+    """A service's description of a forwarded path, with the gateway's own responses and headers."""
+    absent = refusals({503: f"`{service}_unavailable`: The {service} service is not responding"})
+    added = {429: _OF_ALL[429], 503: with_refusals(_WITHOUT_DATABASE, {503: absent[503]})[503]}
+    written = added | _OF_WRITES
+    return {
+        method: _with_more(operation, written, _KEY)
+        if method.upper() in WRITES
+        else _with_more(operation, added)
+        for method, operation in item.items()
+    }
+
+
+def _with_more(
+    operation: Mapping[str, Any], errors: Mapping[int, ResponseSpec], *parameters: Parameter
+) -> dict[str, Any]:
+    responses = dict(operation["responses"])
+    for status, spec in errors.items():
+        responses[str(status)] = _joined(responses.get(str(status)), spec)
+    all_parameters = [*operation.get("parameters", []), *(one.to_schema() for one in parameters)]
+    return {**operation, "parameters": all_parameters, "responses": responses}
+
+
+def _joined(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, Any]:
+    """A response as JSON that also lists the codes of `spec`."""
+    shown = {
+        str(one.summary): {"summary": one.summary, "value": msgspec.to_builtins(one.value)}
+        for one in spec.examples or ()
+    }
+    if known is None:
+        schema = {"$ref": f"#/components/schemas/{Problem.__name__}"}
+        return {
+            "description": spec.description,
+            "content": {PROBLEM_JSON: {"schema": schema, "examples": shown}},
+        }
+    if spec.description in known["description"]:
+        return dict(known)
+    content = known["content"][PROBLEM_JSON]
+    return {
+        "description": f"{known['description']}. {spec.description}",
+        "content": {PROBLEM_JSON: {**content, "examples": {**content["examples"], **shown}}},
+    }
+
+
+def _taking_a_key(kind: type[Operation]) -> type[Operation]:
+    """The route's own operation class, with the header added."""
+    base: Any = kind
+
+    class Keyed(base):  # type: ignore[misc]  # its base is only known at run time
+        def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
+            super().__init__(**fields)
+            self.parameters: list[Any] = [*(self.parameters or []), _KEY]
+
+    return Keyed

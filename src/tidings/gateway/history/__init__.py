@@ -1,0 +1,1 @@
+"""History: records what happened to notifications, and answers questions about it."""

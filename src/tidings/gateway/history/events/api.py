@@ -1,0 +1,157 @@
+"""Streams of events over HTTP."""
+
+import weakref
+from collections.abc import AsyncGenerator
+from typing import Annotated, Any
+
+from litestar.di import NamedDependency
+from litestar.openapi import ResponseSpec
+from litestar.openapi.spec import Example
+from litestar.params import FromPath, HeaderParameter, QueryParameter
+from litestar.response import Stream
+
+from tidings.contracts.events import NotificationStep
+from tidings.contracts.scopes import Scope
+from tidings.contracts.topics import covers
+from tidings.gateway.history.events.feed import Feed, Permission, StreamSlot
+from tidings.gateway.history.events.store import EventStore
+from tidings.gateway.history.events.streams import (
+    follow_all,
+    follow_one,
+    life_cursor_of,
+    position_in_feed,
+    served,
+)
+from tidings.gateway.history.search import examples
+from tidings.gateway.history.search.filters import ChannelName, DigestId, States, Template, TopicName, User
+from tidings.gateway.history.search.store import NOTIFICATION
+from tidings.kit.auth import AuthenticatedRequest, Authenticator, requires
+from tidings.kit.errors import Unauthenticated
+from tidings.kit.http.routes import Routes
+from tidings.kit.ids import in_one_form
+
+EVENT_STREAM = "text/event-stream"
+_HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
+
+Steps = NamedDependency[EventStore]
+Events = NamedDependency[Feed]
+LastEventId = Annotated[
+    str | None,
+    HeaderParameter(
+        name="Last-Event-ID", max_length=50, description="Continue after the event with this `id`"
+    ),
+]
+Follow = Annotated[
+    bool,
+    QueryParameter(
+        description="Keep the stream open after the notification has finished, because receipts may follow"
+    ),
+]
+
+_STEP = (
+    'event: step\ndata: {"status":"sent","at":"2026-01-31T12:00:00.240000Z","attempt":1,"reason":null,'
+    '"detail":null,"provider":"smtp","provider_ref":null,"next_attempt_at":null,"target":null,'
+    f'"notification_id":"{examples.ID}","request_id":"order-17","channel":"email",'
+    f'"user_id":"{examples.USER_ID}","template_id":"welcome","sandbox":false,"topic":null,'
+    '"actor_id":null,"digest_id":null}\n\n'
+)
+
+
+def _shown(stream: str) -> ResponseSpec:
+    return ResponseSpec(
+        str, description="Server-sent events", media_type=EVENT_STREAM, examples=[Example(value=stream)]
+    )
+
+
+routes = Routes(
+    guards=[requires("notifications:read")],
+    tags=["notifications"],
+    errors={400: "`malformed_request` or `bad_last_event_id`", 422: "`invalid_request`"},
+)
+
+
+@routes.get(
+    "/v1/notifications/{notification_id:str}/events",
+    media_type=EVENT_STREAM,
+    summary="Track one notification",
+    responses={200: _shown(f'id: 57q\n{_STEP}event: settled\ndata: {{"status":"sent"}}\n\n')},
+    errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
+)
+async def follow_notification(
+    notification_id: FromPath[str],
+    request: AuthenticatedRequest,
+    steps: Steps,
+    feed: Events,
+    last_event_id: LastEventId = None,
+    *,
+    follow: Follow = False,
+) -> Stream:
+    """Streams each past and new step as server-sent events, until the notification has finished."""
+    cursor = life_cursor_of(last_event_id)
+    known = NOTIFICATION.id_of(notification_id)
+    life = await steps.life(known, after=cursor.number)
+    if life is None or (request.user.sandbox and not life.accepted.sandbox):
+        raise NOTIFICATION.missing(notification_id)
+    slot = feed.take_slot(request.user.owner)
+    return _stream(follow_one(steps, feed, known, cursor, _permission_of(request), to_the_end=follow), slot)
+
+
+@routes.get(
+    "/v1/events",
+    media_type=EVENT_STREAM,
+    summary="Track many notifications",
+    responses={200: _shown(f"id: 80017-0\nevent: open\ndata: {{}}\n\nid: 80022-57\n{_STEP}")},
+)
+async def follow_notifications(
+    request: AuthenticatedRequest,
+    steps: Steps,
+    feed: Events,
+    last_event_id: LastEventId = None,
+    *,
+    status: States = None,
+    channel: ChannelName = None,
+    user_id: User = None,
+    template_id: Template = None,
+    topic: TopicName = None,
+    digest_id: DigestId = None,
+) -> Stream:
+    """Streams each new step of the notifications that match all filters, as server-sent events."""
+    position = position_in_feed(last_event_id)
+    asked: dict[str, Any] = {
+        "channel": channel,
+        "user_id": user_id and in_one_form(user_id),
+        "template_id": template_id,
+        "digest_id": digest_id,
+    }
+    given = {name: value for name, value in asked.items() if value is not None}
+
+    def wants(step: NotificationStep) -> bool:
+        if (status and step.status not in status) or (request.user.sandbox and not step.sandbox):
+            return False
+        if topic and not covers(topic, step.topic or ""):
+            return False
+        return all(getattr(step, name) == value for name, value in given.items())
+
+    slot = feed.take_slot(request.user.owner)
+    return _stream(follow_all(steps, feed, wants, position, _permission_of(request)), slot)
+
+
+def _permission_of(request: AuthenticatedRequest) -> Permission:
+    """Looks whether the credential that a request shows still allows reading."""
+    authenticator: Authenticator = request.app.state.authenticator
+    header = request.headers.get("authorization")
+
+    async def permission() -> bool:
+        try:
+            return (await authenticator.authenticate(header)).may(Scope.NOTIFICATIONS_READ)
+        except Unauthenticated:
+            return False
+
+    return permission
+
+
+def _stream(chunks: AsyncGenerator[bytes, None], slot: StreamSlot) -> Stream:
+    stream = served(chunks, slot)
+    # A caller may leave before the first event, and then nothing of the stream ever runs.
+    weakref.finalize(stream, slot.leave)
+    return Stream(stream, media_type=EVENT_STREAM, headers=_HEADERS)

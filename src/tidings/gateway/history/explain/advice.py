@@ -1,0 +1,110 @@
+"""Advice on notifications that need a person's help to continue."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.gateway.history.explain.summary import is_skipped, left_out, missed
+
+_REPLAY: Final = "then replay its dead letter"
+_BY_ITSELF: Final = "Nothing for now. Tidings retries automatically"
+_ALL_LEFT_OUT: Final = (
+    "Nothing, unless you expected other recipients. The response to the request names who was left out."
+)
+_ALLOW_COUNTRY: Final = (
+    "If you have users in this country, add it to `TIDINGS_SMS_COUNTRIES`. Then send the notification again."
+)
+
+_BY_REASON: Final[Mapping[Reason, str]] = {
+    Reason.UNKNOWN_USER: "Check the id. It may be misspelt, or the user was erased.",
+    **{
+        kind.missing: f"Add {kind.with_article} for the user, {_REPLAY}."
+        for one in CHANNELS.values()
+        if (kind := one.address)
+    },
+    Reason.NO_PUSH_TOKEN: f"Wait until the user's app or browser has registered, {_REPLAY}.",
+    Reason.NO_PUSH_PROVIDER: f"Set up a provider for this kind of device, {_REPLAY}.",
+    Reason.CHANNEL_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their preferences.",
+    Reason.CATEGORY_SWITCHED_OFF: "Nothing. The user has chosen this, and can change it in their "
+    "preferences.",
+    Reason.TOPIC_MUTED: "Nothing. The user has muted the topic, and can change that in their preferences.",
+    Reason.NO_RECIPIENTS: "If you expected recipients, check the list in `to`. If the request has none, "
+    "check the followers of the topic.",
+    Reason.ADDRESS_SUPPRESSED: "If the address works and the recipient has agreed, delete its suppression. "
+    "Then send the notification again.",
+    Reason.FREQUENCY_CAPPED: "Nothing. The user has received as many notifications as they allow.",
+    Reason.COUNTRY_NOT_ALLOWED: _ALLOW_COUNTRY,
+    Reason.COUNTRY_LIMIT: _ALLOW_COUNTRY,
+    Reason.NUMBER_LIMIT: "Nothing. This limit protects you against fraud. You can send the notification "
+    "again after an hour.",
+    Reason.QUIET_HOURS: "Nothing for now. Notifications that cannot wait need the priority `critical`.",
+    Reason.UNKNOWN_SENDER: f"Add the sender, {_REPLAY}.",
+    Reason.SENDER_NOT_ALLOWED: f"Give the category a sender that the API key can use, {_REPLAY}.",
+    Reason.UNKNOWN_TEMPLATE: f"Publish the template, {_REPLAY}.",
+    Reason.TEMPLATE_LACKS_CHANNEL: f"Publish a version for this channel, {_REPLAY}.",
+    Reason.RENDER_FAILED: "Correct the template, or the variables in the dead letter. Then replay the dead "
+    "letter.",
+    Reason.RECIPIENT_REFUSED: f"Correct the address, {_REPLAY} to the current address.",
+    Reason.CONTENT_REFUSED: f"Change the content that the provider rejects, {_REPLAY}.",
+    Reason.CREDENTIAL_REFUSED: "Correct the provider's credentials or the providers file. `tidings doctor` "
+    "checks both.",
+    Reason.PROVIDER_THROTTLED: f"{_BY_ITSELF}. If it goes on, send more slowly or ask for a higher limit.",
+    Reason.PROVIDER_UNAVAILABLE: f"{_BY_ITSELF}. `tidings doctor` checks whether the provider responds.",
+    Reason.SERVICE_UNAVAILABLE: f"{_BY_ITSELF}. `tidings doctor` says which service is down.",
+    Reason.OUTCOME_UNKNOWN: "Ask the recipient whether it arrived before you send it again.",
+    Reason.ATTEMPTS_EXHAUSTED: f"Solve the problem that the provider reports, {_REPLAY}.",
+    Reason.DELIVERY_LIMIT: f"Check the log of the channel's service, {_REPLAY}.",
+    Reason.HANDLER_FAILED: f"Check the log of the channel's service, {_REPLAY}.",
+    Reason.EXPIRED: "If it is still useful, send it again without its expiry.",
+    Reason.PACED: "Nothing for now. It is sent when it is its turn at the destination.",
+    Reason.BUDGET_SPENT: "Nothing for now. It is sent when the provider's budget allows it.",
+    Reason.ATTACHMENT_REFUSED: f"Make sure that the file can be fetched, {_REPLAY}.",
+    Reason.SOFT_BOUNCE: "Send it again later. The mailbox rejected it only temporarily.",
+    Reason.HARD_BOUNCE: "Ask the recipient for another address. This one is on the suppression list.",
+}
+
+
+def advice(found: Notification, outage: Reason | None = None) -> str | None:
+    """The advice for its state, or for the `outage` that holds it up; None if there is nothing to do."""
+    reason = outage or found.reason
+    if found.redacted_at is not None and found.status in {Status.FAILED, Status.DEAD_LETTERED}:
+        return "Its content was deleted, so it cannot be sent again. If needed, send a new notification."
+    if misses := missed(found):
+        return _after_a_miss(found, misses[0])
+    if found.status is Status.SENT and reason is None:
+        reports = CHANNELS[found.channel].has_webhooks
+        return "Nothing. Some providers report later whether it has arrived." if reports else "Nothing."
+    if outage is None and (own := _of_channel(found, reason)):
+        return f"{own} Then replay its dead letter." if found.settled else own
+    return _usual(found, reason)
+
+
+def _of_channel(found: Notification, reason: Reason | None, target: str | None = None) -> str | None:
+    """The channel's own advice. After the last attempt, it is for the error of the attempts before."""
+    if reason is Reason.ATTEMPTS_EXHAUSTED:
+        retries = [one for one in found.timeline if one.status is Status.RETRYING and one.target == target]
+        reason = retries[-1].reason if retries else None
+    return CHANNELS[found.channel].advice.get(reason) if reason else None
+
+
+def _after_a_miss(found: Notification, miss: TimelineEvent) -> str:
+    """The advice if only some of the user's addresses were reached. There is no dead letter then."""
+    own = _of_channel(found, miss.reason, miss.target)
+    if not miss.status.settled:
+        return own or f"{_BY_ITSELF}."
+    remedy = own or "Solve the problem that the provider reports."
+    return f"{remedy} If you send the notification again, the others get it twice."
+
+
+def _usual(found: Notification, reason: Reason | None) -> str | None:
+    if is_skipped(found):
+        return "Nothing. The template chose this channel. The `group_id` finds the user's other channels."
+    reason = Reason.EXPIRED if found.status is Status.EXPIRED else reason
+    if reason is Reason.OUTCOME_UNKNOWN and not found.settled:
+        return f"{_BY_ITSELF}."
+    if reason in {Reason.COUNTRY_LIMIT, Reason.NUMBER_LIMIT} and not found.settled:
+        return "Nothing for now. It is sent when the limit against fraud allows it."
+    usual = _BY_REASON.get(reason) if reason else None
+    return _ALL_LEFT_OUT if left_out(found) else usual

@@ -1,0 +1,66 @@
+"""Why a notification is where it is, over HTTP."""
+
+from uuid import UUID
+
+from litestar.di import NamedDependency
+from litestar.params import FromPath
+
+from tidings.contracts.codes import Status
+from tidings.contracts.explaining import Explanation
+from tidings.contracts.notifications import Notification
+from tidings.gateway.access.credentials.reach import reached
+from tidings.gateway.history.explain import examples
+from tidings.gateway.history.explain.explanation import explanation, with_digest
+from tidings.gateway.history.explain.outages import OutageFinder
+from tidings.gateway.history.explain.store import ExplanationStore
+from tidings.gateway.history.explain.summary import WaitingConditions, is_due
+from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
+from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.http.routes import Routes
+
+routes = Routes(
+    "/v1/notifications/{notification_id:str}/explain",
+    guards=[requires("notifications:read")],
+    tags=["notifications"],
+)
+
+
+@routes.get(
+    summary="Explain a notification's state",
+    responses={200: examples.EXPLAINED_ANSWER},
+    errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
+)
+async def explain_notification(
+    notification_id: FromPath[str],
+    request: AuthenticatedRequest,
+    search_store: NamedDependency[SearchStore],
+    explanation_store: NamedDependency[ExplanationStore],
+    outage_finder: NamedDependency[OutageFinder],
+) -> Explanation:
+    """Lists every decision about a notification in order. If it is waiting, says for what and until when."""
+
+    async def explain(wanted: UUID) -> Explanation | None:
+        found = reached(request.user, await search_store.notification(wanted))
+        # Read second, so that no step of the timeline lacks its trace.
+        background = await explanation_store.background(found.id) if found else None
+        if found is None or background is None:
+            return None
+        return explanation(found, background, await _conditions(found, explanation_store, outage_finder))
+
+    own = NOTIFICATION.found(await explain(NOTIFICATION.id_of(notification_id)), notification_id)
+    digest = await explain(own.digest_id) if own.digest_id else None
+    return with_digest(own, digest) if digest else own
+
+
+async def _conditions(
+    found: Notification, explanation_store: ExplanationStore, outage_finder: OutageFinder
+) -> WaitingConditions:
+    """The outage or the queue that delays a notification that is due."""
+    if found.status is Status.ACCEPTED:
+        return WaitingConditions(await outage_finder.broker())
+    if found.settled or not is_due(found):
+        return WaitingConditions()
+    channel = await outage_finder.channel(found.channel, found.priority)
+    if channel.outage is not None or found.status is not Status.QUEUED:
+        return WaitingConditions(channel.outage)
+    return WaitingConditions(ahead=await explanation_store.ahead(found), per_second=channel.per_second)

@@ -1,0 +1,142 @@
+"""Turns the records of a notification into one ordered list of decisions."""
+
+from collections.abc import Iterator
+from datetime import datetime
+
+from msgspec.structs import replace
+
+from tidings.contracts.codes import Reason, Status, Step, Verdict
+from tidings.contracts.contents import INLINE_VERSION
+from tidings.contracts.explaining import ExplainedStep, Explanation
+from tidings.contracts.messages import Decision
+from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.gateway.history.explain.advice import advice
+from tidings.gateway.history.explain.store import Background
+from tidings.gateway.history.explain.summary import UNHINDERED, WaitingConditions, awaited, summary
+
+INLINE = "there is none: the content came with the request"
+_GOOD = {Status.SENT, Status.DELIVERED}
+
+
+def explanation(
+    found: Notification, background: Background, conditions: WaitingConditions = UNHINDERED
+) -> Explanation:
+    """Explain the state of a notification with its timeline."""
+    outage = conditions.outage
+    waits = awaited(found, background, conditions)
+    return Explanation(
+        id=found.id,
+        status=found.status,
+        settled=found.settled,
+        reason=outage.reason if outage else found.reason,
+        summary=summary(found, waits),
+        advice=advice(found, outage.reason if outage else None),
+        waits_for=waits.what if waits else None,
+        until=waits.until if waits else None,
+        dead_letter_id=background.dead_letter_id,
+        replay_of=found.replay_of,
+        replays=background.replays,
+        group_id=background.group_id,
+        fallback_of=background.fallback_of,
+        fallback_id=background.fallback_id,
+        schedule_id=found.schedule_id,
+        digest_id=found.digest_id,
+        steps=list(_steps(found, background)),
+    )
+
+
+def with_digest(event: Explanation, digest: Explanation) -> Explanation:
+    """The explanation of an event, continued with the outcome of the digest that it went into."""
+    outcome = f"The digest {digest.summary.removeprefix('It ')}"
+    step = ExplainedStep(
+        step=Step.DIGEST, verdict=_verdict(digest.status), detail=outcome, until=digest.until
+    )
+    return replace(
+        event, summary=f"{event.summary} {outcome}", advice=digest.advice, steps=[*event.steps, step]
+    )
+
+
+def step_of(decision: Decision, *, at: datetime | None = None, attempt: int = 0) -> ExplainedStep:
+    """A worker's decision. An unknown verdict from a newer worker is shown as unknown."""
+    verdict = Verdict(decision.verdict) if decision.verdict in _VERDICTS else Verdict.UNKNOWN
+    return ExplainedStep(step=decision.step, verdict=verdict, detail=decision.detail, at=at, attempt=attempt)
+
+
+_VERDICTS = frozenset(Verdict)
+
+
+def _steps(found: Notification, background: Background) -> Iterator[ExplainedStep]:
+    for event in found.timeline:
+        if event.status is Status.ACCEPTED:
+            yield from _accepted(found, background, event)
+        elif event.status is Status.QUEUED:
+            detail = f"to the {found.channel} service, with the priority {found.priority}"
+            yield ExplainedStep(step=Step.DISPATCH, verdict=Verdict.PASSED, at=event.at, detail=detail)
+        elif event.status is Status.SCHEDULED:
+            yield _scheduled(background, event)
+        else:
+            trace = background.trace_of(event)
+            yield from (step_of(one, at=event.at, attempt=event.attempt) for one in trace)
+            yield _event(event)
+    if background.dead_letter_id is not None:
+        detail = f"kept as {background.dead_letter_id}"
+        yield ExplainedStep(step=Step.DEAD_LETTER, verdict=Verdict.PASSED, detail=detail)
+    for replay in background.replays:
+        yield ExplainedStep(step=Step.REPLAY, verdict=Verdict.PASSED, detail=f"replayed as {replay}")
+
+
+def _accepted(found: Notification, background: Background, event: TimelineEvent) -> Iterator[ExplainedStep]:
+    def step(name: Step, verdict: Verdict, detail: str) -> ExplainedStep:
+        return ExplainedStep(step=name, verdict=verdict, at=event.at, detail=detail)
+
+    sandbox = ", which is a test key" if found.sandbox else ""
+    yield step(Step.ACCEPTED, Verdict.PASSED, f"from `{background.caller}`{sandbox}")
+    if found.template_version == INLINE_VERSION:
+        yield step(Step.TEMPLATE, Verdict.SKIPPED, INLINE)
+    elif found.template_version is not None:
+        detail = f"{found.template_id}, version {found.template_version}"
+        yield step(Step.TEMPLATE, Verdict.PASSED, detail)
+    elif background.event_count is None:  # a digest always uses the newest version, which the worker names
+        yield step(Step.TEMPLATE, Verdict.UNKNOWN, f"{found.template_id} will be checked by the worker")
+    if background.event_count is not None:
+        detail = f"a digest of {background.event_count} events, which the filter `digest_id` finds"
+        yield step(Step.DIGEST, Verdict.PASSED, detail)
+    if found.replay_of is not None:
+        yield step(Step.REPLAY, Verdict.PASSED, _repeats(found))
+    if background.fallback_id is not None:
+        yield step(Step.FALLBACK, Verdict.PASSED, f"the fallback is {background.fallback_id}")
+
+
+def _repeats(found: Notification) -> str:
+    return f"sends {found.replay_of} again{f': {found.note}' if found.note else ''}"
+
+
+def _scheduled(background: Background, event: TimelineEvent) -> ExplainedStep:
+    name, detail = Step.DIGEST if background.is_held else Step.SCHEDULE, None
+    if background.fallback_of is not None:
+        name = Step.FALLBACK
+        detail = f"unless {background.fallback_of} is {background.fallback_unless} first"
+    return ExplainedStep(
+        step=name, verdict=Verdict.WAITS, at=event.at, until=event.next_attempt_at, detail=detail
+    )
+
+
+def _verdict(status: Status) -> Verdict:
+    if status in _GOOD:
+        return Verdict.PASSED
+    return Verdict.STOPPED if status.settled else Verdict.WAITS
+
+
+def _event(event: TimelineEvent) -> ExplainedStep:
+    return ExplainedStep(
+        step=Step.STATUS,
+        verdict=Verdict.PASSED if event.reason is Reason.DIGESTED else _verdict(event.status),
+        at=event.at,
+        attempt=event.attempt,
+        status=event.status,
+        reason=event.reason,
+        detail=event.detail,
+        provider=event.provider,
+        until=event.next_attempt_at,
+        target=event.target,
+    )

@@ -1,0 +1,102 @@
+"""SQL for the facts behind a notification's state."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.messages import Decision
+from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
+from tidings.gateway.notifications.storage.short_rows import WHOLE_TRACE
+from tidings.kit.database import Database
+
+MOST_REPLAYS = 100
+MOST_AHEAD = 10_000
+MOST_READ = 50_000
+"""How many notifications of all channels are read to count those ahead of one."""
+
+EventId = tuple[int, str, str | None, str | None]
+"""Identifies an event of a notification: attempt, status, reason and target."""
+
+
+@dataclass(frozen=True, slots=True)
+class Background:
+    """Facts about a notification that are not in its timeline. `traces` are the decisions of its events.
+
+    `caller` is the name of the API key or service that sent it. Until `dispatch_at`, it is not published
+    again. `is_held`: it waits for a digest, or has waited for one. Only a digest has an `event_count`.
+    """
+
+    caller: str
+    queued_at: datetime | None
+    dispatch_at: datetime | None
+    dead_letter_id: UUID | None
+    replays: list[UUID]
+    group_id: UUID | None
+    fallback_of: UUID | None
+    fallback_unless: str | None
+    fallback_id: UUID | None
+    traces: Mapping[EventId, list[Decision]]
+    is_held: bool = False
+    event_count: str | None = None
+
+    def trace_of(self, event: TimelineEvent) -> list[Decision]:
+        """The worker's decisions that led to an event; empty if there were none."""
+        return self.traces.get((event.attempt, event.status, event.reason, event.target), [])
+
+
+class ExplanationStore:
+    """Reads the facts behind notifications."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def background(self, notification_id: UUID) -> Background | None:
+        """The facts behind a notification; None if the id is unknown."""
+        async with self._database.transaction() as connection:
+            await connection.execute(PLAN_ONCE)
+            row = await connection.fetchrow(_READ, notification_id, MOST_REPLAYS)
+            if row is None:
+                return None
+            events = await connection.fetch(_READ_TRACES, notification_id)
+        traces = {
+            (event["attempt"], event["status"], event["reason"], event["target"]): msgspec.convert(
+                event["trace"], list[Decision]
+            )
+            for event in events
+        }
+        return Background(**row, traces=traces)
+
+    async def ahead(self, found: Notification) -> int:
+        """The number of notifications in the queue before this one, at most 10,000; 0 if that takes long."""
+        count: int = await self._database.fetchval(
+            _COUNT_AHEAD, found.id, found.channel, found.priority, MOST_AHEAD, MOST_READ
+        )
+        return count
+
+
+_READ = """
+select coalesce(k.name, n.owner) as caller, n.queued_at, n.dispatch_at, n.group_id, n.fallback_of,
+    n.fallback_unless, n.fallback_id, n.digest_key is not null or n.digest_id is not null as is_held,
+    case when n.message @> '{"is_digest": true}' then n.message #>> '{variables,count}' end as event_count,
+    (select id from dead_letters where notification_id = n.id order by id desc limit 1) as dead_letter_id,
+    array(select id from notifications where replay_of = n.id order by id limit $2) as replays
+from notifications n left join api_keys k on k.id::text = n.owner
+where n.id = $1
+"""
+_READ_TRACES = f"""
+select e.attempt, e.status, e.reason, e.target, {WHOLE_TRACE.format(event="e", row="n")} as trace
+from notifications n, events e where n.id = $1 and e.notification_id = $1 and e.trace is not null
+"""  # noqa: S608 - a constant of ours
+_COUNT_AHEAD = """
+with earlier as (
+    select channel = $2 and message ->> 'priority' = $3 as alike from notifications
+    where status = 'queued' and id < $1 order by status desc, id limit $5
+), counted as (
+    select count(*) as looked_at, count(*) filter (where alike) as alike from earlier
+)
+select case when alike >= $4 then $4 when looked_at < $5 then alike else 0 end from counted
+"""

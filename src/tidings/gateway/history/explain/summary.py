@@ -1,0 +1,210 @@
+"""Describes a notification's state in one sentence, and what it waits for."""
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from tidings.contracts.channels import CHANNELS, MISSING_ADDRESS
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.gateway.history.explain.outages import Outage
+from tidings.gateway.history.explain.store import MOST_AHEAD, Background
+from tidings.kit.datetimes import written
+from tidings.kit.ids import now
+
+_TAKEN = {
+    Status.SENT: "It was sent: {} accepted it",
+    Status.DELIVERED: "It was delivered, as {} reported",
+}
+_REMARKS = {
+    Reason.COMPLAINED: "The recipient reported it as spam.",
+    Reason.CLICKED: "It was clicked.",
+    Reason.DISPLAYED: "It was displayed.",
+}
+_NOT_TAKEN = {
+    Status.BOUNCED: "It was sent, but bounced",
+    Status.CANCELLED: "It was cancelled",
+    Status.DEAD_LETTERED: "It failed permanently, and is kept as a dead letter",
+}
+
+FEW_AHEAD = 20
+"""This many notifications are sent almost immediately."""
+_MISSES = frozenset({Status.FAILED, Status.BOUNCED, Status.RETRYING, Status.PARKED})
+_MOST_NAMED = 3
+_MINUTE, _HOUR = 60, 3600
+
+
+@dataclass(frozen=True, slots=True)
+class WaitingConditions:
+    """The reason why a due notification still waits: an outage, or the number of notifications ahead of it.
+
+    `per_second` is how many of them the providers accept at present.
+    """
+
+    outage: Outage | None = None
+    ahead: int = 0
+    per_second: float = 0.0
+
+
+UNHINDERED = WaitingConditions()
+
+
+@dataclass(frozen=True, slots=True)
+class Awaited:
+    """The next step that a notification waits for, and its earliest time if that is known.
+
+    `summary` describes both in whole sentences.
+    """
+
+    what: str
+    summary: str
+    until: datetime | None = None
+
+
+def is_due(found: Notification) -> bool:
+    """Whether nothing but an outage or other notifications can delay the next attempt."""
+    if found.status is Status.QUEUED:
+        return True
+    last = _decisive(found)
+    if found.status is Status.SCHEDULED or last is None:
+        return False
+    return last.next_attempt_at is None or last.next_attempt_at <= now() or last.reason in _OUTAGES
+
+
+_OUTAGES = frozenset({Reason.PROVIDER_UNAVAILABLE, Reason.SERVICE_UNAVAILABLE, Reason.CREDENTIAL_REFUSED})
+"""Reasons for which the next attempt only succeeds after the outage."""
+
+
+def awaited(found: Notification, background: Background, conditions: WaitingConditions) -> Awaited | None:
+    """The step that a notification waits for; None if it is finished."""
+    if found.settled:
+        return None
+    if conditions.outage is not None:
+        return _held_up(conditions.outage)
+    if found.status is Status.ACCEPTED:
+        what = "the broker to confirm it"
+        return Awaited(what, f"It is on its way to the {found.channel} service.", background.dispatch_at)
+    if found.status is Status.SCHEDULED:
+        return _scheduled(found, background)
+    last = _decisive(found)
+    until = last.next_attempt_at if last and found.status is not Status.QUEUED else None
+    if last is None or until is None or until <= now():
+        what = f"the {found.channel} service to send it"
+        return Awaited(what, f"It is waiting for {what}.{_turn(conditions)}")
+    why = _with_reason(last.detail, last)
+    return Awaited(why, f"It is waiting until {written(until)}: {why}.", until)
+
+
+def _held_up(outage: Outage) -> Awaited:
+    after = "Tidings sends it automatically once that is over."
+    if outage.until is not None:
+        after = f"Tidings tries again by {written(outage.until)}, and sends it as soon as that succeeds."
+    return Awaited(outage.subject, f"It is waiting because {outage.cause}. {after}", outage.until)
+
+
+def _scheduled(found: Notification, background: Background) -> Awaited:
+    at = f" at {written(found.send_at)}" if found.send_at else ""
+    what, sentence = "its scheduled time", f"It will be sent{at}"
+    if background.is_held:  # an earlier event may close the digest sooner
+        what, sentence = "its digest", f"It is held for a digest, which is sent{at} at the latest"
+    if background.fallback_of is None:
+        return Awaited(what, f"{sentence}.", found.send_at)
+    condition = f"{background.fallback_of} is {background.fallback_unless}"
+    return Awaited(f"whether {condition}", f"{sentence}, unless {condition} first.", found.send_at)
+
+
+def _turn(conditions: WaitingConditions) -> str:
+    """How many notifications are ahead of this one, and how long they take."""
+    ahead = conditions.ahead
+    if ahead < FEW_AHEAD:
+        return ""
+    least = "At least" if ahead >= MOST_AHEAD else "About"
+    sentence = f" {least} {ahead:,} other notifications on this channel are ahead of it"
+    if not conditions.per_second:
+        return f"{sentence}."
+    return f"{sentence}, which takes about {_length(ahead / conditions.per_second)} at the present speed."
+
+
+def _length(seconds: float) -> str:
+    """A length of time in its largest unit."""
+    size, unit = (_HOUR, "hour") if seconds >= _HOUR else (_MINUTE, "minute")
+    count = max(1, round(seconds / size))
+    return f"{count} {unit}{'' if count == 1 else 's'}"
+
+
+def summary(found: Notification, waits: Awaited | None) -> str:
+    """The state in one or two sentences."""
+    if waits is not None:
+        return waits.summary
+    if found.digest_id is not None:
+        return f"It went into the digest {found.digest_id}."
+    last = _decisive(found)
+    if last is not None and found.status in _TAKEN:
+        on = f", on attempt {last.attempt}" if last.attempt > 1 else ""
+        taken = _TAKEN[found.status].format(last.provider or "the provider")
+        return f"{taken} at {written(last.at)}{on}.{_remark(found)}{_misses(found)}"
+    if found.status is Status.EXPIRED and found.expires_at is not None:
+        return f"It was not sent, because it expired at {written(found.expires_at)}."
+    why = _with_reason(last.detail, last) if last else ""
+    if found.reason is Reason.NO_RECIPIENTS:
+        why = f"everyone was left out ({who})" if (who := left_out(found)) else "it has no recipients"
+    if found.status is Status.DEAD_LETTERED and last and last.reason is Reason.ATTEMPTS_EXHAUSTED:
+        # The detail says that it failed permanently.
+        return f"It is kept as a dead letter. {why}."
+    outcome = "It was skipped" if is_skipped(found) else _NOT_TAKEN.get(found.status, "It was not sent")
+    return f"{outcome}{': ' if why else ''}{why}."
+
+
+def left_out(found: Notification) -> str | None:
+    """The reasons why an event has no recipients, with a count for each; None if none are recorded."""
+    return next((one.detail for one in found.timeline if one.reason is Reason.NO_RECIPIENTS), None)
+
+
+def is_skipped(found: Notification) -> bool:
+    """Whether the template chose a channel on which the user has no address."""
+    return found.status is Status.SUPPRESSED and found.reason in MISSING_ADDRESS
+
+
+def missed(found: Notification) -> list[TimelineEvent]:
+    """The last event of each of the user's addresses that a sent notification has not reached.
+
+    Those that have failed come before those that still wait.
+    """
+    kind = CHANNELS[found.channel].address
+    if found.status not in _TAKEN or kind is None or kind.is_single:
+        return []
+    last = {one.target: one for one in sorted(found.timeline, key=lambda one: one.at) if one.target}
+    misses = [one for one in last.values() if one.status in _MISSES]
+    return sorted(misses, key=lambda one: not one.status.settled)
+
+
+def _misses(found: Notification) -> str:
+    """A sentence for each of the first addresses that it has not reached."""
+    kind, misses = CHANNELS[found.channel].address, missed(found)
+    sentences = [
+        f" It {'did not reach' if one.status.settled else 'has not yet reached'} the "
+        f"{kind and kind.noun} {one.target}: {_with_reason(one.detail, one)}."
+        for one in misses[:_MOST_NAMED]
+    ]
+    more = len(misses) - _MOST_NAMED
+    return "".join(sentences) + (f" The steps name {more} more." if more > 0 else "")
+
+
+def _remark(found: Notification) -> str:
+    """Whether the recipient displayed or clicked it, as far as that was reported."""
+    reasons = {step.reason for step in found.timeline}
+    return next((f" {remark}" for reason, remark in _REMARKS.items() if reason in reasons), "")
+
+
+def _decisive(found: Notification) -> TimelineEvent | None:
+    """The event that led to the current state. With several, the last one that has the state's reason."""
+    steps = [one for one in found.timeline if one.status is found.status and not (one.target and one.attempt)]
+    return max(steps, key=lambda one: (one.reason == found.reason, one.attempt, one.at), default=None)
+
+
+def _with_reason(detail: str | None, last: TimelineEvent) -> str:
+    text = (detail or "").rstrip(".")
+    if text and last.provider and last.attempt and last.reason is not Reason.ATTEMPTS_EXHAUSTED:
+        text = f'{last.provider} responded "{text}"'
+    if last.reason is None:
+        return text
+    return f"{text} ({last.reason})" if text else str(last.reason)

@@ -1,0 +1,203 @@
+"""SQL for the results by hour. A trigger writes their changes (migrations/0060_results.sql)."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from typing import Final
+
+import asyncpg
+
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.results import Reaction, ResultCounts, ResultShares, ResultSplit
+from tidings.gateway.history.results.reactions import BITS
+from tidings.gateway.history.statistics.periods import DAY, HOUR, Span
+from tidings.gateway.history.statistics.store import BATCH_TIMEOUT, add_up_in_steps
+from tidings.kit.database import Database
+
+Figures = tuple[ResultCounts, ResultShares]
+NOTHING: Final[Figures] = ResultCounts(), ResultShares()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResultQuery:
+    """The notifications to count, and the field that groups them."""
+
+    sandbox: bool
+    filters: Mapping[ResultSplit, str]
+    split: ResultSplit | None = None
+
+
+class ResultStore:
+    """Counts of notifications, with their shares."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def read(
+        self, periods: Sequence[Span], wanted: ResultQuery, *, limit: int
+    ) -> dict[tuple[str | None, int | None], Figures]:
+        """The figures by group and position of the period, for the `limit` largest groups, in this order.
+
+        None stands for all groups, or all periods. Those without notifications are left out.
+        """
+        needed = {*wanted.filters, wanted.split} - {None}
+        # The second condition lets PostgreSQL use the partial indexes.
+        filters = [
+            f"{name} = ${place} and {name} <> ''" for place, name in enumerate(wanted.filters, start=7)
+        ]
+        statement = _READ.format(
+            level=next(level for level, fields in _LEVELS.items() if needed <= fields),
+            period="width_bucket(hour, $1::timestamptz[]) - 1" if len(periods) > 1 else "0",
+            name=wanted.split or "''",
+            where=" and ".join(["hour >= ($1::timestamptz[])[1] and hour < $2 and sandbox = $4", *filters]),
+        )
+        beginnings = [since for since, _ in periods]
+        values = beginnings, periods[-1][1], limit, wanted.sandbox, *_whole_days(periods)
+        rows = await self._database.fetch(statement, *values, *wanted.filters.values())
+        return {(row["name"], row["period"]): _figures(row) for row in rows}
+
+    async def span_of(self, broadcast_id: str) -> Span | None:
+        """The hours in which a broadcast's notifications were accepted; None if none has a result yet."""
+        ((first, last),) = await self._database.fetch(_SPAN, broadcast_id)
+        return None if first is None else (first, last + HOUR)
+
+    async def add_up(self) -> None:
+        """Add recent changes to the results, unless another gateway is doing it."""
+        await add_up_in_steps(self._database, "result_changes", _ADD_UP, lock="results")
+
+    async def remove(self, older_than: datetime, *, limit: int) -> int:
+        """Delete results of days before a time; returns how many."""
+        levels = [f"{level} {unit}" for level in _LEVELS for unit in _UNITS]
+        # Days are deleted whole, so that they always agree with their hours.
+        before = _day_of(older_than)
+        return len(await self._database.fetch(_REMOVE, levels, before, limit, limit=BATCH_TIMEOUT))
+
+
+def _day_of(moment: datetime) -> datetime:
+    return moment.astimezone(UTC).replace(hour=0, minute=0, second=0, microsecond=0)
+
+
+def _whole_days(periods: Sequence[Span]) -> Span:
+    """The time that can be read by days instead of hours. It is empty if a period begins within a UTC day."""
+    since, until = periods[0][0], periods[-1][1]
+    first = _day_of(since)
+    if until - first < DAY or any(edge != _day_of(edge) for edge, _ in periods[1:]):
+        return until, until
+    return first if first == since else first + DAY, _day_of(until)
+
+
+def _figures(row: asyncpg.Record) -> Figures:
+    attempted = row["sent"] + row["refused"] + row["failed"]
+    counts = ResultCounts(
+        total=row["total"],
+        attempted=attempted,
+        sent=row["sent"] - row["returned"],
+        bounced=row["returned"] + row["refused"],
+        **{name: row[name] for name in _SHOWN},
+    )
+    wholes = dict.fromkeys(("sent", "delivered", "bounced", "failed"), attempted)
+    wholes |= {one.value: row[f"could_be_{one}"] for one in Reaction}
+    # A notification can bounce after a reaction, and is then no longer part of the whole.
+    shares = {name: min(1.0, getattr(counts, name) / whole) for name, whole in wholes.items() if whole}
+    return counts, ResultShares(**shares)
+
+
+_OF_RECIPIENTS: Final = {ResultSplit.MAILBOX_PROVIDER, ResultSplit.COUNTRY}
+_LEVELS: Final = {
+    "recipients": {ResultSplit.CHANNEL, *_OF_RECIPIENTS},
+    "content": set(ResultSplit) - _OF_RECIPIENTS,
+    "all": set(ResultSplit),
+}
+"""The fields that each level keeps. A query reads the first level that has the fields it needs."""
+_UNITS: Final = ("hour", "day")
+"""Each level is stored by both. A day is in UTC, and its `hour` is its first one."""
+_WAS_SENT = "status in ('sent', 'delivered', 'bounced')"
+_COUNTED: Final = {
+    "waiting": "status in ('retrying', 'parked')",
+    "skipped": "status in ('suppressed', 'expired', 'cancelled')",
+    "sent": _WAS_SENT,
+    "delivered": "status = 'delivered'",
+    "returned": "status = 'bounced'",
+    "refused": "status = 'failed' and is_refused",
+    "failed": "status = 'dead_lettered' or status = 'failed' and is_refused is not true",
+    **{one.value: f"reactions & {bit} <> 0" for one, bit in BITS.items()},
+}
+"""The columns of `results` that count notifications, with the condition for each."""
+_COLUMNS: Final = (*_COUNTED, "parts")
+_SHOWN: Final = tuple(name for name in _COLUMNS if name not in {"sent", "returned", "refused"})
+
+
+def _each(pattern: str, names: Sequence[str] = _COLUMNS) -> str:
+    return ", ".join(pattern.format(name) for name in names)
+
+
+def _could_be(reaction: Reaction) -> str:
+    channels = _each("'{}'", [name for name, one in CHANNELS.items() if reaction in one.reactions])
+    return f"sum(sent - returned) filter (where channel in ({channels})) as could_be_{reaction}"
+
+
+_FIELDS = _each("{}", list(ResultSplit))
+_ROW = f"hour, {_FIELDS}, {_each('{}')}"
+_SUMS = _each("sum({0}) as {0}")
+# Changes in the form of `results`. The labels are in the order of `ResultLabels`.
+_AS_RESULTS = f"""
+select hour, sandbox, channel, template_id, coalesce(broadcast_id::text, '') as broadcast_id,
+    coalesce(label[2], '') as category, coalesce(label[3], '') as sender,
+    coalesce(label[4], '') as mailbox_provider, coalesce(label[5], '') as country,
+    {", ".join(f"case when {rule} then change else 0 end as {name}" for name, rule in _COUNTED.items())},
+    case when {_WAS_SENT} then change * coalesce(label[1]::integer, 0) else 0 end as parts
+from (select *, string_to_array(labels, ' ') as label from changes offset 0) as changes
+"""  # noqa: S608 - constants of ours
+_TOTAL = "sum(waiting + skipped + sent + refused + failed)"
+# One statement reads both tables, so that changes that are being added are counted once.
+_READ = f"""
+with changes as (select * from result_changes), summed as materialized (
+    select {{period}} as period, {{name}}::text as name, channel, {_each("sum({0})::integer as {0}")} from (
+        select {_ROW} from results where level = '{{level}} hour' and hour < $5 and {{where}}
+        union all
+        select {_ROW} from results
+        where level = '{{level}} day' and hour >= $5 and hour < $6 and {{where}}
+        union all
+        select {_ROW} from results where level = '{{level}} hour' and hour >= $6 and {{where}}
+        union all
+        select {_ROW} from ({_AS_RESULTS}) as recent where {{where}}
+    ) as each
+    group by 1, 2, 3
+), largest as (
+    select name from summed group by name order by {_TOTAL} desc, name limit $3
+)
+select name, period, {_TOTAL} as total, {_SUMS}, {", ".join(map(_could_be, Reaction))}
+from summed group by cube (name, period)
+having {_TOTAL} > 0 and (name is null or name in (select name from largest))
+order by total desc, name
+"""  # noqa: S608 - constants of ours
+_AT_LEVELS = " union all ".join(
+    f"""
+    select '{level} {unit}', date_trunc('{unit}', hour, 'UTC'), sandbox,
+        {", ".join(one if one in kept else "''" for one in ResultSplit)}, {_SUMS}
+    from added group by 2, sandbox, {_each("{}", sorted(kept))}
+    """  # noqa: S608 - constants of ours
+    for level, kept in _LEVELS.items()
+    for unit in _UNITS
+)
+_ADD_UP = f"""
+with changes as (
+    delete from result_changes where ctid = any(array(select ctid from result_changes limit $1)) returning *
+), added as ({_AS_RESULTS}), stored as (
+    insert into results (level, hour, sandbox, {_FIELDS}, {_each("{}")}) {_AT_LEVELS}
+    on conflict on constraint results_pkey do update set {_each("{0} = results.{0} + excluded.{0}")}
+)
+select count(*) from changes
+"""  # noqa: S608 - constants of ours
+_SPAN = """
+select min(hour), max(hour) from (
+    select hour from results where broadcast_id = $1 and broadcast_id <> '' and level = 'content hour'
+    union all
+    select hour from result_changes where broadcast_id::text = $1
+) as each
+"""
+_REMOVE = """
+delete from results
+where ctid = any(array(select ctid from results where level = any($1::text[]) and hour < $2 limit $3))
+returning 1
+"""

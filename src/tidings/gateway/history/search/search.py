@@ -1,0 +1,198 @@
+"""Builds the statement that finds a page of notifications.
+
+Two filters can each match many notifications, but none together. PostgreSQL only knows how common each filter
+is. It would expect to fill the page from the newest notifications, and read all of them. So such a search
+uses the order of the index for both filters, which forces PostgreSQL to use that index: one short lookup for
+each combination of values.
+"""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from tidings.contracts.codes import Channel, Status
+from tidings.contracts.notifications import NotificationFilter
+from tidings.contracts.topics import is_prefix
+from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, PLAN_ONCE
+from tidings.kit.ids import first_id_at, stored_forms
+
+CLOCK_SLACK_MS: Final = 5_000
+"""Maximum difference between the time in an id and `accepted_at`, which is read after it."""
+_NIL, _MAX = UUID(int=0), UUID(int=2**128 - 1)
+
+_CONDITIONS: Final = {
+    "request_id": "request_id = {}",
+    "user_id": "user_id = {}",
+    "status": "status = any({}::text[])",
+    "channel": "channel = {}",
+    "template_id": "template_id = {}",
+    "reason": "reason = {}",
+    "bounced": "(status = 'bounced' or coalesce(reason = 'recipient_refused', false)) = {}",
+    "digested": "coalesce(reason = 'digested', false) = {}",
+    "since": "accepted_at >= {}",
+    "until": "accepted_at < {}",
+    "replay_of": "replay_of = {}",
+    "schedule_id": "schedule_id = {}",
+    "group_id": "group_id = {}",
+    "broadcast_id": "broadcast_id = {}",
+    "topic": "topic = {}",
+    "digest_id": "digest_id = {}",
+}
+# `0` is the character after `/`, and topics are sorted by their bytes.
+_BELOW: Final = "topic >= {0} and topic < left({0}, -1) || '0'"
+_TIMES: Final = {"since", "until"}
+_KINDS: Final = {"broadcast_id": "uuid"}
+"""The types of columns that are not texts."""
+# These must match the conditions of the indexes, or PostgreSQL would not use them.
+_TESTS: Final = "(message ->> 'sandbox')::boolean"
+_SETTLING: Final = "status not in ('accepted', 'queued')"
+_FRESH: Final = (Status.ACCEPTED, Status.QUEUED)
+_BOUNCED: Final = (Status.BOUNCED, Status.FAILED)
+"""The states of notifications that a provider rejected because of the recipient, sooner or later."""
+
+
+class _Index(NamedTuple):
+    """An index: the columns before the id, and the condition on its notifications."""
+
+    columns: tuple[str, ...]
+    only: str
+
+
+_BY_STATUS = _Index(("channel", "status"), _SETTLING)
+_BY_TEMPLATE = _Index(("template_id", "channel", "status"), _SETTLING)
+_BY_USER = _Index(("user_id", "channel", "status"), _SETTLING)
+_BY_REASON = _Index(("reason",), "reason is not null")
+_BY_BROADCAST = _Index(("broadcast_id", "status"), "broadcast_id is not null")
+_TESTS_BY_STATUS = _Index(("channel", "status"), _TESTS)
+_FRESH_BY_STATUS = _Index(("status",), "status not in ('sent', 'delivered')")
+
+
+class Search:
+    """A search for notifications: the parts of its statement, and their `values`.
+
+    `before`: the id at which the previous page ended. `only_tests`: include only notifications sent with test
+    keys, whatever the filter says.
+    """
+
+    def __init__(
+        self, wanted: NotificationFilter, *, before: UUID | None, only_tests: bool, limit: int
+    ) -> None:
+        self.values: list[object] = []
+        self._wanted = wanted
+        self._tests = only_tests or wanted.sandbox is True
+        self._limit = limit
+        # Ids begin with their time, so the primary key finds a time; `accepted_at` is exact to the
+        # microsecond.
+        first = first_id_at(wanted.since, shift_ms=-CLOCK_SLACK_MS) if wanted.since else _NIL
+        end = first_id_at(wanted.until, shift_ms=CLOCK_SLACK_MS) if wanted.until else _MAX
+        self._first, self._end = self._put(first), self._put(min(end, before or _MAX))
+
+    @property
+    def source(self) -> str:
+        """The source to select the page from, newest first.
+
+        It contains at least all matching notifications of the page.
+        """
+        index = self._index()
+        if index is None:
+            where = " and ".join([self._between, *self._conditions()])
+            newest = f"order by id desc limit {self._limit:d}"
+            return f"(select * from notifications where {where} {newest}) as page"  # noqa: S608 - names of ours
+        statuses = self._wanted.status or (_BOUNCED if self._wanted.bounced else list(Status))
+        looks = []
+        if index.only == _SETTLING:
+            fresh = [status for status in statuses if status in _FRESH]
+            statuses = [status for status in statuses if status not in _FRESH]
+            if fresh:
+                looks.append(self._looks(_FRESH_BY_STATUS, fresh))
+        if statuses:
+            looks.append(self._looks(index, statuses))
+        return f"({' union all '.join(looks)}) as page"
+
+    @property
+    def settings(self) -> str:
+        """The settings for the transaction that runs the statement.
+
+        If PostgreSQL has a choice of indexes, the best one depends on how common the values are, so it has to
+        plan each search.
+        """
+        given = {name for name in _CONDITIONS if getattr(self._wanted, name) is not None} - _TIMES
+        is_open = self._index() is None and (self._tests or not given <= {"request_id"})
+        planning = "set local plan_cache_mode = force_custom_plan" if is_open else PLAN_ONCE
+        # No index has the notifications of a prefix or a group in order, so those have to be sorted.
+        is_sorted = self._index() is None and (self._wanted.topic or self._wanted.group_id)
+        return planning if is_sorted else f"{planning}; {ONLY_BY_INDEX}"
+
+    @property
+    def _between(self) -> str:
+        return f"id >= {self._first} and id < {self._end}"
+
+    def _conditions(self, *, without: Sequence[str] = ()) -> list[str]:
+        """SQL conditions for the filter, except for the columns in `without`."""
+        given = {name: getattr(self._wanted, name) for name in _CONDITIONS if name not in without}
+        forms = stored_forms(given.get("user_id") or "")
+        several = len(forms) > 1
+        if given.get("user_id"):
+            given["user_id"] = None if several else forms[0]
+        known = _CONDITIONS | ({"topic": _BELOW} if is_prefix(self._wanted.topic or "") else {})
+        texts = [known[name].format(self._put(value)) for name, value in given.items() if value is not None]
+        texts += [f"user_id = any({self._put(forms)}::text[])"] if several else []
+        if "channel" not in without and not self._wanted.channel:  # a newer release may have others
+            texts.append(f"channel = any({self._put(list(Channel))}::text[])")
+        texts += [_TESTS] if self._tests else []
+        texts += [f"not coalesce({_TESTS}, false)"] if self._wanted.sandbox is False else []
+        return texts
+
+    def _index(self) -> _Index | None:
+        """The index that fits the filter; None to let PostgreSQL choose."""
+        wanted = self._wanted
+        links = (wanted.replay_of, wanted.schedule_id, wanted.group_id, wanted.digest_id)
+        if wanted.request_id or wanted.topic or any(links):
+            return None
+        given = [wanted.user_id, wanted.template_id, wanted.channel, wanted.reason]
+        several = len(given) - given.count(None) + self._tests > 1
+        if not (several or wanted.status or wanted.bounced or wanted.broadcast_id):
+            return None
+        if wanted.broadcast_id or self._tests:
+            return _BY_BROADCAST if wanted.broadcast_id else _TESTS_BY_STATUS
+        if wanted.reason:
+            return _BY_REASON
+        if wanted.user_id:
+            return _BY_USER
+        return _BY_TEMPLATE if wanted.template_id else _BY_STATUS
+
+    def _looks(self, index: _Index, statuses: Sequence[Status]) -> str:
+        """A lookup for each combination of values in the columns of the index."""
+        wanted = self._wanted
+        choices = {
+            "status": statuses,
+            "channel": [wanted.channel] if wanted.channel else list(Channel),
+            "template_id": [wanted.template_id],
+            "user_id": stored_forms(wanted.user_id or ""),
+            "reason": [wanted.reason],
+            "broadcast_id": [wanted.broadcast_id],
+        }
+        choosing = " cross join ".join(
+            f"unnest({self._put(choices[name])}::{_KINDS.get(name, 'text')}[]) as its_{name} ({name})"
+            for name in index.columns
+        )
+        columns, its = ", ".join(index.columns), ", ".join(f"its_{name}.{name}" for name in index.columns)
+        if index is _FRESH_BY_STATUS:  # of which the newest come first
+            turn = f"({columns}) >= ({its}) and ({columns}) <= ({its})"
+            order = f"{columns}, id desc"
+        else:
+            turn = (
+                f"({columns}, id) >= ({its}, {self._first}::uuid)"
+                f" and ({columns}, id) < ({its}, {self._end}::uuid)"
+            )
+            order = ", ".join(f"{name} desc" for name in (*index.columns, "id"))
+        where = " and ".join([turn, self._between, index.only, *self._conditions(without=index.columns)])
+        return f"""
+            select found.* from {choosing} cross join lateral (
+                select * from notifications where {where} order by {order} limit {self._limit:d}
+            ) as found
+        """  # noqa: S608 - names of ours
+
+    def _put(self, value: object) -> str:
+        self.values.append(value)
+        return f"${len(self.values)}"

@@ -1,0 +1,217 @@
+"""Reading notifications and their timelines from PostgreSQL."""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Any
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.decoding import convert, known
+from tidings.contracts.lookups import LookedUp, NewLookup
+from tidings.contracts.messages import DeliveryMessage, RecordedRecipient
+from tidings.contracts.notifications import Notification, NotificationFilter, TimelineEvent
+from tidings.contracts.secrets import hidden_address, json_path
+from tidings.contracts.subjects import SubjectMatches, SubjectSearch
+from tidings.gateway.history.search.lookup import LOOKUP_TIMEOUT, look_up
+from tidings.gateway.history.search.search import Search
+from tidings.gateway.history.search.subjects import find_subjects
+from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
+from tidings.gateway.notifications.storage.recipients import RECIPIENT
+from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE, WHOLE_TRACE
+from tidings.kit.database import Database
+from tidings.kit.http.pages import position_of
+from tidings.kit.http.resources import Resource
+from tidings.kit.ids import time_of
+
+PROVIDERS_CLOCK = timedelta(seconds=1)
+"""Many providers send times in whole seconds, so a receipt may seem this much older than its send."""
+
+_RECEIPTS = (Status.SENT, Status.DELIVERED, Status.BOUNCED)
+
+
+NOTIFICATION = Resource("notification", code="unknown_notification")
+
+
+class SearchStore:
+    """Reads notifications. If they have secrets, only a caller who `reads_users` sees their recipients."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def notification(self, notification_id: UUID, *, reads_users: bool = False) -> Notification | None:
+        """A notification with its timeline, both read at the same time."""
+        async with (
+            self._database.connection() as connection,
+            connection.transaction(isolation="repeatable_read", readonly=True),
+        ):
+            await connection.execute(PLAN_ONCE)
+            row = await connection.fetchrow(_READ, notification_id)
+            if row is None:
+                return None
+            events = await connection.fetch(_READ_EVENTS, notification_id)
+        deleted = sorted(set(map(json_path, row["deleted_secrets"])))
+        found = _notification(row, _timeline(row, events), reads_users=reads_users)
+        return msgspec.structs.replace(found, deleted_secrets=deleted)
+
+    async def page(
+        self,
+        wanted: NotificationFilter,
+        *,
+        before: UUID | None,
+        limit: int,
+        only_tests: bool,
+        reads_users: bool = False,
+    ) -> list[Notification]:
+        """A page of notifications that match the filter, newest first, without timelines.
+
+        `only_tests`: include only notifications sent with test keys.
+        """
+        search = Search(wanted, before=before, only_tests=only_tests, limit=limit)
+        statement = f"select {_SHOWN} from {search.source} order by id desc limit {limit:d}"  # noqa: S608 - our own text
+        async with (
+            self._database.connection() as connection,
+            connection.transaction(readonly=True),
+        ):
+            await connection.execute(search.settings)
+            rows = await connection.fetch(statement, *search.values)
+        return [_notification(row, [], reads_users=reads_users) for row in rows]
+
+    async def by_subject(
+        self, search: SubjectSearch, *, only_tests: bool, reads_users: bool = False
+    ) -> SubjectMatches:
+        """The matches in the next part of the history.
+
+        Raises:
+            Malformed: `bad_cursor`.
+            Unprocessable: the text has no word.
+        """
+        before = position_of(search.cursor)
+        async with (
+            self._database.connection() as connection,
+            connection.transaction(isolation="repeatable_read", readonly=True),
+        ):
+            ids, rest = await find_subjects(
+                connection,
+                search.text,
+                search.filter,
+                before=before,
+                limit=search.limit,
+                only_tests=only_tests,
+            )
+            rows = await connection.fetch(_READ_SEVERAL, *span_of(ids), list(Channel)) if ids else []
+        return SubjectMatches(
+            notifications=[_notification(row, [], reads_users=reads_users) for row in rows],
+            next_cursor=str(rest) if rest else None,
+            searched_back_to=time_of(rest) if rest else None,
+        )
+
+    async def outcomes(self, wanted: NewLookup, *, sandbox: bool) -> list[LookedUp]:
+        """The states of notifications and of their groups, all read at the same time."""
+        async with (
+            self._database.connection(limit=LOOKUP_TIMEOUT) as connection,
+            connection.transaction(isolation="repeatable_read", readonly=True),
+        ):
+            return await look_up(connection, wanted, sandbox=sandbox)
+
+
+def _notification(row: asyncpg.Record, timeline: list[TimelineEvent], *, reads_users: bool) -> Notification:
+    message = msgspec.convert(row["message"], DeliveryMessage)
+    status = Status(row["status"])
+    recipient = row["recipient"] and msgspec.convert(row["recipient"], RecordedRecipient)
+    if recipient and message.secrets and not reads_users:
+        recipient = RecordedRecipient(address=hidden_address(recipient.address))
+        timeline = [msgspec.structs.replace(one, address=hidden_address(one.address)) for one in timeline]
+    return Notification(
+        id=row["id"],
+        request_id=row["request_id"],
+        channel=message.channel,
+        user_id=message.user_id,
+        template_id=message.template_id,
+        template_version=message.template_version,
+        priority=message.priority,
+        locale=message.locale,
+        metadata=message.metadata,
+        status=status,
+        settled=status.settled,
+        reason=known(row["reason"], Reason),
+        accepted_at=row["accepted_at"],
+        updated_at=row["updated_at"],
+        expires_at=message.expires_at,
+        sandbox=message.sandbox,
+        replay_of=row["replay_of"],
+        send_at=row["send_at"],
+        schedule_id=row["schedule_id"],
+        broadcast_id=row["broadcast_id"],
+        group_id=row["group_id"],
+        fallback_of=row["fallback_of"],
+        fallback_id=row["fallback_id"],
+        topic=row["topic"],
+        actor_id=row["actor_id"],
+        digest_id=row["digest_id"],
+        redacted_at=row["redacted_at"],
+        note=message.note,
+        subject=row["subject"],
+        recipient=recipient,
+        fixed_address=bool(recipient and recipient.address and (message.address or message.secrets)),
+        timeline=timeline,
+    )
+
+
+def _timeline(row: asyncpg.Record, events: Sequence[asyncpg.Record]) -> list[TimelineEvent]:
+    steps = [TimelineEvent(status=Status.ACCEPTED, at=row["accepted_at"])]
+    if row["send_at"] is not None:
+        steps.append(_scheduled(row["accepted_at"], row["send_at"]))
+    if row["queued_at"] is not None:
+        steps.append(TimelineEvent(status=Status.QUEUED, at=row["queued_at"]))
+    steps += convert([dict(event) for event in events], list[TimelineEvent])
+    tries = [step for step in steps if step.attempt]
+    return sorted(steps, key=lambda step: _place(step, tries))
+
+
+def _scheduled(accepted_at: datetime, send_at: datetime) -> TimelineEvent:
+    """The step `scheduled`, which follows the acceptance of a scheduled notification."""
+    return TimelineEvent(status=Status.SCHEDULED, at=accepted_at, next_attempt_at=send_at)
+
+
+def _place(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> tuple[Any, ...]:
+    """The order of an event.
+
+    Attempts are sorted by number, because workers' clocks may differ. Events without an attempt come after
+    the one they followed.
+    """
+    if step.status is Status.CANCELLED:
+        return (max((one.attempt for one in tries if one.at < step.at), default=0), True, step.at)
+    if step.attempt or step.status not in _RECEIPTS:
+        return (step.attempt, False, step.at)
+    attempts = [one.attempt for one in tries if one.at < step.at + PROVIDERS_CLOCK]
+    followed = max(attempts, default=min((one.attempt for one in tries), default=0))
+    return (followed, True, step.at, _RECEIPTS.index(step.status), step.reason is not None)
+
+
+# Only the shown parts of a message, because its variables can have megabytes.
+_SHOWN = f"""
+id, request_id, status, reason, accepted_at, queued_at, updated_at, replay_of, send_at, schedule_id,
+broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, redacted_at,
+{WHOLE_MESSAGE.format(row="page")} - '{{variables, email}}'::text[] as message,
+{RECIPIENT.format(row="page")} as recipient,
+(
+    select decision ->> 2
+    from events e, jsonb_array_elements({WHOLE_TRACE.format(event="e", row="page")}) as decision
+    where e.notification_id = page.id and decision ->> 0 = 'subject' order by e.attempt desc limit 1
+) as subject
+"""  # noqa: S608 - constants of ours
+_READ = f"""
+select {_SHOWN}, deleted_secrets(message) as deleted_secrets from notifications page where id = $1
+"""  # noqa: S608 - the same
+_READ_SEVERAL = f"""
+select {_SHOWN} from notifications page
+where id = any($1::uuid[]) and id between $2 and $3 and channel = any($4::text[]) order by id desc
+"""  # noqa: S608 - the same
+_READ_EVENTS = """
+select attempt, status, at, reason, detail, provider, provider_ref, next_attempt_at, target,
+    recipient ->> 'address' as address
+from events where notification_id = $1
+"""

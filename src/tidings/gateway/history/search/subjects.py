@@ -1,0 +1,128 @@
+"""Finds notifications by the words of their subjects.
+
+It reads the subjects that lists show, which have dots for secrets. There is no index and no copy, so sending
+costs nothing more, and a subject that was redacted cannot be found. In return, one request only reads a
+limited part of the history.
+"""
+
+import re
+import unicodedata
+from collections import defaultdict
+from functools import cache
+from typing import Final, NamedTuple
+from uuid import UUID
+
+from tidings.contracts.notifications import NotificationFilter
+from tidings.gateway.history.search.search import Search
+from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
+from tidings.kit.database import Connection
+from tidings.kit.errors import invalid_field
+
+MOST_READ: Final = 10_000
+"""How many attempts one request reads."""
+MOST_FILTERED: Final = 1_000
+"""How many notifications it reads with a filter, where each needs a lookup of its own."""
+_ALPHABETS: Final = (range(0x41, 0x590), range(0x1E00, 0x2000))
+"""Latin, Greek, Cyrillic and Armenian letters."""
+_QUOTES: Final = "\"'“”„«»\u2018\u2019\u201a\u2039\u203a"
+_PREFIXES: Final = re.compile(rf"(?:[\s{_QUOTES}]*+(?:re|fwd?|aw|wg) ?:)*+", re.IGNORECASE)
+"""What mail programs put before the subject of a reply or a forwarded email."""
+_LAST: Final = UUID(int=2**128 - 1)
+
+
+class Matches(NamedTuple):
+    """The ids that were found. If older notifications are left, they have ids below `before`."""
+
+    ids: list[UUID]
+    before: UUID | None
+
+
+async def find_subjects(
+    connection: Connection,
+    text: str,
+    wanted: NotificationFilter,
+    *,
+    before: UUID | None,
+    limit: int,
+    only_tests: bool,
+) -> Matches:
+    """Search the notifications below `before`, in the transaction of `connection`.
+
+    Raises:
+        Unprocessable: the text has no word, or contains U+0000.
+    """
+    if "\0" in text or not text.split():
+        raise invalid_field("$.text", "The text needs at least one word, and cannot contain U+0000")
+    values: list[object]
+    if only_tests or wanted != NotificationFilter():
+        search = Search(wanted, before=before, only_tests=only_tests, limit=MOST_FILTERED)
+        most, source, values = MOST_FILTERED, _FILTERED.format(search.source), search.values
+        await connection.execute(f"{search.settings}; {_NO_JIT}")
+    else:
+        most, source, values = MOST_READ, _ALL, [before or _LAST]
+        await connection.execute(f"{ONLY_BY_INDEX}; {_NO_JIT}")
+    statement = _FIND.format(source=source, words=f"${len(values) + 1}", most=most, limit=limit)
+    words = sorted(_words(text), key=len, reverse=True)  # a long word rules out most subjects
+    rows = await connection.fetch(statement, *values, [_pattern(word) for word in words])
+    ids = [row["id"] for row in rows if row["fits"]]
+    if not rows or (len(rows) < limit and not rows[-1]["is_last"]):
+        return Matches(ids, None)
+    # The limit may have separated the attempts of the last notification.
+    return Matches(ids, UUID(int=rows[-1]["id"].int + (not rows[-1]["fits"])))
+
+
+def _words(text: str) -> set[str]:
+    """The words of a pasted subject, without quotation marks and `Re:`, unless there is nothing else."""
+    words = {word.strip(_QUOTES) for word in _PREFIXES.sub("", text, count=1).split()}
+    return words - {""} or set(text.split())
+
+
+def _pattern(word: str) -> str:
+    """A regular expression that ignores case and accents. PostgreSQL's own rules depend on its locale."""
+    spellings = _spellings()
+    return "".join(
+        f"[{spellings[_plain(one)]}]" if _plain(one) in spellings else re.escape(one)
+        for one in unicodedata.normalize("NFC", word)
+    )
+
+
+def _plain(letter: str) -> str:
+    return unicodedata.normalize("NFD", letter)[0].casefold()
+
+
+@cache
+def _spellings() -> dict[str, str]:
+    """All forms of each letter."""
+    found = defaultdict[str, str](str)
+    for letter in filter(str.isalpha, (chr(code) for codes in _ALPHABETS for code in codes)):
+        found[_plain(letter)] += letter
+    return dict(found)
+
+
+_NO_JIT = "set local jit = off"
+# A path that tests each decision takes five times as long, so the usual places in a trace are tried first.
+_USUAL = " ".join(f"when trace -> {at} ->> 0 = 'subject' then trace -> {at} ->> 2" for at in (7, 8, 9))
+_ANYWHERE = """jsonb_path_query_first(trace, 'strict $[*] ? (@[0] == "subject")[2]', silent => true) ->> 0"""
+# A short row has its subject in a column (short_rows.py). Reports of providers have no attempt.
+_SUBJECT = f"coalesce(subject, case {_USUAL} else {_ANYWHERE} end)"
+_ALL = f"""
+select notification_id as id, {_SUBJECT} as subject from events
+where notification_id < $1 and attempt > 0 order by notification_id desc
+"""  # noqa: S608 - constants of ours
+_FILTERED = f"""
+select id, (
+    select {_SUBJECT} from events where notification_id = page.id and {_SUBJECT} is not null
+    order by attempt desc limit 1
+) as subject
+from {{}} order by id desc
+"""  # noqa: S608 - the same
+# The last row that was read is always returned, because the next request continues there.
+_FIND = """
+select id, coalesce(bool_or(fits), false) as fits, bool_or(place = {most}) as is_last
+from (
+    select id, subject ~ all({words}::text[]) as fits,
+        row_number() over (order by id desc rows unbounded preceding) as place
+    from ({source} limit {most}) as newest
+) as judged
+where fits or place = {most} group by id order by id desc limit {limit}
+"""

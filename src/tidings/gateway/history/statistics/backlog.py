@@ -1,0 +1,134 @@
+"""How many notifications are waiting now, for how long, and why."""
+
+import asyncio
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+from typing import Final
+
+from litestar.di import NamedDependency
+
+from tidings.contracts.codes import Channel, Priority, Reason
+from tidings.contracts.statistics import Backlog, ChannelBacklog
+from tidings.gateway.history.explain.outages import Outage, OutageFinder
+from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.database import Database
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.routes import Routes
+from tidings.kit.ids import now
+
+MOST: Final = 10_000
+"""How many notifications of each state and reason are counted."""
+
+_NOON: Final = datetime(2026, 1, 31, 12, tzinfo=UTC)
+_EXAMPLE: Final = Backlog(
+    checked_at=_NOON,
+    channels=[
+        ChannelBacklog(
+            channel=next(iter(Channel)),
+            waiting=312,
+            oldest_due_at=_NOON - timedelta(minutes=2),
+            cause="the email provider relay has been down since 2026-01-31T11:58:00Z",
+            next_try_at=_NOON + timedelta(seconds=20),
+        )
+    ],
+)
+
+
+@dataclass(frozen=True, slots=True)
+class WaitingCount:
+    """The number of waiting notifications on a channel, and the time at which the first was due."""
+
+    count: int
+    more: bool
+    oldest_due_at: datetime
+
+
+class BacklogStore:
+    """Counts notifications that are due, but not sent."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def read(self, *, sandbox: bool) -> dict[str, WaitingCount]:
+        """The counts by channel, of notifications sent with test keys or of the others."""
+        rows = await self._database.fetch(_statement(sandbox=sandbox))
+        return {row["channel"]: WaitingCount(row["count"], row["more"], row["oldest_due_at"]) for row in rows}
+
+
+routes = Routes("/v1/statistics/backlog", guards=[requires("notifications:read")], tags=["notifications"])
+
+
+@routes.get(
+    summary="Count notifications that are waiting",
+    operation_class=example_of(answer=_EXAMPLE),
+    errors={503: "`database_unavailable`"},
+)
+async def read_backlog(
+    request: AuthenticatedRequest,
+    waiting: NamedDependency[BacklogStore],
+    outage_finder: NamedDependency[OutageFinder],
+) -> Backlog:
+    """Returns how many notifications are due but not sent yet on each channel, since when, and why.
+
+    Test keys only count notifications that were sent with test keys.
+    """
+    found, broker, conditions = await asyncio.gather(
+        waiting.read(sandbox=request.user.sandbox),
+        outage_finder.broker(),
+        asyncio.gather(*(outage_finder.channel(channel, Priority.NORMAL) for channel in Channel)),
+    )
+    return Backlog(
+        checked_at=now(),
+        channels=[
+            _of_channel(channel, found.get(channel), broker or condition.outage)
+            for channel, condition in zip(Channel, conditions, strict=True)
+            if condition.known or not channel.is_optional
+        ],
+    )
+
+
+def _of_channel(channel: Channel, counted: WaitingCount | None, outage: Outage | None) -> ChannelBacklog:
+    return ChannelBacklog(
+        channel=channel,
+        waiting=counted.count if counted else 0,
+        more=counted.more if counted else False,
+        oldest_due_at=counted.oldest_due_at if counted else None,
+        cause=outage.cause if outage else None,
+        next_try_at=outage.until if outage else None,
+    )
+
+
+_REASONS: Final = ",".join(reason for reason in Reason if reason is not Reason.QUIET_HOURS)
+
+
+def _statement(*, sandbox: bool) -> str:
+    """The statement that counts notifications sent with test keys, or the others.
+
+    It has no parameters, so PostgreSQL plans it once for each connection. Planning for all partitions takes
+    ten times as long as counting.
+    """
+    # The oldest of each state come first in the index on states. Each reason is counted separately, because
+    # at night many notifications wait for the end of quiet hours, and would have to be skipped.
+    return f"""
+with waiting as (
+    (select channel, message, status, send_at, accepted_at from notifications
+     where status = 'accepted' order by status desc, id limit {MOST})
+    union all
+    (select channel, message, status, send_at, accepted_at from notifications
+     where status = 'queued' order by status desc, id limit {MOST})
+    union all
+    select due.* from unnest('{{{",".join(Priority)}}}'::text[]) as lanes (priority) cross join lateral (
+        select channel, message, status, send_at, accepted_at from notifications
+        where message ->> 'priority' = lanes.priority and dispatch_at <= now() and status = 'scheduled'
+        order by dispatch_at limit {MOST}
+    ) due
+    union all
+    select held.* from unnest('{{{_REASONS}}}'::text[]) as reasons (reason) cross join lateral (
+        select channel, message, status, send_at, accepted_at from notifications
+        where status in ('parked', 'retrying') and reason = reasons.reason order by id limit {MOST}
+    ) held
+)
+select channel, count(*)::int as count, count(*) >= {MOST} as more,
+    min(coalesce(send_at, accepted_at)) as oldest_due_at
+from waiting where coalesce((message ->> 'sandbox')::boolean, false) = {sandbox} group by channel
+"""  # noqa: S608 - constants of ours

@@ -1,0 +1,68 @@
+"""Stores status events from workers in timelines, in batches."""
+
+import collections
+from collections.abc import Sequence
+from functools import cache
+from itertools import product
+
+import msgspec
+import structlog
+from prometheus_client import Counter, Histogram
+
+from tidings.contracts.codes import Channel, Priority, Reason
+from tidings.contracts.decoding import decode
+from tidings.contracts.messages import StatusEvent, StatusReport
+from tidings.gateway.history.tracking.store import TrackingStore
+from tidings.kit.batching import Batcher
+from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
+from tidings.kit.errors import Unavailable
+
+DATABASE_DOWN_SECONDS = 1.0
+CONCURRENCY = 100
+GATHER_SECONDS = 0.2
+"""Maximum delay of a state under load, for fewer and larger transactions."""
+
+TRACKED = Counter("tidings_tracked_events_total", "Status events written", ["status"])
+DUE_TO_SENT = Histogram(
+    "tidings_due_to_sent_seconds",
+    "From when a notification was due until a provider took it, but for those that waited for quiet hours",
+    ["channel", "priority"],
+    buckets=(1, 5, 10, 30, 60, 300, 900, 3600, 14400, 86400),
+)
+# All lanes exist from the start, so that the first sends of a process show as an increase.
+_due_to_sent = cache(DUE_TO_SENT.labels)
+for _lane in product(Channel, Priority):
+    _due_to_sent(*_lane)
+
+log = structlog.get_logger(__name__)
+
+
+class Tracker:
+    """Handles the messages in the status queue. Many reports share one transaction."""
+
+    def __init__(self, store: TrackingStore) -> None:
+        self._store = store
+        self._batches: Batcher[list[StatusEvent], None] = Batcher(
+            self._write, max_size=50, pause=GATHER_SECONDS, size=len
+        )
+
+    async def __call__(self, delivery: Delivery) -> Settlement:
+        """Store a report. The message is acknowledged after the commit."""
+        try:
+            report = decode(delivery.message.body, StatusReport)
+        except msgspec.DecodeError as error:
+            log.warning("malformed_report", error=str(error))
+            return Reject(Reason.MALFORMED_MESSAGE, str(error))
+        try:
+            await self._batches.submit(report.events)
+        except Unavailable:
+            return Delay(DATABASE_DOWN_SECONDS, counted=False)
+        return Acknowledge()
+
+    async def _write(self, reports: list[list[StatusEvent]]) -> Sequence[None]:
+        events = [event for report in reports for event in report]
+        for sent in await self._store.track(events):
+            _due_to_sent(sent.channel, sent.priority).observe(max(0.0, sent.seconds))
+        for status, count in collections.Counter(event.status for event in events).items():
+            TRACKED.labels(status).inc(count)
+        return [None] * len(reports)

@@ -1,0 +1,218 @@
+"""Endpoints for callbacks over HTTP."""
+
+from http import HTTPStatus
+
+import msgspec
+from litestar import Response
+from litestar.di import NamedDependency
+from litestar.openapi import ResponseSpec
+from litestar.params import FromPath, JSONBody
+
+from tidings.contracts.callbacks import (
+    CallbackEndpoint,
+    CallbackEndpointPatch,
+    CallbackEndpoints,
+    CallbackEndpointWithSecret,
+    EndpointName,
+    NamedCallbackEndpoint,
+    NewCallbackEndpoint,
+    PutCallbackEndpoint,
+)
+from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.notifications.callbacks import examples
+from tidings.gateway.notifications.callbacks.app import Callbacks
+from tidings.gateway.notifications.callbacks.rules import ENDPOINT, check_address, found_for, owner_of
+from tidings.gateway.notifications.callbacks.store import MOST_ENDPOINTS
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
+from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.routes import Routes
+from tidings.kit.ids import now
+from tidings.kit.standard_webhooks import new_secret
+
+UNKNOWN = "`unknown_callback_endpoint`: The endpoint does not exist or belongs to another API key"
+INVALID = "`invalid_request` or `forbidden_address`: `errors` lists each invalid field"
+
+
+routes = Routes(
+    "/v1/callback-endpoints",
+    guards=[requires("callbacks:read")],
+    write_guards=[requires("callbacks:write")],
+    tags=["callbacks"],
+)
+
+
+@routes.post(
+    summary="Add a callback endpoint",
+    operation_class=example_of(request=examples.NEW, answer=examples.WITH_SECRET),
+    errors={409: "`too_many_callback_endpoints`", 422: INVALID},
+)
+async def add_callback_endpoint(
+    data: JSONBody[NewCallbackEndpoint], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+) -> Response[CallbackEndpointWithSecret]:
+    """Sends events about your API key's notifications to a URL. Only this response has the secret."""
+    check_address(data.url, callbacks.policy.hosts)
+    secret = new_secret()
+    owner = owner_of(data, request.user)
+    if owner != request.user.owner and not await callbacks.endpoints.knows(owner):
+        raise invalid_field("$.owner", "No API key has this id")
+    added = await callbacks.endpoints.add(owner, data, secret, actor=request.user.owner)
+    if added is None:
+        raise _too_many()
+    await callbacks.subscriptions.try_refresh()
+    return Response(_with_secret(added, secret), headers={"Location": f"{routes.path}/{added.id}"})
+
+
+@routes.put(
+    "/named/{name:str}",
+    summary="Add or change a named endpoint",
+    operation_class=example_of(request=examples.NAMED, answer=examples.PUT),
+    responses={201: ResponseSpec(PutCallbackEndpoint, description="The endpoint was created")},
+    errors={409: "`too_many_callback_endpoints`", 422: INVALID},
+)
+async def put_callback_endpoint(
+    name: EndpointName,
+    data: JSONBody[NamedCallbackEndpoint],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
+) -> Response[PutCallbackEndpoint]:
+    """Call this whenever your application starts: however many processes do, there is only one endpoint."""
+    check_address(data.url, callbacks.policy.hosts)
+    until = now() + callbacks.policy.overlap
+    found = await callbacks.named.put(request.user.owner, name, data, old_until=until)
+    if found is None:
+        raise _too_many()
+    endpoint, is_new = found
+    await callbacks.subscriptions.try_refresh()
+    callbacks.dispatcher.wake()
+    headers = {"Location": f"{routes.path}/{endpoint.id}"}
+    return Response(endpoint, status_code=HTTPStatus.CREATED if is_new else HTTPStatus.OK, headers=headers)
+
+
+@routes.get(
+    summary="List endpoints, newest first",
+    operation_class=example_of(answer=examples.ENDPOINTS),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
+)
+async def list_callback_endpoints(
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> CallbackEndpoints:
+    """Lists your API key's endpoints and their health. The scope `*` lists all endpoints."""
+    found = await callbacks.endpoints.page(
+        owner_for(request.user), before=position_of(cursor), limit=limit + 1
+    )
+    page, next_cursor = page_of(found, limit)
+    return CallbackEndpoints(endpoints=page, next_cursor=next_cursor)
+
+
+@routes.get(
+    "/{endpoint_id:str}",
+    summary="Read an endpoint",
+    operation_class=example_of(answer=examples.ENDPOINT),
+    errors={404: UNKNOWN},
+)
+async def read_callback_endpoint(
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+) -> CallbackEndpoint:
+    """Returns an endpoint without its secret."""
+    return await found_for(request.user, callbacks.endpoints, endpoint_id)
+
+
+@routes.patch(
+    "/{endpoint_id:str}",
+    summary="Change an endpoint",
+    operation_class=example_of(request=examples.PATCH, answer=examples.ENDPOINT),
+    errors={404: UNKNOWN, 422: INVALID},
+)
+async def change_callback_endpoint(
+    endpoint_id: FromPath[str],
+    data: JSONBody[CallbackEndpointPatch],
+    request: AuthenticatedRequest,
+    callbacks: NamedDependency[Callbacks],
+) -> CallbackEndpoint:
+    """Fields that you leave out do not change. Events for a disabled endpoint are kept as `missed`."""
+    if isinstance(data.url, str):
+        check_address(data.url, callbacks.policy.hosts)
+    return await _changed(endpoint_id, data, request.user, callbacks)
+
+
+@routes.post(
+    "/{endpoint_id:str}/resume",
+    status_code=HTTPStatus.OK,
+    summary="Resume an endpoint",
+    operation_class=example_of(answer=examples.ENDPOINT),
+    errors={404: UNKNOWN},
+)
+async def resume_callback_endpoint(
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+) -> CallbackEndpoint:
+    """Sends new events to a suspended or disabled endpoint again. `recover` also sends missed events."""
+    resumed = CallbackEndpointPatch(enabled=True)
+    return await _changed(endpoint_id, resumed, request.user, callbacks, action="callback_endpoint.resumed")
+
+
+@routes.post(
+    "/{endpoint_id:str}/rotate-secret",
+    status_code=HTTPStatus.OK,
+    summary="Replace an endpoint's secret",
+    operation_class=example_of(answer=examples.WITH_SECRET),
+    errors={404: UNKNOWN},
+)
+async def rotate_callback_secret(
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+) -> CallbackEndpointWithSecret:
+    """Only this response contains the new secret. For 24 hours, both secrets sign callbacks."""
+    secret = new_secret()
+    rotated = await callbacks.endpoints.rotate(
+        ENDPOINT.id_of(endpoint_id),
+        owner_for(request.user),
+        secret,
+        old_until=now() + callbacks.policy.overlap,
+        actor=request.user.owner,
+    )
+    return _with_secret(ENDPOINT.found(rotated, endpoint_id), secret)
+
+
+@routes.delete("/{endpoint_id:str}", summary="Delete an endpoint", errors={404: UNKNOWN})
+async def remove_callback_endpoint(
+    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+) -> None:
+    """Stops all callbacks to the endpoint, including those that are waiting."""
+    removed = await callbacks.endpoints.remove(
+        ENDPOINT.id_of(endpoint_id), owner_for(request.user), actor=request.user.owner
+    )
+    if not removed:
+        raise ENDPOINT.missing(endpoint_id)
+    await callbacks.subscriptions.try_refresh()
+
+
+async def _changed(
+    endpoint_id: str,
+    change: CallbackEndpointPatch,
+    principal: Principal,
+    callbacks: Callbacks,
+    *,
+    action: str = "callback_endpoint.changed",
+) -> CallbackEndpoint:
+    changed = await callbacks.endpoints.change(
+        ENDPOINT.id_of(endpoint_id), owner_for(principal), change, actor=principal.owner, action=action
+    )
+    changed = ENDPOINT.found(changed, endpoint_id)
+    await callbacks.subscriptions.try_refresh()
+    callbacks.dispatcher.wake()
+    return changed
+
+
+def _too_many() -> Conflict:
+    return Conflict(
+        f"This API key has {MOST_ENDPOINTS} callback endpoints, which is the limit. Delete one first",
+        code="too_many_callback_endpoints",
+    )
+
+
+def _with_secret(endpoint: CallbackEndpoint, secret: str) -> CallbackEndpointWithSecret:
+    return CallbackEndpointWithSecret(**msgspec.structs.asdict(endpoint), secret=secret)

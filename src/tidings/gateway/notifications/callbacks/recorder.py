@@ -1,0 +1,299 @@
+"""Stores events for endpoints, in the transaction that changes the notification."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Final, NamedTuple
+from uuid import UUID, uuid5
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.callbacks import (
+    BroadcastCallback,
+    BroadcastNews,
+    DestinationCallback,
+    EndpointCallback,
+    EndpointNews,
+    EndpointStatus,
+    EventType,
+    NotificationCallback,
+    NotificationNews,
+    ReplyCallback,
+)
+from tidings.contracts.changes import Changes
+from tidings.contracts.channels import CHANNELS, channels_with
+from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.messages import RecordedRecipient, StatusEvent
+from tidings.contracts.sms import PHONE_NUMBER
+from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.recipients import RECIPIENT
+from tidings.gateway.notifications.storage.short_rows import READS_SHORT_ROWS, WHOLE_MESSAGE
+from tidings.kit.database import Connection
+from tidings.kit.ids import new_id, now
+
+_STATES: Final = {status: EventType(f"notification.{status}") for status in Status if status.settled}
+_BY_PHONE: Final = channels_with(PHONE_NUMBER)
+_BY_DESTINATION: Final = [
+    channel for channel, one in CHANNELS.items() if one.address and one.address.list_field == "destinations"
+]
+_REMARKS: Final = {
+    Reason.DEFERRED: EventType.DEFERRED,
+    Reason.COMPLAINED: EventType.COMPLAINED,
+    Reason.DISPLAYED: EventType.DISPLAYED,
+    Reason.CLICKED: EventType.CLICKED,
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Posting:
+    """One event for one endpoint. The pair of ids is unique, so storing it twice changes nothing."""
+
+    id: UUID
+    endpoint_id: UUID
+    event_id: UUID
+    type: EventType
+    notification_id: UUID | None
+    body: bytes
+
+
+class _Change(NamedTuple):
+    type: EventType
+    event: StatusEvent
+    is_remark: bool
+
+    @property
+    def id(self) -> UUID:
+        """The same id for the same event, so that an event that is reported twice is stored once."""
+        event = self.event
+        parts = (self.type, event.attempt, event.reason, event.target)
+        return uuid5(event.notification_id, ":".join(map(str, parts)))
+
+
+class CallbackOutbox:
+    """Records events for the endpoints that subscribe to them. Costs nothing if there are no endpoints."""
+
+    def __init__(self, subscriptions: Subscriptions, wake: Callable[[], None]) -> None:
+        self._subscriptions = subscriptions
+        self._wake = wake
+        self._written = False
+
+    async def record(
+        self, connection: Connection, *, moves: Sequence[StatusEvent], remarks: Sequence[StatusEvent] = ()
+    ) -> None:
+        """Store events in the caller's transaction, which has changed the states and holds their locks.
+
+        Args:
+            connection: inside the transaction.
+            moves: each event that changed a state, in order.
+            remarks: events that did not change a state. Only those with their own type of callback are
+                stored.
+        """
+        if not self._subscriptions.owners:
+            return
+        changes: list[_Change] = [
+            *(_Change(_STATES[one.status], one, is_remark=False) for one in moves if one.status in _STATES),
+            *(
+                _Change(_REMARKS[one.reason], one, is_remark=True)
+                for one in remarks
+                if one.reason in _REMARKS
+            ),
+        ]
+        if changes:
+            await self._write(connection, changes)
+
+    async def record_broadcast(self, connection: Connection, owner: str, news: BroadcastNews) -> None:
+        """Store the event that a broadcast was paused or has ended, in the caller's transaction."""
+        event = EventType(f"broadcast.{news.status}")
+        body = msgspec.json.encode(BroadcastCallback(type=event, timestamp=now(), data=news))
+        event_id = new_id()
+        # Such events are rare, so this also finds endpoints that were just added through another gateway.
+        rows = await connection.fetch(_OF_BROADCASTS, owner, [EventType.EVERY, event], news.channel)
+        await _add(connection, [Posting(new_id(), row["id"], event_id, event, None, body) for row in rows])
+
+    async def record_changes(self, connection: Connection, changes: Changes) -> None:
+        """Store changes in the user service, in the caller's transaction."""
+        replies = [
+            ReplyCallback(type=EventType.REPLY_RECEIVED, timestamp=one.received_at, data=one)
+            for one in changes.replies
+        ]
+        removals = [
+            DestinationCallback(type=EventType.DESTINATION_REMOVED, timestamp=one.removed_at, data=one)
+            for one in changes.removed_destinations
+        ]
+        await self._write_for_readers(connection, replies, _BY_PHONE)
+        await self._write_for_readers(connection, removals, _BY_DESTINATION)
+
+    def announce(self) -> None:
+        """Wake the dispatcher after the transaction that recorded events was committed."""
+        if self._written:
+            self._written = False
+            self._wake()
+
+    async def _write_for_readers(
+        self,
+        connection: Connection,
+        callbacks: Sequence[ReplyCallback | DestinationCallback],
+        channels: list[Channel],
+    ) -> None:
+        """Store events of one type. They belong to no API key, so all keys that can read users get them."""
+        if not callbacks:
+            return
+        endpoints = await connection.fetch(_OF_READERS, [EventType.EVERY, callbacks[0].type], channels, now())
+        for one in callbacks:
+            body = msgspec.json.encode(one)
+            await _add(
+                connection,
+                [Posting(new_id(), row["id"], one.data.id, one.type, None, body) for row in endpoints],
+            )
+        self._written = True
+
+    async def _write(self, connection: Connection, changes: Sequence[_Change]) -> None:
+        ids = {one.event.notification_id for one in changes}
+        rows = await _read_notifications(connection, list(ids), self._subscriptions.owners)
+        chosen = [
+            (one, row, endpoints)
+            for one in changes
+            if (row := rows.get(one.event.notification_id))
+            and (endpoints := self._subscriptions.wanted(row["owner"], one.type, row["channel"]))
+        ]
+        if not chosen:
+            return
+        numbers = await _next_numbers(connection, len(chosen))
+        postings = []
+        for (one, row, endpoints), number in zip(chosen, numbers, strict=True):
+            body = _body(one, row, number)
+            postings += [
+                Posting(new_id(), endpoint.endpoint_id, one.id, one.type, row["id"], body)
+                for endpoint in endpoints
+            ]
+        await _add(connection, postings)
+        self._written = True
+
+
+async def tell_others(connection: Connection, row: asyncpg.Record, news: EndpointNews) -> None:
+    """Tell the owner's other endpoints that one of them was stopped. `row` contains its id and owner."""
+    event = _STOPPED[news.status]
+    found = await _listeners(connection, row["owner"], event, without=row["id"])
+    body = endpoint_body(event, news)
+    event_id = new_id()
+    await _add(
+        connection, [Posting(new_id(), endpoint_id, event_id, event, None, body) for endpoint_id in found]
+    )
+
+
+_STOPPED: Final = {
+    EndpointStatus.SUSPENDED: EventType.ENDPOINT_SUSPENDED,
+    EndpointStatus.DISABLED: EventType.ENDPOINT_DISABLED,
+}
+
+
+def endpoint_body(event: EventType, news: EndpointNews) -> bytes:
+    """The body of a callback about an endpoint."""
+    return msgspec.json.encode(EndpointCallback(type=event, timestamp=now(), data=news))
+
+
+def _body(change: _Change, row: asyncpg.Record, number: int) -> bytes:
+    """The body of a callback. Remarks contain the notification's current state instead of their own.
+
+    They are numbered last, so the callback with the greatest number always contains the current state.
+    """
+    event = change.event
+    news = NotificationNews(
+        id=row["id"],
+        request_id=row["request_id"],
+        channel=row["channel"],
+        user_id=row["user_id"],
+        recipient=row["recipient"] and msgspec.convert(row["recipient"], RecordedRecipient),
+        template_id=row["template_id"],
+        template_version=row["template_version"],
+        metadata=row["metadata"],
+        sandbox=row["sandbox"],
+        topic=row["topic"],
+        actor_id=row["actor_id"],
+        digest_id=row["digest_id"],
+        status=Status(row["status"]) if change.is_remark else event.status,
+        reason=row["reason"] if change.is_remark else event.reason,
+        detail=event.detail,
+        attempt=event.attempt,
+        provider=event.provider,
+        provider_ref=event.provider_ref,
+        target=event.target,
+        accepted_at=row["accepted_at"],
+        sequence=number,
+    )
+    return msgspec.json.encode(NotificationCallback(type=change.type, timestamp=event.at, data=news))
+
+
+async def _read_notifications(
+    connection: Connection, ids: Sequence[UUID], owners: Sequence[str]
+) -> dict[UUID, asyncpg.Record]:
+    """Read the fields that callbacks contain, for those of the notifications that belong to `owners`."""
+    rows = await connection.fetch(_NOTIFICATIONS, *span_of(ids), list(owners))
+    return {row["id"]: row for row in rows}
+
+
+async def _next_numbers(connection: Connection, count: int) -> list[int]:
+    """New sequence numbers, each greater than all earlier ones."""
+    return [row["number"] for row in await connection.fetch(_NUMBERS, count)]
+
+
+async def _add(connection: Connection, postings: Sequence[Posting]) -> None:
+    """Store events: due now for active endpoints, and missed for the others."""
+    columns = [[getattr(one, name) for one in postings] for name in Posting.__slots__]
+    await connection.execute(_INSERT, *columns, now())
+
+
+async def _listeners(connection: Connection, owner: str, event: EventType, *, without: UUID) -> list[UUID]:
+    """The owner's other active endpoints that subscribe to this event."""
+    rows = await connection.fetch(_LISTENERS, owner, without, [EventType.EVERY, event])
+    return [row["id"] for row in rows]
+
+
+async def drop_older(connection: Connection, moment: datetime, *, limit: int) -> int:
+    """Delete events that were stored before a time; returns how many."""
+    async with connection.transaction():
+        await connection.execute(READS_SHORT_ROWS)
+        return len(await connection.fetch(_DROP, moment, limit))
+
+
+_NOTIFICATIONS = f"""
+select id, owner, request_id, channel, user_id, template_id, status, reason, accepted_at,
+    topic, actor_id, digest_id, (whole->>'template_version')::int as template_version,
+    coalesce((message->>'sandbox')::boolean, false) as sandbox,
+    coalesce(whole->'metadata', '{{}}') as metadata, {RECIPIENT.format(row="notifications")} as recipient
+from notifications, {WHOLE_MESSAGE.format(row="notifications")} as whole
+where id = any($1::uuid[]) and id between $2 and $3 and owner = any($4::text[])
+"""  # noqa: S608 - a constant of ours
+_NUMBERS = "select nextval('callback_sequence') as number from generate_series(1, $1::int)"
+_INSERT = """
+insert into callback_deliveries
+    (id, endpoint_id, event_id, type, notification_id, body, status, created_at, due_at)
+select n.id, n.endpoint_id, n.event_id, n.type, n.notification_id, n.body,
+    case when e.status = 'active' then 'pending' else 'missed' end, $7,
+    case when e.status = 'active' then $7::timestamptz end
+from unnest($1::uuid[], $2::uuid[], $3::uuid[], $4::text[], $5::uuid[], $6::bytea[])
+    as n (id, endpoint_id, event_id, type, notification_id, body)
+join callback_endpoints e on e.id = n.endpoint_id
+on conflict (endpoint_id, event_id) do nothing
+"""
+_LISTENERS = """
+select id from callback_endpoints
+where owner = $1 and id <> $2 and status = 'active' and events && $3::text[]
+"""
+_OF_BROADCASTS = """
+select id from callback_endpoints
+where owner = $1 and events && $2::text[] and (channels = '{}' or $3 = any(channels))
+"""
+_OF_READERS = """
+select e.id from callback_endpoints e join api_keys k on k.id::text = e.owner
+where e.events && $1::text[] and (e.channels = '{}' or e.channels && $2::text[])
+    and k.scopes && array['*', 'users:read'] and not k.sandbox
+    and k.revoked_at is null and (k.expires_at is null or k.expires_at > $3)
+"""
+_DROP = """
+delete from callback_deliveries where id = any(array(
+    select id from callback_deliveries where created_at < $1 limit $2
+)) returning 1
+"""

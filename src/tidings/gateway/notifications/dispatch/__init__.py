@@ -1,0 +1,1 @@
+"""Publishes stored notifications to the broker when they are due."""

@@ -1,0 +1,88 @@
+"""Marks notifications as `queued` after the broker has confirmed them.
+
+Most workers report within a second, and their reports also tell when a notification was queued. So marks
+wait a little, and are only written for notifications without a report. If there are many marks, they wait
+longer, because the workers then need some seconds for the queue. If the broker was slow, they do not wait,
+because a sweeper would publish the notifications again. If this process dies before the marks are written, a
+sweeper does that, and the delivery ledger prevents a second send.
+"""
+
+from collections import OrderedDict
+from collections.abc import Iterable, Sequence
+from datetime import datetime, timedelta
+from time import monotonic
+from uuid import UUID
+
+import structlog
+
+from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
+from tidings.kit.errors import Unavailable
+from tidings.kit.ids import now
+from tidings.kit.jobs import Wakeup
+
+WAIT_SECONDS = 0.5
+LONG_WAIT_SECONDS = 5.0
+"""Half of the time after which the sweeper publishes a row."""
+TIME_TO_WAIT = timedelta(seconds=LONG_WAIT_SECONDS + 1)
+"""If less time is left before a sweeper publishes a notification, its mark does not wait."""
+MANY = 100
+"""If more marks than this are waiting, each waits for the longer time."""
+LOOK_SECONDS = 0.1
+AT_ONCE = 500
+
+log = structlog.get_logger(__name__)
+
+
+class QueuedMarks:
+    """The marks that are not written yet."""
+
+    def __init__(self, store: DispatchStore) -> None:
+        self._store = store
+        self._waiting: OrderedDict[UUID, tuple[datetime, float]] = OrderedDict()
+        self.wakeup = Wakeup()
+
+    def add(self, published: Sequence[Dispatch], *, at: datetime) -> None:
+        """Mark notifications that the broker got `at` this time or soon after."""
+        self._waiting.update(dict.fromkeys((one.notification_id for one in published), (at, monotonic())))
+        latest = now() + TIME_TO_WAIT
+        for one in published:
+            if one.due_at < latest:
+                self._waiting[one.notification_id] = (at, float("-inf"))
+                self._waiting.move_to_end(one.notification_id, last=False)
+        self.wakeup.wake_in(LOOK_SECONDS)
+
+    def drop(self, marked: Iterable[UUID]) -> None:
+        """Forget the marks of notifications that a report has marked."""
+        for notification_id in marked:
+            self._waiting.pop(notification_id, None)
+
+    async def write_due(self) -> None:
+        """Write the marks that have waited long enough."""
+        wait = LONG_WAIT_SECONDS if len(self._waiting) > MANY else WAIT_SECONDS
+        await self._write_until(monotonic() - wait)
+        if self._waiting:
+            self.wakeup.wake_in(LOOK_SECONDS)
+
+    async def write_all(self) -> None:
+        await self._write_until(float("inf"))
+
+    async def _write_until(self, moment: float) -> None:
+        while due := self._due(moment):
+            try:
+                await self._store.mark_queued(due, at=[self._waiting[one][0] for one in due])
+            except Unavailable:
+                raise
+            except Exception:
+                # These marks are dropped, so that they do not block the others. A sweeper publishes them.
+                log.exception("marking_failed", count=len(due))
+            for notification_id in due:
+                self._waiting.pop(notification_id, None)
+
+    def _due(self, moment: float) -> Sequence[UUID]:
+        """The marks that are older than this time. They come first."""
+        due: list[UUID] = []
+        for notification_id, (_, since) in self._waiting.items():
+            if since > moment or len(due) == AT_ONCE:
+                break
+            due.append(notification_id)
+        return due

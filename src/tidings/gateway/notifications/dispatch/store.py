@@ -1,0 +1,160 @@
+"""SQL of the dispatcher: leases and marks notifications for the broker, and deletes expired keys."""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.codes import Channel, Priority, Status
+from tidings.contracts.queues import work_queue
+from tidings.gateway.notifications.storage.business_keys import (
+    drop_expired,
+)
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import BATCH_TIMEOUT, DISPATCH_GRACE
+from tidings.kit.database import Database
+from tidings.kit.ids import now
+
+_WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
+"""In these states a notification is a message on a queue."""
+HELD = "digest_key is not null and status = 'scheduled' and dispatch_at = send_at"
+"""SQL for whether a notification waits for a digest. A lease, also by an earlier release, ends that."""
+DISPATCHED_COLUMNS = """
+id, channel, message ->> 'priority' as priority, headers,
+(case when send_at is null then message
+    else message || jsonb_build_object('due_at', send_at) end)::text as body
+"""
+
+
+class Dispatch(msgspec.Struct, frozen=True):
+    """A committed notification that the broker does not have yet.
+
+    At `due_at`, a sweeper publishes it, unless it was marked as queued before.
+    """
+
+    notification_id: UUID
+    queue: str
+    body: bytes
+    headers: dict[str, str]
+    due_at: datetime
+
+    @classmethod
+    def of(cls, row: NewRow) -> "Dispatch":
+        """The message for the broker of a row that was just committed."""
+        message = row.message
+        queue = work_queue(message.channel, message.priority)
+        due_at = message.accepted_at + DISPATCH_GRACE
+        return cls(message.notification_id, queue, row.body, row.headers, due_at)
+
+    @classmethod
+    def leased(cls, row: asyncpg.Record, until: datetime) -> "Dispatch":
+        """The message for the broker of a row with the `DISPATCHED_COLUMNS`."""
+        queue = work_queue(Channel(row["channel"]), Priority(row["priority"]))
+        return cls(row["id"], queue, row["body"].encode(), row["headers"], until)
+
+
+class DispatchStore:
+    """Committed notifications on their way to the broker."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def mark_queued(self, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
+        """Mark notifications that the broker got `at` these times or soon after."""
+        _, first, last = span_of(ids)
+        await self._database.execute(_MARK_QUEUED, ids, first, last, at, limit=BATCH_TIMEOUT)
+
+    async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
+        """Committed notifications that should have been published. No other gateway gets them for `lease`.
+
+        Those on channels of a newer release are left to its gateways, and held ones to their digests.
+        """
+        until = now() + lease
+        rows = await self._database.fetch(
+            _LEASE_DUE, now(), until, limit, priority, list(Channel), limit=BATCH_TIMEOUT
+        )
+        return [Dispatch.leased(row, until) for row in rows]
+
+    async def release(self, ids: Sequence[UUID], *, after: timedelta) -> None:
+        """Return the lease of notifications that could not be published. They are due again soon."""
+        await self._database.execute(_RELEASE, *span_of(ids), now() + after, limit=BATCH_TIMEOUT)
+
+    async def requeue(self, *, after: UUID, limit: int) -> list[UUID]:
+        """Make notifications due again that the broker had; returns their ids, which all come after `after`.
+
+        This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
+        long as the delivery ledger contains them.
+        """
+        rows = await self._database.fetch(_REQUEUE, after, limit, now(), _WITH_BROKER, limit=BATCH_TIMEOUT)
+        return [row["id"] for row in rows]
+
+    async def drop_expired_keys(self, *, limit: int) -> int:
+        """Delete expired idempotency keys and business keys; returns how many of each."""
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            business_keys = await drop_expired(connection, limit=limit)
+            return max(business_keys, len(await connection.fetch(_DROP_EXPIRED, now(), limit)))
+
+
+def next_dispatch(priority: Priority) -> str:
+    """The query for the time at which the next notification of a priority is due."""
+    return f"""
+    select dispatch_at from notifications
+    where message ->> 'priority' = '{priority}' and dispatch_at is not null
+        and channel = any('{{{",".join(Channel)}}}'::text[])
+    order by dispatch_at limit 1
+    """  # noqa: S608 - constants of ours
+
+
+# Rows are locked in the order of their ids, as everywhere, because two transactions could deadlock otherwise.
+# Notifications that a worker has reported are marked already. The commit does not wait for the disk, because
+# the commits of callers would wait for it, too. Marks that a power failure takes are written again.
+_MARK_QUEUED = """
+with locked as (
+    select id from notifications
+    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
+), unhurried as (
+    select set_config('synchronous_commit', 'off', true)
+)
+update notifications n
+set dispatch_at = null, queued_at = coalesce(n.queued_at, queued.at),
+    status = case when n.status in ('accepted', 'scheduled') then 'queued' else n.status end,
+    updated_at = case when n.queued_at is null then greatest(n.updated_at, queued.at) else n.updated_at end
+from unhurried, locked join unnest($1::uuid[], $4::timestamptz[]) as queued (id, at) using (id)
+where n.id = locked.id and n.id between $2 and $3
+"""
+# A trigger makes short rows whole. If a digest is late, the fallbacks of its events wait for it.
+_LEASE_DUE = f"""
+with due as materialized (
+    select id from notifications n
+    where message ->> 'priority' = $4 and dispatch_at <= $1 and channel = any($5::text[])
+        and ({HELD}) is not true
+        and (fallback_of is null or (select {HELD} from notifications where id = n.fallback_of) is not true)
+    order by dispatch_at limit $3 for update skip locked
+)
+update notifications set dispatch_at = $2
+where id = any(array(select id from due))
+    and id between (select id from due order by id limit 1) and (select id from due order by id desc limit 1)
+returning {DISPATCHED_COLUMNS}
+"""  # noqa: S608 - constants of ours
+_RELEASE = """
+with locked as (
+    select id from notifications
+    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
+)
+update notifications n set dispatch_at = $4 from locked where n.id = locked.id and n.id between $2 and $3
+"""
+_REQUEUE = """
+with lost as (
+    select id from notifications where id > $1 and status = any($4::text[]) and dispatch_at is null
+    order by id limit $2 for update
+)
+update notifications n set dispatch_at = $3 from lost where n.id = lost.id returning n.id
+"""
+_DROP_EXPIRED = """
+delete from idempotency_keys where ctid = any(array(
+    select ctid from idempotency_keys where expires_at <= $1 limit $2 for update skip locked
+)) returning 1
+"""

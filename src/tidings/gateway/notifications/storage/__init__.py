@@ -1,0 +1,1 @@
+"""The stored form of a notification, and the data that is stored beside it."""

@@ -1,0 +1,185 @@
+"""SQL for business keys: only the first request with a `dedupe_key` creates a notification.
+
+If that request is part of a batch, each recipient of the batch gets one notification and holds the key. Each
+recipient of an event does so too, whichever request was the first.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import NamedTuple
+from uuid import UUID
+
+import asyncpg
+
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.kit.database import Connection
+from tidings.kit.ids import now
+
+
+class BusinessKeyClaim(NamedTuple):
+    """The claim of a notification to be the only one with its owner's `dedupe_key` `until` a time.
+
+    `request_key` is the idempotency key of its request, and `batch_keys` are those of its whole batch. They
+    stay the same if the batch is sent again. An event has None. `address` is the one that the request names.
+    """
+
+    owner: str
+    dedupe_key: str
+    request_key: str
+    notification_id: UUID
+    until: datetime
+    user_id: str
+    address: str | None
+    batch_keys: frozenset[str] | None
+
+
+class DedupeHolder(NamedTuple):
+    """The notification that is sent instead of a later one, and whether it is for another user or address."""
+
+    notification_id: UUID
+    other_recipient: bool
+
+
+@dataclass(slots=True)
+class _HeldKey:
+    """A business key in use. `by_user` contains the first notification, unless that was deleted.
+
+    `addresses` are those that the requests of these notifications named, by user.
+    """
+
+    first_id: UUID
+    request_key: str | None
+    until: datetime
+    by_user: dict[str, UUID] = field(default_factory=dict)
+    addresses: dict[str, str | None] = field(default_factory=dict)
+
+    def add(self, user_id: str, notification_id: UUID, address: str | None) -> None:
+        """Record the notification that a user holds the key with."""
+        self.by_user[user_id], self.addresses[user_id] = notification_id, address
+
+    def holder_for(self, claim: BusinessKeyClaim) -> DedupeHolder | None:
+        """The notification that replaces that of a claim; None if the claim's own is sent."""
+        if claim.user_id in self.by_user:
+            named = {one.lower() for one in (claim.address, self.addresses[claim.user_id]) if one}
+            return DedupeHolder(self.by_user[claim.user_id], other_recipient=len(named) > 1)
+        if claim.batch_keys is None or self.request_key in claim.batch_keys:
+            return None
+        return DedupeHolder(self.first_id, other_recipient=self.first_id in self.by_user.values())
+
+
+async def fold(connection: Connection, claims: Sequence[BusinessKeyClaim]) -> dict[UUID, DedupeHolder]:
+    """Claim business keys. Maps each notification whose key is in use to the notification that has the key.
+
+    The idempotency keys of such requests, which are claimed already, then refer to the earlier notification.
+    Those of events do not change.
+    """
+    # Of two claims to one key, the earlier wins. Keys are locked in sorted order, which prevents deadlocks.
+    first: dict[tuple[str, str], BusinessKeyClaim] = {}
+    for one in claims:
+        first.setdefault((one.owner, one.dedupe_key), one)
+    wanted = sorted(one[:5] for one in first.values())
+    held = await _held(connection, await connection.fetch(_CLAIM, *_columns(wanted), now()), claims)
+    late: list[tuple[BusinessKeyClaim, DedupeHolder]] = []
+    joined = []
+    for one in claims:
+        key = held[one.owner, one.dedupe_key]
+        holder = key.holder_for(one)
+        if holder is None:
+            key.add(one.user_id, one.notification_id, one.address)
+            joined.append((key.first_id, one.user_id, one.notification_id, key.until))
+        elif holder.notification_id != one.notification_id:
+            late.append((one, holder))
+    if joined:
+        await connection.execute(_JOIN, *_columns(joined))
+    if whole := [(one.owner, one.request_key, *by) for one, by in late if one.batch_keys is not None]:
+        await connection.execute(_REDIRECT, *_columns(whole))
+    return {one.notification_id: holder for one, holder in late}
+
+
+async def find_holders(
+    connection: Connection, claims: Sequence[BusinessKeyClaim]
+) -> dict[UUID, DedupeHolder]:
+    """What `fold` would return for the claims of one request. Nothing is claimed."""
+    owner, name = claims[0].owner, claims[0].dedupe_key
+    key = (await _held(connection, await connection.fetch(_READ, owner, name, now()), claims)).get(
+        (owner, name)
+    )
+    return {one.notification_id: holder for one in claims if key and (holder := key.holder_for(one))}
+
+
+async def drop_expired(connection: Connection, *, limit: int) -> int:
+    """Delete up to `limit` expired rows of each table; returns the largest number."""
+    return max([len(await connection.fetch(statement, now(), limit)) for statement in _DROP_EXPIRED])
+
+
+async def _held(
+    connection: Connection, rows: Sequence[asyncpg.Record], claims: Sequence[BusinessKeyClaim]
+) -> dict[tuple[str, str], _HeldKey]:
+    """The keys in these rows by owner and name, with the notifications for the recipients of the claims."""
+    held = {(row["owner"], row["key"]): _HeldKey(*row[2:]) for row in rows}
+    earlier = {key.first_id: key for key in held.values()}
+    for one in claims:
+        if key := earlier.pop(one.notification_id, None):
+            key.add(one.user_id, one.notification_id, one.address)
+    if earlier:
+        users = [one.user_id for one in claims]
+        joined = await connection.fetch(_READ_JOINED, list(earlier), users)
+        keys = earlier | {row["notification_id"]: earlier[row["first_id"]] for row in joined}
+        for row in joined:  # They hold the key even if their notifications were deleted.
+            earlier[row["first_id"]].add(row["user_id"], row["notification_id"], None)
+        for row in await connection.fetch(_READ_RECIPIENTS, *span_of(keys)):
+            keys[row["id"]].add(row["user_id"], row["id"], row["address"])
+    return held
+
+
+def _columns(rows: Iterable[Sequence[object]]) -> Iterable[Sequence[object]]:
+    return zip(*rows, strict=True)
+
+
+# A key in use is written unchanged, so that the statement locks and returns it. The lock also covers its rows
+# in `dedupe_recipients`.
+_CLAIM = """
+insert into dedupe_keys as held (owner, key, request_key, notification_id, expires_at)
+select * from unnest($1::text[], $2::text[], $3::text[], $4::uuid[], $5::timestamptz[])
+on conflict (owner, key) do update set
+    request_key = case when held.expires_at <= $6 then excluded.request_key else held.request_key end,
+    notification_id =
+        case when held.expires_at <= $6 then excluded.notification_id else held.notification_id end,
+    expires_at = case when held.expires_at <= $6 then excluded.expires_at else held.expires_at end
+returning owner, key, notification_id, request_key, expires_at
+"""
+_READ = """
+select owner, key, notification_id, request_key, expires_at from dedupe_keys
+where owner = $1 and key = $2 and expires_at > $3
+"""
+_READ_RECIPIENTS = """
+select id, user_id, message ->> 'address' as address from notifications
+where id = any($1::uuid[]) and id between $2 and $3
+"""
+_READ_JOINED = """
+select first_id, user_id, notification_id from dedupe_recipients
+where first_id = any($1::uuid[]) and user_id = any($2::text[])
+"""
+_JOIN = """
+insert into dedupe_recipients (first_id, user_id, notification_id, expires_at)
+select * from unnest($1::uuid[], $2::text[], $3::uuid[], $4::timestamptz[])
+"""
+_REDIRECT = """
+with redirected as (
+    update idempotency_keys k set notification_id = late.holder, deduplicated = true
+    from unnest($1::text[], $2::text[], $3::uuid[], $4::boolean[]) as late (owner, key, holder, warns)
+    where k.owner = late.owner and k.key = late.key
+    returning k.owner, k.key, k.expires_at, late.warns
+)
+insert into dedupe_warnings select owner, key, expires_at from redirected where warns
+"""
+# Keys that are being claimed again are skipped, because waiting for them could deadlock.
+_DROP_EXPIRED = [
+    f"""
+    delete from {table} where ctid = any(array(
+        select ctid from {table} where expires_at <= $1 limit $2 for update skip locked
+    )) returning 1
+    """  # noqa: S608 - constants of ours
+    for table in ("dedupe_keys", "dedupe_recipients", "dedupe_warnings", "stored_responses")
+]

@@ -1,0 +1,163 @@
+"""Short rows: the message and the trace that notifications of a broadcast share are stored once.
+
+Read messages with `WHOLE_MESSAGE` and traces with `WHOLE_TRACE`, which work for all rows. Only `priority`,
+`sandbox`, `address` and `secrets` may be read directly from a `message`; a short row leaves out the last
+three if they are empty. Gateways of earlier releases cannot read short rows. While one may be running, none
+are written, and existing ones are made whole. The functions and triggers are in
+migrations/0044_short_rows.sql.
+"""
+
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from datetime import timedelta
+from typing import Any, Final
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.broadcasts import PERSON
+from tidings.contracts.codes import Step
+from tidings.contracts.messages import DeliveryMessage, StatusEvent
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import BATCH_TIMEOUT
+from tidings.kit.database import Connection, Database
+
+WHOLE_MESSAGE: Final = "whole_message({row}.message, {row}.shared_part, {row}.id, {row}.user_id)"
+"""SQL for the `DeliveryMessage` of the notification in a `row`."""
+WHOLE_TRACE: Final = "whole_trace({event}.trace, {row}.shared_part, {event}.subject)"
+"""SQL for the decisions of an `event` of the notification in a `row`; null if there are none."""
+SIZE_OF_MESSAGE: Final = (
+    "pg_column_size(message)"
+    " + coalesce((select pg_column_size(p.message) from shared_parts p where p.id = shared_part), 0)"
+)
+"""SQL for the stored bytes of a notification's whole message."""
+READS_SHORT_ROWS: Final = "set local tidings.reads_short_rows = on"
+"""Without this, a gateway that deletes old callbacks counts as one of an earlier release."""
+NEXT_TO_MAKE_WHOLE: Final = (
+    "select now() from earlier_release where until > now() and exists (select from shared_parts)"
+)
+ROLLBACK_TIME: Final = timedelta(hours=24)
+"""How long no short rows are written after an operator has prepared a rollback."""
+
+
+class StoredTrace(msgspec.Struct, frozen=True):
+    """The columns `trace` and `subject` of an event."""
+
+    trace: str | None
+    subject: str | None = None
+
+
+async def short_rows(
+    connection: Connection, common: DeliveryMessage, rows: Sequence[NewRow]
+) -> Sequence[NewRow]:
+    """Store what `rows` share, and return them as they are to be stored in the same transaction.
+
+    Their messages may differ from `common` in the ids of notification and user, and in the variable `person`.
+    """
+    ids = [row.message.notification_id for row in rows]
+    part = await connection.fetchval(_SHARE, min(ids), max(ids), common) if len(rows) > 1 else None
+    if part is None:
+        return rows
+    return [msgspec.structs.replace(row, body=_own(row.message, common), shared_part=part) for row in rows]
+
+
+def _own(message: DeliveryMessage, common: DeliveryMessage) -> bytes:
+    own: dict[str, Any] = {"priority": message.priority}
+    own |= {name: value for name in ("sandbox", "address", "secrets") if (value := getattr(message, name))}
+    if message.variables is not common.variables:
+        own["variables"] = {PERSON: message.variables[PERSON]}
+    return msgspec.json.encode(own)
+
+
+async def stored_traces(
+    connection: Connection, events: Sequence[StatusEvent], parts: Mapping[UUID, int]
+) -> list[StoredTrace]:
+    """The trace of each event as it is to be stored. `parts` has the shared parts of locked short rows.
+
+    A trace is only shared once two recipients have it, and without the subject, so it is never personal.
+    """
+    split = {
+        place: (parts[event.notification_id], *_without_subject(event))
+        for place, event in enumerate(events)
+        if parts and event.trace and event.notification_id in parts
+    }
+    recipients = {(part, trace, events[place].notification_id) for place, (part, trace, _) in split.items()}
+    counts = Counter((part, trace) for part, trace, _ in recipients)
+    usual = {part: trace if count > 1 else None for (part, trace), count in reversed(counts.most_common())}
+    rows = await connection.fetch(_SHARE_TRACES, list(usual), list(usual.values())) if usual else []
+    shared = {(row["id"], _text(row["trace"])) for row in rows}
+    short = {place: subject for place, (part, trace, subject) in split.items() if (part, trace) in shared}
+    return [
+        StoredTrace("[]", short[place])
+        if place in short
+        else StoredTrace(_text(event.trace) if event.trace else None)
+        for place, event in enumerate(events)
+    ]
+
+
+def _without_subject(event: StatusEvent) -> tuple[str, str | None]:
+    """The trace without the text of the subject, and that text. A trace has one subject at most."""
+    subject = next((one.detail for one in event.trace if one.step == Step.SUBJECT), None)
+    rest = [(one.step, one.verdict, None) if one.step == Step.SUBJECT else one for one in event.trace]
+    return _text(rest), subject
+
+
+def _text(trace: object) -> str:
+    return msgspec.json.encode(trace).decode()
+
+
+class ShortRowStore:
+    """Makes short rows whole, for gateways of earlier releases."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def make_whole(self) -> bool:
+        """Make the newest short rows whole if an earlier release may run; returns whether there were any."""
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            part = await connection.fetchrow(_TAKE_PART)
+            if part is not None:
+                await connection.execute(_MAKE_WHOLE, *part)
+                await connection.execute("delete from shared_parts where id = $1", part["id"])
+        return part is not None
+
+    async def prepare_rollback(self) -> None:
+        """Make all rows whole, and keep running gateways from writing short ones for `ROLLBACK_TIME`."""
+        await self._database.execute(_EXPECT_EARLIER_RELEASE, ROLLBACK_TIME, limit=BATCH_TIMEOUT)
+        while await self.make_whole():
+            pass
+
+
+# With the lock, an earlier release is noted only after these rows are committed, so that none is overlooked.
+# While PostgreSQL was down, none could be noted, so it gets its time again after a start.
+_SHARE = """
+insert into shared_parts (first_id, last_id, message)
+select $1, $2, $3 from earlier_release, pg_postmaster_start_time() as started
+where until < now() and (until = '-infinity' or until > started or started < now() - interval '3 minutes')
+for share of earlier_release returning id
+"""
+_EXPECT_EARLIER_RELEASE = "update earlier_release set until = now() + $1::interval"
+# The notifications are locked already, so this must not wait for a part.
+_SHARE_TRACES = """
+with open as materialized (
+    select id from shared_parts where id = any($1::bigint[]) and trace is null for update skip locked
+), added as (
+    update shared_parts p set trace = usual.trace::jsonb
+    from open join unnest($1::bigint[], $2::text[]) as usual (id, trace) using (id)
+    where p.id = open.id and p.id = any($1::bigint[]) and usual.trace is not null returning p.id, p.trace
+)
+select * from added
+union all
+select id, trace from shared_parts where id = any($1::bigint[]) and trace is not null
+"""
+_TAKE_PART = """
+select id, first_id, last_id from shared_parts where (select until > now() from earlier_release)
+order by id desc limit 1 for update
+"""
+# A trigger does the rest.
+_MAKE_WHOLE = """
+with locked as (
+    select id from notifications where id between $2 and $3 and shared_part = $1 order by id for update
+)
+update notifications n set shared_part = null from locked where n.id = locked.id and n.id between $2 and $3
+"""

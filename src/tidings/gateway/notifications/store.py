@@ -1,0 +1,414 @@
+"""SQL that commits notifications with their idempotency keys."""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from datetime import timedelta
+from operator import attrgetter
+from typing import Any, Protocol
+
+import asyncpg
+import msgspec
+from msgspec.structs import replace
+
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.messages import StatusEvent
+from tidings.contracts.notifications import Accepted
+from tidings.gateway.notifications.storage.attachments import add_files
+from tidings.gateway.notifications.storage.business_keys import (
+    DedupeHolder,
+    find_holders,
+    fold,
+)
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.resolved import (
+    AcceptReceipt,
+    NewRow,
+    ResolvedRequest,
+    fresh_receipt,
+    kept_receipt,
+)
+from tidings.kit.batching import Batcher
+from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database, sparse
+from tidings.kit.ids import now
+
+ATTACHMENTS_TIMEOUT = 5.0
+"""How long a caller may wait for attachments to be stored."""
+BATCH_TIMEOUT = 10.0
+"""The limit for background work, which no caller waits for."""
+WITH_FILES_AT_ONCE = 4
+"""How many requests with attachments or several recipients share a transaction: up to 40 MiB."""
+LARGE_TIMEOUT = 30.0
+"""How long a caller may wait for a large event to be stored."""
+FEW_ROWS = 16
+"""An event of this size still shares the transaction of small requests."""
+ROWS_AT_ONCE = 1_000
+BYTES_AT_ONCE = 8 * 1024 * 1024
+"""The limits of a statement. Other requests wait while it is written."""
+DISPATCH_GRACE = timedelta(seconds=10)
+"""How long the fast path has before the sweeper publishes a row as well."""
+
+
+class KeyTaken(Exception):
+    """An idempotency key belongs to a request that says something else."""
+
+    def __init__(self, key: str, receipt: AcceptReceipt) -> None:
+        super().__init__(key)
+        self.key = key
+        self.receipt = receipt
+
+
+class StateListener(Protocol):
+    """Tells the callers' endpoints about new states."""
+
+    async def record(self, connection: Connection, *, moves: Sequence[StatusEvent]) -> None:
+        """Store events in the transaction that has changed the states."""
+
+    def announce(self) -> None:
+        """Have them sent, after the commit."""
+
+
+class OutboxStore:
+    """New notifications and their idempotency keys, which are remembered for `lifetime`."""
+
+    def __init__(
+        self, database: Database, callbacks: StateListener, *, lifetime: timedelta = timedelta(hours=24)
+    ) -> None:
+        self._database = database
+        self._callbacks = callbacks
+        self.lifetime = lifetime
+        self._lines: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
+            DATABASE_TIMEOUT: Batcher(self._commit),
+            ATTACHMENTS_TIMEOUT: Batcher(self._commit, max_size=WITH_FILES_AT_ONCE),
+            LARGE_TIMEOUT: Batcher(self._commit, max_size=1),
+        }
+        self._look_ups: Batcher[tuple[str, str], AcceptReceipt | None] = Batcher(self._look_up)
+
+    def commit(self, requests: Sequence[ResolvedRequest]) -> list[asyncio.Future[AcceptReceipt]]:
+        """Commit each request with its key. A used key gives its first request's receipt.
+
+        Requests that come at the same time share a transaction. Those that may take longer wait in lines of
+        their own, which hold up no others. A key older than `lifetime` is free again.
+        """
+        # Requests with a common key wait in one line, so that the earlier one gets the key.
+        times = list(map(_time_for, requests))
+        slow = sorted(
+            (time, key)
+            for one, time in zip(requests, times, strict=True)
+            if time > DATABASE_TIMEOUT
+            for key in _keys_of(one)
+        )
+        if longest := {key: time for time, key in slow}:
+            times = [max(longest.get(key, DATABASE_TIMEOUT) for key in _keys_of(one)) for one in requests]
+        return [self._lines[time].add(one) for one, time in zip(requests, times, strict=True)]
+
+    async def commit_together(self, requests: Sequence[ResolvedRequest]) -> list[AcceptReceipt]:
+        """Commit all requests in one transaction, or none. Each has a key of its own.
+
+        Raises:
+            KeyTaken: meanwhile, another request has used one of the keys.
+        """
+        is_long = sum(len(one.rows) for one in requests) > ROWS_AT_ONCE
+        limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_time_for, requests))
+        async with self._database.transaction(limit=limit) as connection:
+            earlier = await self._take(connection, requests)
+            for one in requests:
+                receipt = earlier.get((one.owner, one.key))
+                if receipt is not None and receipt.fingerprint != one.fingerprint:
+                    raise KeyTaken(one.key, receipt)
+        self._callbacks.announce()
+        return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
+
+    def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
+        """The receipt of the request that used a key within `lifetime`, if there is one."""
+        return self._look_ups.add((owner, key))
+
+    async def holders(self, request: ResolvedRequest) -> dict[str, DedupeHolder]:
+        """The notifications that have the business key and would be sent instead, by recipient."""
+        async with self._database.connection(limit=_time_for(request)) as connection:
+            return request.holders_in(await find_holders(connection, request.claims))
+
+    async def _commit(self, batch: list[ResolvedRequest]) -> Sequence[AcceptReceipt]:
+        # Two requests with one key may meet in a batch: the first is committed, the others repeat it.
+        first: dict[tuple[str, str], ResolvedRequest] = {}
+        for one in batch:
+            first.setdefault((one.owner, one.key), one)
+        ordered = list(first.values())
+        rest = await self._take_at_once(ordered)
+        earlier = await self._take_in_steps(rest) if rest else {}
+        receipts = {key: earlier.get(key) or fresh_receipt(one) for key, one in first.items()}
+        return [
+            receipts[one.owner, one.key]
+            if first[one.owner, one.key] is one
+            else replace(receipts[one.owner, one.key], fresh=False, stored=None)
+            for one in batch
+        ]
+
+    async def _look_up(self, keys: list[tuple[str, str]]) -> Sequence[AcceptReceipt | None]:
+        owners, names = [owner for owner, _ in keys], [key for _, key in keys]
+        rows = await self._database.fetch(_READ_KEYS + " where k.expires_at > $3", owners, names, now())
+        found = _by_key(rows)
+        return [found.get(key) for key in keys]
+
+    async def _take_at_once(self, ordered: Sequence[ResolvedRequest]) -> Sequence[ResolvedRequest]:
+        """Commit all requests with a free key in one statement, if none needs steps; returns the rest."""
+        if any(one.files or one.claims or one.keeps_response for one in ordered):
+            return ordered
+        requests = _by_turn(ordered)
+        # The first rows come first, so that each stands beside its key.
+        rows = [one.rows[0] for one in requests] + [row for one in requests for row in one.rows[1:]]
+        keys, fingerprints = [one.key for one in requests], [one.fingerprint for one in requests]
+        columns = _notification_columns(rows)
+        refused = set(await self._database.fetchval(_TAKE, *columns, keys, fingerprints, self.lifetime))
+        return [one for one in ordered if one.first.notification_id in refused] if refused else []
+
+    async def _take_in_steps(
+        self, ordered: Sequence[ResolvedRequest]
+    ) -> dict[tuple[str, str], AcceptReceipt]:
+        """Commit requests in one transaction; returns the receipts that do not follow from the requests."""
+        async with self._database.transaction(limit=max(map(_time_for, ordered))) as connection:
+            receipts = await self._take(connection, ordered)
+        self._callbacks.announce()
+        return receipts
+
+    async def _take(
+        self, connection: Connection, ordered: Sequence[ResolvedRequest]
+    ) -> dict[tuple[str, str], AcceptReceipt]:
+        claimed = await connection.fetch(_CLAIM_KEYS, *_key_columns(ordered, self.lifetime))
+        fresh = {row["notification_id"] for row in claimed}
+        taken = [one for one in ordered if one.first.notification_id not in fresh]
+        new = [one for one in ordered if one.first.notification_id in fresh]
+        claims = [claim for one in new for claim in one.claims]
+        folded = await fold(connection, claims) if claims else {}
+        made, late, kept = [], [], {}
+        for one in new:
+            holders = one.holders_in(folded)
+            if holders and one.reach is None:
+                late.append(one)
+                continue
+            made.append(stored := one.without(holders, "deduplicated"))
+            if one.keeps_response:
+                kept[one.owner, one.key] = kept_receipt(one, stored, holders)
+        await self._add(connection, made)
+        if kept:
+            await connection.execute(_KEEP_RESPONSES, *_response_columns(kept))
+        return kept | await _earlier_receipts(connection, taken, late) if taken or late else kept
+
+    async def _add(self, connection: Connection, made: Sequence[ResolvedRequest]) -> None:
+        rows = [row for one in made for row in one.rows]
+        step = min(ROWS_AT_ONCE, BYTES_AT_ONCE // max((len(row.body) for row in rows), default=1) + 1)
+        for start in range(0, len(rows), step):
+            await add_notifications(connection, rows[start : start + step])
+        if files := [pair for one in made if one.files for pair in one.kept_files()]:
+            await add_files(connection, files)
+        unsent = {
+            one.first.notification_id: one.reach.left_out_in_words()
+            for one in made
+            if one.rows and one.reach and not one.reach.places
+        }
+        if unsent:
+            at, reason = now(), Reason.NO_RECIPIENTS
+            span = span_of(unsent)
+            await connection.execute(_SUPPRESS, *span, at, [unsent[one] for one in span.ids])
+            moves = [
+                StatusEvent(notification_id=one, status=Status.SUPPRESSED, at=at, reason=reason, detail=why)
+                for one, why in unsent.items()
+            ]
+            await self._callbacks.record(connection, moves=moves)
+
+
+def is_large(count: int, size: int) -> bool:
+    """Whether so many notifications, with `size` bytes together, are committed one request at a time."""
+    return count > ROWS_AT_ONCE or size > BYTES_AT_ONCE
+
+
+def _time_for(request: ResolvedRequest) -> float:
+    """How long the commit of a request may take."""
+    rows = request.rows
+    if request.reach is not None and len(request.reach.places) > 1:
+        size = len(rows) * max(len(row.body) for row in request.first_rows)
+        if is_large(len(rows), size):
+            return LARGE_TIMEOUT
+        if len(rows) > FEW_ROWS or size > 64 * 1024:
+            return ATTACHMENTS_TIMEOUT
+    return ATTACHMENTS_TIMEOUT if request.files else DATABASE_TIMEOUT
+
+
+async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> None:
+    """Store notifications in the transaction of `connection`.
+
+    If they are not published within 10 s, the sweeper publishes them.
+    """
+    await connection.execute(_INSERT_NOTIFICATIONS, *_notification_columns(rows))
+
+
+def _keys_of(request: ResolvedRequest) -> set[str]:
+    return {request.key, request.claims[0].dedupe_key} if request.claims else {request.key}
+
+
+async def _earlier_receipts(
+    connection: Connection, taken: Sequence[ResolvedRequest], late: Sequence[ResolvedRequest]
+) -> dict[tuple[str, str], AcceptReceipt]:
+    """The earlier receipts, for requests with a used key and for those with a used business key."""
+    both = [*taken, *late]
+    rows = await connection.fetch(_READ_KEYS, [one.owner for one in both], [one.key for one in both])
+    found = _by_key(rows)
+    return found | {(one.owner, one.key): replace(found[one.owner, one.key], fresh=True) for one in late}
+
+
+def _by_key(rows: Sequence[asyncpg.Record]) -> dict[tuple[str, str], AcceptReceipt]:
+    return {(row["owner"], row["key"]): _earlier_receipt(row) for row in rows}
+
+
+def _earlier_receipt(row: asyncpg.Record) -> AcceptReceipt:
+    return AcceptReceipt(
+        row["notification_id"],
+        row["request_id"],
+        row["accepted_at"],
+        row["fingerprint"],
+        fresh=False,
+        scheduled=row["scheduled"],
+        deduplicated=row["deduplicated"],
+        other_recipient=row["other_recipient"],
+        response=row["response"] and msgspec.json.decode(row["response"], type=Accepted),
+    )
+
+
+def _response_columns(kept: Mapping[tuple[str, str], AcceptReceipt]) -> list[Any]:
+    rows = [
+        (*key, msgspec.json.encode(one.response), one.notification_id, one.deduplicated)
+        for key, one in kept.items()
+    ]
+    return list(zip(*rows, strict=True))
+
+
+def _by_turn(requests: Sequence[ResolvedRequest]) -> list[ResolvedRequest]:
+    """The order in which keys are claimed, so that two transactions with common keys cannot deadlock."""
+    return sorted(requests, key=attrgetter("owner", "key"))
+
+
+def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> list[Any]:
+    requests = _by_turn(requests)
+    return [
+        [one.owner for one in requests],
+        [one.key for one in requests],
+        [one.fingerprint for one in requests],
+        [one.first.notification_id for one in requests],
+        [one.first.accepted_at for one in requests],
+        [one.first.request_id for one in requests],
+        lifetime,
+    ]
+
+
+def _notification_columns(rows: Sequence[NewRow]) -> list[Any]:
+    messages = [one.message for one in rows]
+    return [
+        [message.notification_id for message in messages],
+        [one.owner for one in rows],
+        [message.request_id for message in messages],
+        [message.channel for message in messages],
+        [message.user_id for message in messages],
+        [message.template_id for message in messages],
+        [one.body.decode() for one in rows],
+        [msgspec.json.encode(one.headers).decode() for one in rows],
+        [message.accepted_at for message in messages],
+        DISPATCH_GRACE,
+        *(sparse(list(map(attrgetter(name), rows))) for name in _LINKS),
+    ]
+
+
+_LINKS = (
+    "replay_of",
+    "send_at",
+    "group_id",
+    "fallback_of",
+    "fallback_unless",
+    "fallback_id",
+    "schedule_id",
+    "broadcast_id",
+    "shared_part",
+    "digest_key",
+    "message.topic",
+    "message.actor_id",
+)
+
+
+_CLAIM = """
+insert into idempotency_keys as held
+    (owner, key, fingerprint, notification_id, accepted_at, request_id, expires_at)
+select owner, key, fingerprint, id, accepted_at, request_id, accepted_at + {6}::interval
+from unnest({0}::text[], {1}::text[], {2}::bytea[], {3}::uuid[], {4}::timestamptz[], {5}::text[])
+    as incoming (owner, key, fingerprint, id, accepted_at, request_id)
+where key is not null
+on conflict (owner, key) do update
+    set fingerprint = excluded.fingerprint, notification_id = excluded.notification_id,
+        accepted_at = excluded.accepted_at, request_id = excluded.request_id,
+        expires_at = excluded.expires_at, deduplicated = false
+    where held.expires_at <= excluded.accepted_at
+returning notification_id
+"""
+_CLAIM_KEYS = _CLAIM.format(*(f"${number}" for number in range(1, 8)))
+_READ_KEYS = """
+select k.*, exists (
+    select 1 from notifications n where n.id = k.notification_id and n.send_at is not null
+) as scheduled, k.deduplicated and exists (
+    select 1 from dedupe_warnings w where (w.owner, w.key, w.expires_at) = (k.owner, k.key, k.expires_at)
+) as other_recipient, (
+    select response from stored_responses r
+    where (r.owner, r.key, r.expires_at) = (k.owner, k.key, k.expires_at)
+) as response
+from idempotency_keys k join unnest($1::text[], $2::text[]) as wanted (owner, key) using (owner, key)
+"""
+# The first recipients of an event may have been duplicates, so its key may have to name another notification.
+_KEEP_RESPONSES = """
+with kept as (
+    select * from unnest($1::text[], $2::text[], $3::bytea[], $4::uuid[], $5::boolean[])
+        as kept (owner, key, response, id, deduplicated)
+), redirected as (
+    update idempotency_keys k set notification_id = kept.id, deduplicated = kept.deduplicated from kept
+    where (k.owner, k.key) = (kept.owner, kept.key) and k.notification_id <> kept.id
+)
+insert into stored_responses select owner, key, expires_at, response
+from kept join idempotency_keys using (owner, key)
+"""
+# An update, because triggers count outcomes and delete secret values when a state changes.
+_SUPPRESS = """
+with moved as (
+    update notifications
+    set status = 'suppressed', reason = 'no_recipients', dispatch_at = null, updated_at = $4
+    where id = any($1::uuid[]) and id between $2 and $3 returning id
+)
+insert into events (notification_id, attempt, status, at, reason, detail)
+select id, 0, 'suppressed', $4, 'no_recipients', detail
+from moved join unnest($1::uuid[], $5::text[]) as unsent (id, detail) using (id)
+"""
+_INSERT_NOTIFICATIONS = """
+insert into notifications
+    (id, owner, request_id, channel, user_id, template_id, message, headers,
+     accepted_at, updated_at, status, dispatch_at,
+     replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
+     broadcast_id, shared_part, digest_key, topic, actor_id)
+select id, owner, request_id, channel, user_id, template_id, message::jsonb, headers::jsonb,
+     accepted_at, accepted_at, case when send_at is null then 'accepted' else 'scheduled' end,
+     coalesce(send_at, accepted_at + $10::interval),
+     replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id, schedule_id,
+     broadcast_id, shared_part, digest_key, topic, actor_id
+from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::text[], $6::text[], $7::text[],
+            $8::text[], $9::timestamptz[],
+            $11::uuid[], $12::timestamptz[], $13::uuid[], $14::uuid[], $15::text[], $16::uuid[], $17::uuid[],
+            $18::uuid[], $19::bigint[], $20::bytea[], $21::text[], $22::text[])
+    as incoming (id, owner, request_id, channel, user_id, template_id, message, headers, accepted_at,
+                 replay_of, send_at, group_id, fallback_of, fallback_unless, fallback_id,
+                 schedule_id, broadcast_id, shared_part, digest_key, topic, actor_id)
+"""
+# Both in one statement, which spares the accept path three round trips. Of a request for several channels,
+# the rows share the claim of the first. The result lists the first rows whose keys were taken.
+_TAKE = f"""
+with claimed as ({_CLAIM.format("$2", "$23", "$24", "$1", "$9", "$3", "$25")}), added as (
+    {_INSERT_NOTIFICATIONS}
+    where coalesce(group_id, id) in (select notification_id from claimed)
+)
+select array(
+    select id from unnest(($1::uuid[])[:cardinality($23::text[])]) as id
+    where id not in (select notification_id from claimed)
+)
+"""  # noqa: S608 - both parts are texts of ours

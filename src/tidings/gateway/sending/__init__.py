@@ -1,0 +1,1 @@
+"""Sending: every way to create a notification, and to stop or repeat one."""

@@ -1,0 +1,426 @@
+"""Accepts a notification: commits it with its idempotency key. After that it cannot be lost."""
+
+import asyncio
+from collections import deque
+from collections.abc import Awaitable, Callable, Coroutine, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+import msgspec
+from prometheus_client import Counter
+
+from tidings.contracts.codes import Channel, Status
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.access.limits.usage import (
+    CountedEvent,
+    CountedNotifications,
+    RateLimitUsage,
+    count_together,
+)
+from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.store import Dispatch
+from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
+from tidings.gateway.notifications.store import ROWS_AT_ONCE, KeyTaken, OutboxStore
+from tidings.gateway.sending.accept.email_options import Enclosed
+from tidings.gateway.sending.accept.fingerprints import fingerprint_as_written, fingerprint_of
+from tidings.gateway.sending.accept.ids import sibling_id
+from tidings.gateway.sending.accept.recipients import UserTurns
+from tidings.gateway.sending.accept.resolver import RequestResolver, no_channel
+from tidings.gateway.sending.accept.room import Room
+from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
+from tidings.kit.auth import Principal
+from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Unprocessable, invalid_field
+from tidings.kit.ids import in_one_form
+from tidings.kit.telemetry import add_log_ids, log_ids
+from tidings.kit.tracing.spans import span
+
+ACCEPTED = Counter("tidings_accepted_total", "Notifications committed", ["channel"])
+_ACCEPTED_ON = {channel: ACCEPTED.labels(channel) for channel in Channel}
+REPLAYED = Counter("tidings_replayed_total", "Repeated requests that got the first response")
+
+KEY_REUSED = "idempotency_key_reused"
+QUICK_BYTES = 64 * 1024
+"""Attachments up to this size get their digests in 0.2 ms. Larger ones need a thread."""
+
+Outcome = tuple[Accepted, bool] | Exception
+"""The response to a request and whether it repeats an earlier one, or the error."""
+
+
+@dataclass(slots=True, eq=False)
+class Submission:
+    """A request on its way to a receipt or an error.
+
+    `log_ids` are added to log lines about it. `batch_keys` are the idempotency keys of its batch, and
+    `shared` the checked email options that it shares with others. `body` is the JSON of a small request.
+    A request for several people needs a `room`.
+    """
+
+    request: NewNotification
+    idempotency_key: str | None
+    caller: Principal
+    usage: RateLimitUsage
+    log_ids: dict[str, Any] = field(default_factory=log_ids)
+    batch_keys: frozenset[str] = frozenset()
+    shared: Enclosed | None = None
+    body: bytes | None = None
+    room: Room | None = None
+    key: str = ""
+    fingerprint: bytes = b""
+    counted: CountedNotifications | None = None
+    counted_event: CountedEvent | None = None
+    resolved: ResolvedRequest | None = None
+    receipt: AcceptReceipt | None = None
+    error: Exception | None = None
+
+    @property
+    def is_open(self) -> bool:
+        """Whether it has neither a receipt nor an error yet."""
+        return self.receipt is None and self.error is None
+
+    def to_count(self) -> tuple[RateLimitUsage, str | None, Sequence[Channel]]:
+        """The recipient and the channels. The recipient is None before the look-up, or among several."""
+        if self.resolved is None:
+            user_id = self.request.user_id if self.request.is_explicit else None
+            return self.usage, user_id and in_one_form(user_id), self.request.channels
+        reach = self.resolved.reach
+        user_id = self.resolved.first.user_id if reach is None or len(reach.places) == 1 else None
+        return self.usage, user_id, self.resolved.channels
+
+    def identify(self, digests: msgspec.Raw | None = None) -> None:
+        """Set the key and the fingerprint. `digests` are those of shared email options.
+
+        Raises:
+            ProblemError: the request has no channel or no key, or cannot be stored.
+        """
+        if self.request.channel is None and self.request.template_id is None and not self.request.content:
+            raise no_channel()
+        key = key_of(self.request, self.idempotency_key)
+        self.fingerprint = fingerprint_of(self.request, key, digests)
+        self.key = key
+
+
+Respond = Callable[[Mapping[Submission, Outcome]], Awaitable[None]]
+
+
+class Acceptance:
+    """Admits, resolves and commits requests, and hands what is due now to the dispatcher.
+
+    Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
+    to the earliest. `catch_up` cancels committed events for followers who were removed meanwhile.
+    """
+
+    def __init__(
+        self,
+        store: OutboxStore,
+        dispatcher: Dispatcher,
+        resolver: RequestResolver,
+        catch_up: Callable[[Sequence[DeliveryMessage]], Awaitable[None]],
+    ) -> None:
+        self._catch_up = catch_up
+        self._store = store
+        self._dispatcher = dispatcher
+        self._resolver = resolver
+        self._tasks: set[asyncio.Task[None]] = set()
+        self.large_batch = asyncio.Lock()
+        """Held by the large batch that is being accepted, so that others wait and small requests do not."""
+        self.room = resolver.room
+
+    async def accept(self, submission: Submission) -> tuple[Accepted, bool]:
+        """Commit a notification. The second value tells whether an earlier request had done so.
+
+        Raises:
+            Unprocessable: it could never be delivered, or its key was used for another request.
+            ContentTooLarge: the request or its attachments are too large.
+            TooManyRequests: one of the caller's limits is used up.
+            Forbidden: the caller may not store the details in `to`.
+            Unavailable: the database is not responding, or only the user service knows the recipient and it
+                is not responding. Nothing was accepted.
+        """
+        with self.room() as submission.room:
+            (outcome,) = await self.accept_each([submission])
+        add_log_ids(**submission.log_ids)
+        if isinstance(outcome, Exception):
+            raise outcome
+        return outcome
+
+    async def accept_each(self, submissions: Sequence[Submission]) -> list[Outcome]:
+        """Take requests through all steps together. If one waits for another service, all others wait too."""
+        await self._admit(submissions)
+        await self._find_repeated(submissions)
+        await self.resolve_all(submissions)
+        return await self._finish(submissions)
+
+    async def accept_promptly(self, submissions: Sequence[Submission], respond: Respond) -> None:
+        """Accept requests together, but let those that have to wait finish alone, after this has returned.
+
+        One task resolves the requests in turn, because a task for each would cost as much as resolving. If it
+        has to stay with one request, the remaining requests get a task each.
+        """
+        await self._admit(submissions)
+        unresolved, is_late = deque(submissions), False
+        ready: list[Submission] = []
+
+        async def resolve_in_turn() -> None:
+            while unresolved:
+                await self._find_repeated([one := unresolved.popleft()])
+                await self._resolve(one)
+                # Attachments wait for transactions of their own, and the warnings of a repeated request may
+                # wait for other services.
+                if is_late or one.resolved is None or one.resolved.files:
+                    await self._finish_and_respond([one], respond)
+                    return
+                ready.append(one)
+
+        self._start(resolve_in_turn())
+        await asyncio.sleep(0)
+        if unresolved:
+            for _ in unresolved:
+                self._start(resolve_in_turn())
+            await asyncio.sleep(0)
+        is_late = True
+        await self._finish_and_respond(ready, respond)
+
+    def _start(self, work: Coroutine[None, None, None]) -> None:
+        task = asyncio.create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+
+    async def _finish_and_respond(self, submissions: Sequence[Submission], respond: Respond) -> None:
+        try:
+            outcomes = await self._finish(submissions)
+        except Exception as error:  # noqa: BLE001 - even after a bug, each request gets a response
+            outcomes = [error] * len(submissions)
+        await respond(dict(zip(submissions, outcomes, strict=True)))
+
+    async def _admit(self, submissions: Sequence[Submission]) -> None:
+        """Identify requests, and count them against their callers' limits."""
+        # Before the recipients are looked up, so that a repeated request stays the same whatever has
+        # happened to the user.
+        await _identify(submissions)
+        await self._count(submissions)
+
+    async def _find_repeated(self, submissions: Sequence[Submission]) -> None:
+        """Find repeated requests first, if resolving could store an erased user again or need a service."""
+        if named := [one for one in submissions if not one.request.is_for_one_id and one.is_open]:
+            await self.find_earlier(named)
+
+    async def _resolve(self, one: Submission) -> None:
+        """Resolve a request, unless it has its receipt or an error already."""
+        if not one.is_open:
+            return
+        add_log_ids(**one.log_ids)
+        try:
+            one.resolved = await self._resolver.resolve(
+                one.request,
+                one.key,
+                one.fingerprint,
+                one.caller,
+                shared=one.shared,
+                batch_keys=one.batch_keys,
+                room=one.room,
+            )
+        except Exception as error:  # noqa: BLE001 - it belongs to this request alone
+            one.error = error
+
+    async def resolve_all(self, submissions: Sequence[Submission]) -> None:
+        """Resolve requests at the same time, so that they share look-ups."""
+        unresolved = _open(submissions)
+        if len(unresolved) == 1:
+            await self._resolve(unresolved[0])
+        else:
+            turns = UserTurns(one.request for one in unresolved)
+            await asyncio.gather(*(turns.run(one.request, self._resolve(one)) for one in unresolved))
+
+    async def _finish(self, submissions: Sequence[Submission]) -> list[Outcome]:
+        """Commit the requests that were resolved, and return the outcome of every request."""
+        await self.commit(submissions)
+        # A repeated request gets its first response, even if its template has changed or cannot be read, or a
+        # limit is used up. Requests that come too often are not worth a query.
+        await self.find_earlier([one for one in submissions if one.key and _may_repeat(one.error)])
+        return [await self.outcome(one) for one in submissions]
+
+    async def commit(self, submissions: Sequence[Submission], *, all_or_nothing: bool = False) -> None:
+        """Commit resolved requests. Their notifications are published, and all others are refunded."""
+        try:
+            await self._count(submissions)
+            for one in submissions:
+                if one.resolved and one.resolved.reach and one.is_open:
+                    await _count_event(one, one.resolved, one.resolved.reach)
+            ready = _open(submissions)
+            resolved = [one.resolved for one in ready if one.resolved]
+            with span("commit"):
+                if not all_or_nothing:
+                    await _add_receipts(ready, self._store.commit(resolved))
+                elif len(ready) == len(submissions):
+                    await self._commit_together(ready, resolved)
+            if events := [one.first for one in resolved if one.reach and one.first.topic]:
+                await self._catch_up(events)
+        finally:
+            for one in submissions:
+                made = one.receipt.stored or one.resolved if one.receipt and one.receipt.made else None
+                if one.counted_event is not None:
+                    await self._settle_event(one, one.counted_event, made)
+                elif made is not None:
+                    self.hand_over(made.first_rows)
+                elif one.counted is not None:
+                    one.counted.refund()
+
+    async def _settle_event(
+        self, one: Submission, counted: CountedEvent, made: ResolvedRequest | None
+    ) -> None:
+        """Publish what was committed for several people, and refund the rest."""
+        rows = made.rows if made else ()
+        for start in range(0, len(rows), ROWS_AT_ONCE):
+            self.hand_over(rows[start : start + ROWS_AT_ONCE])
+            await asyncio.sleep(0)
+        wanted, reached = (
+            found.reach.places if found and found.reach else {} for found in (one.resolved, made)
+        )
+        await counted.refund(wanted.keys() - reached.keys())
+
+    async def _commit_together(
+        self, submissions: Sequence[Submission], resolved: Sequence[ResolvedRequest]
+    ) -> None:
+        try:
+            receipts = await self._store.commit_together(resolved)
+        except KeyTaken as taken:
+            next(one for one in submissions if one.key == taken.key).receipt = taken.receipt
+            return
+        for one, receipt in zip(submissions, receipts, strict=True):
+            one.receipt = receipt
+
+    async def _count(self, submissions: Sequence[Submission]) -> None:
+        """Count requests, and their notifications as soon as the recipient is known. Both count only once."""
+        uncounted = [one for one in submissions if one.counted is None and one.is_open]
+        if not uncounted:
+            return
+        counts = await count_together([one.to_count() for one in uncounted])
+        for one, counted in zip(uncounted, counts, strict=True):
+            if isinstance(counted, TooManyRequests):
+                one.error = counted
+            elif one.resolved or one.request.is_explicit:
+                one.counted = counted
+
+    async def find_earlier(self, submissions: Sequence[Submission]) -> None:
+        """Find the receipts of requests whose keys were used before."""
+        await _add_receipts(
+            submissions, [self._store.receipt(one.caller.owner, one.key) for one in submissions]
+        )
+
+    def error_of(self, one: Submission) -> Exception | None:
+        """The reason why a request is rejected, as far as its steps have found one."""
+        if one.receipt is None:
+            return one.error
+        stored = one.receipt.fingerprint
+        if stored == one.fingerprint or (one.body and stored == fingerprint_as_written(one.body, one.key)):
+            return None
+        hours = self._store.lifetime.total_seconds() / 3600
+        return Unprocessable(
+            f"The key {one.key!r} was used for another request within the last {hours:g} hours; it became "
+            f"notification {one.receipt.notification_id}. Use a new key for a new notification",
+            code=KEY_REUSED,
+        )
+
+    async def outcome(self, one: Submission) -> Outcome:
+        """The outcome of a request that has taken all steps."""
+        if one.receipt is None:
+            return one.error or AssertionError("A request has neither a receipt nor an error")
+        one.log_ids["notification_id"] = str(one.receipt.notification_id)
+        if error := self.error_of(one):
+            return error
+        if not one.receipt.fresh:
+            REPLAYED.inc()
+        if one.receipt.response is not None:
+            return one.receipt.response, not one.receipt.fresh
+        warnings = one.resolved.warnings if one.resolved else await self._resolver.warnings_again(one.request)
+        return _response(one.request, one.receipt, warnings), not one.receipt.fresh
+
+    def hand_over(self, rows: Sequence[NewRow]) -> None:
+        """Publish committed notifications soon. Later ones are published when they are due."""
+        for row in rows:
+            _ACCEPTED_ON[row.message.channel].inc()
+            if row.send_at is None:
+                self._dispatcher.hand_over(Dispatch.of(row))
+
+
+async def _add_receipts(
+    submissions: Sequence[Submission], receipts: Sequence[Awaitable[AcceptReceipt | None]]
+) -> None:
+    for one, receipt in zip(submissions, receipts, strict=True):
+        try:
+            one.receipt = await receipt
+        except Exception as error:  # noqa: BLE001 - it belongs to this request alone
+            one.error = error
+
+
+async def _count_event(one: Submission, resolved: ResolvedRequest, reach: Reach) -> None:
+    """Count the notifications to several people, and leave out those whose own limit is used up."""
+    if len(reach.places) > 1:
+        try:
+            one.counted_event = await one.usage.count_event(list(reach.places), resolved.channels)
+        except (TooManyRequests, ContentTooLarge) as error:
+            one.error = error
+        else:
+            one.resolved = resolved.without(one.counted_event.limited, "rate_limited")
+
+
+def _open(submissions: Sequence[Submission]) -> list[Submission]:
+    return [one for one in submissions if one.is_open]
+
+
+async def _identify(submissions: Sequence[Submission]) -> None:
+    for one in submissions:
+        email = one.request.email
+        try:
+            if email and sum(len(file.content or b"") for file in email.attachments) > QUICK_BYTES:
+                await asyncio.to_thread(one.identify)
+            else:
+                one.identify()
+        except Exception as error:  # noqa: BLE001 - it belongs to this request alone
+            one.error = error
+
+
+def _may_repeat(error: Exception | None) -> bool:
+    if isinstance(error, Unavailable):
+        return error.code == "templates_unavailable"
+    return isinstance(error, Unprocessable | TooManyRequests) and error.limit != "requests"
+
+
+def key_of(request: NewNotification, idempotency_key: str | None) -> str:
+    """The key that makes a request safe to repeat.
+
+    Raises:
+        Unprocessable: `missing_request_id`.
+    """
+    key = idempotency_key or request.request_id
+    if key is None:
+        message = (
+            "Add a `request_id`, such as `order-17`, or an Idempotency-Key header. It makes the "
+            "request safe to repeat"
+        )
+        raise invalid_field("$.request_id", message, code="missing_request_id")
+    return key
+
+
+def _response(
+    request: NewNotification, receipt: AcceptReceipt, warnings: Sequence[RequestWarning]
+) -> Accepted:
+    status = Status.SCHEDULED if receipt.scheduled else Status.ACCEPTED
+    others = [
+        AcceptedBeside(id=sibling_id(receipt.notification_id, number), channel=channel, status=status)
+        for number, channel in enumerate(request.channels[1:], start=1)
+    ]
+    if request.fallback is not None:
+        others[-1] = msgspec.structs.replace(others[-1], status=Status.SCHEDULED)
+    return Accepted(
+        id=receipt.notification_id,
+        request_id=receipt.request_id,
+        status=status,
+        accepted_at=receipt.accepted_at,
+        # A request with a used business key has become the notification of another request.
+        others=[] if receipt.deduplicated else others,
+        deduplicated=receipt.deduplicated,
+        warnings=[OTHER_RECIPIENT, *warnings] if receipt.other_recipient else list(warnings),
+    )

@@ -1,0 +1,135 @@
+"""`POST /v1/notifications`: sending one notification."""
+
+from dataclasses import dataclass
+from typing import Annotated, Any
+
+from litestar import Request, Response
+from litestar.datastructures import State
+from litestar.di import NamedDependency
+from litestar.exceptions.http_exceptions import RequestEntityTooLarge
+from litestar.params import HeaderParameter, JSONBody, SkipValidation
+
+from tidings.contracts.explaining import DryRun
+from tidings.contracts.notifications import Accepted, NewNotification
+from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
+from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
+from tidings.gateway.history.explain.examples import DRY_RUN_ANSWER
+from tidings.gateway.sending.accept import examples
+from tidings.gateway.sending.accept.acceptance import QUICK_BYTES, Acceptance, Submission
+from tidings.gateway.sending.accept.dry_runs import DryRuns
+from tidings.gateway.sending.accept.reading import read_notification
+from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
+from tidings.kit.auth import Principal, requires
+from tidings.kit.errors import ContentTooLarge, Problem
+from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.problems import render_problem
+from tidings.kit.http.routes import Routes
+
+PATH = "/v1/notifications"
+SCOPE = "notifications:write"
+
+IdempotencyKey = Annotated[
+    str | None,
+    HeaderParameter(
+        name="Idempotency-Key",
+        max_length=257,
+        description=(
+            "Idempotency key, instead of `request_id`. If you send both, `request_id` is only a name. "
+            "The key is kept for 24 hours unless the installation sets another time"
+        ),
+    ),
+]
+
+UNPROCESSABLE = (
+    "`invalid_request`, `missing_request_id`, `unknown_user`, `unknown_sender`, `unknown_template`, "
+    "`template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`, "
+    "`naive_time`, `already_expired`, `expires_before_sending`, `too_far_ahead`, "
+    "`repeated_channel`, `expires_before_fallback` or `idempotency_key_reused`: `errors` lists "
+    "each invalid field"
+)
+TOO_LARGE = (
+    "`attachments_too_large` or `body_too_large`: Link to large files instead of attaching them. "
+    "`event_too_large`: Send it to fewer users at a time"
+)
+AWAY = (
+    "`database_unavailable`, `users_unavailable`, `templates_unavailable` or `busy`: Nothing was accepted. "
+    "Retry after `Retry-After`"
+)
+MAX_BODY_BYTES = 16 * 1024 * 1024
+"""Room for 10 MiB of attachments in base64, and 2 MiB besides."""
+
+
+def explain_size(request: Request[Any, Any, Any], _error: RequestEntityTooLarge) -> Response[Problem]:
+    """The response to a body that is too large to read."""
+    size = request.headers.get("content-length")
+    message = (
+        f"The body {f'has {int(size):,} bytes' if size else 'is too long'}. The limit is "
+        f"{MAX_BODY_BYTES:,} bytes (16 MiB), enough for 10 MiB of attachments in base64. Link to "
+        "larger files instead of attaching them"
+    )
+    return render_problem(request, ContentTooLarge(message, code="body_too_large"))
+
+
+@dataclass(frozen=True, slots=True)
+class Sending:
+    """The dependencies of sending in one object, because Litestar starts a task for each of several."""
+
+    acceptance: Acceptance
+    dry_runs: DryRuns
+
+
+routes = Routes(PATH, guards=[requires(SCOPE)], tags=["notifications"])
+
+
+@routes.post(
+    status_code=202,
+    summary="Send a notification",
+    responses={202: examples.ACCEPTED_ANSWER},
+    operation_class=example_of(requests=examples.REQUESTS),
+    request_max_body_size=MAX_BODY_BYTES,
+    exception_handlers={RequestEntityTooLarge: explain_size},
+    opt={COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: UNPROCESSABLE, 503: AWAY},
+)
+async def send_notification(
+    data: SkipValidation[JSONBody[NewNotification]],
+    request: Request[Principal, None, State],
+    sending: NamedDependency[Sending],
+    idempotency_key: IdempotencyKey = None,
+    *,
+    dry_run: DryRunFlag = False,
+) -> Response[Accepted] | Response[DryRun]:
+    """Sends a notification to one recipient, a list or the followers of a topic, on one channel or several.
+
+    The response is 202 once the notification is committed; from then on it cannot be lost. It is safe to send
+    the same request again: the response is the same, with `Idempotent-Replayed: true`, and nothing is sent
+    twice. Another request with the same key is rejected with 422.
+    """
+    notification = read_notification(data)
+    key = None if idempotency_key is None else read_key(idempotency_key)
+    usage = usage_of(request)
+    if dry_run or is_dry_run(request):
+        return Response(await sending.dry_runs.run(notification, key, request.user, usage), status_code=200)
+    body = await request.body()
+    accepted, replayed = await sending.acceptance.accept(
+        Submission(notification, key, request.user, usage, body=body if len(body) <= QUICK_BYTES else None)
+    )
+    return Response(accepted, status_code=202, headers=accepted_headers(accepted, replayed=replayed))
+
+
+routes.add_dry_run(
+    send_notification,
+    DRY_RUN_ANSWER,
+    name="dryRunNotification",
+    summary="Try a notification without sending it",
+    text="Lists every decision about a request, including those that would reject it.",
+)
+
+
+def accepted_headers(accepted: Accepted, *, replayed: bool) -> dict[str, str]:
+    """The headers of the response to an accepted request."""
+    headers = {"location": f"{PATH}/{accepted.id}"}
+    if replayed:
+        headers["idempotent-replayed"] = "true"
+    return headers

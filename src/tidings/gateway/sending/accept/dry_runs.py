@@ -1,0 +1,290 @@
+"""Dry runs: the decisions of the gateway and of each channel about a request that is not sent or stored."""
+
+import asyncio
+from collections import Counter
+from collections.abc import Sequence
+from datetime import UTC, datetime
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.codes import Channel, Reason, Step, Verdict
+from tidings.contracts.explaining import ChannelOutlook, DryRun, ExplainedStep, Would
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import MOST_IN_LIST, NewNotification
+from tidings.contracts.users import Contact
+from tidings.gateway.access.limits.usage import RateLimitUsage
+from tidings.gateway.history.explain.explanation import INLINE, step_of
+from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
+from tidings.gateway.notifications.store import OutboxStore
+from tidings.gateway.sending.accept.acceptance import key_of
+from tidings.gateway.sending.accept.client import ChannelServices
+from tidings.gateway.sending.accept.fingerprints import fingerprint_of
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.room import Room
+from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
+from tidings.kit.auth import Principal
+from tidings.kit.errors import (
+    ContentTooLarge,
+    Forbidden,
+    ProblemError,
+    TooManyRequests,
+    Unavailable,
+    Unprocessable,
+)
+from tidings.kit.ids import in_one_form, now
+
+_BEST_FIRST = (Would.SEND, Would.WAIT, Would.UNKNOWN, Would.NOT_SEND)
+_NEVER = datetime.max.replace(tzinfo=UTC)
+_STEPS = {
+    "unknown_user": Step.CONTACT,
+    "unknown_template": Step.TEMPLATE,
+    "archived_template": Step.TEMPLATE,
+    "template_lacks_channel": Step.TEMPLATE,
+    "missing_variable": Step.TEMPLATE,
+    "invalid_variables": Step.TEMPLATE,
+    "already_expired": Step.EXPIRY,
+    "expires_before_sending": Step.SCHEDULE,
+    "too_far_ahead": Step.SCHEDULE,
+    "expires_before_fallback": Step.FALLBACK,
+}
+
+
+def refused(before: Sequence[ExplainedStep], error: ProblemError) -> DryRun:
+    """The response if the request would be refused with `error`."""
+    name = _STEPS.get(error.code, Step.REQUEST)
+    step = ExplainedStep(step=name, verdict=Verdict.STOPPED, detail=f"{error.code}: {error.detail}")
+    return DryRun(would=Would.NOT_SEND, code=error.code, detail=error.detail, steps=[*before, step])
+
+
+def taken(steps: list[ExplainedStep], channels: list[ChannelOutlook]) -> DryRun:
+    """The response if the request would be accepted: the best outcome of its channels."""
+    best = min(channels, key=lambda one: (_BEST_FIRST.index(one.would), one.until or _NEVER))
+    return DryRun(
+        would=best.would,
+        reason=best.reason,
+        detail=best.detail,
+        until=best.until,
+        steps=steps,
+        channels=channels,
+    )
+
+
+class DryRuns:
+    """Runs requests dry. A dry run counts against the limits on requests, and not on notifications."""
+
+    def __init__(
+        self,
+        resolver: RequestResolver,
+        keys: OutboxStore,
+        services: ChannelServices,
+    ) -> None:
+        self._resolver = resolver
+        self._keys = keys
+        self._services = services
+
+    async def run(
+        self,
+        request: NewNotification,
+        idempotency_key: str | None,
+        caller: Principal,
+        usage: RateLimitUsage,
+        batch_keys: frozenset[str] = frozenset(),
+    ) -> DryRun:
+        """The outcome that the request would have now. `batch_keys` are the idempotency keys of its batch.
+
+        Raises:
+            TooManyRequests: the caller sends too many requests.
+        """
+        steps: list[ExplainedStep] = []
+        try:
+            key = key_of(request, idempotency_key)
+            with self._resolver.room() as room:
+                return await self._run(request, key, caller, usage, steps, batch_keys=batch_keys, room=room)
+        except (Unprocessable, ContentTooLarge, Forbidden) as error:
+            return refused(steps, error)
+
+    async def _run(
+        self,
+        request: NewNotification,
+        key: str,
+        caller: Principal,
+        usage: RateLimitUsage,
+        steps: list[ExplainedStep],
+        *,
+        batch_keys: frozenset[str],
+        room: Room,
+    ) -> DryRun:
+        """The outcome after the steps of `Acceptance`, in the same order."""
+        fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
+        earlier = await self._keys.receipt(caller.owner, key)
+        if earlier is not None:
+            return _repeated(earlier, fingerprint)
+        steps.append(ExplainedStep(step=Step.IDEMPOTENCY, verdict=Verdict.PASSED))
+        named = request.user_id if request.is_explicit else None
+        if named is None:
+            await usage.count_request()
+        elif limited := await _limited(in_one_form(named), request.channels, usage, steps):
+            return limited
+        try:
+            resolved = await self._resolver.resolve(
+                request, key, fingerprint, caller, batch_keys=batch_keys, room=room, dry_run=True
+            )
+        except Unavailable as error:
+            return _stopped(steps, Step.REQUEST, error.detail, code=error.code, verdict=Verdict.UNKNOWN)
+        if resolved.contacts:
+            message = "The user would be stored or updated with the details in `to`"
+            steps.append(ExplainedStep(step=Step.CONTACT, verdict=Verdict.PASSED, detail=message))
+        if resolved.reach is not None and resolved.reach.places:
+            try:
+                counted = await usage.count_event(
+                    list(resolved.reach.places), resolved.channels, dry_run=True
+                )
+            except TooManyRequests as error:
+                return _stopped(steps, Step.LIMITS, error.detail, code=error.code)
+            resolved = resolved.without(counted.limited, "rate_limited")
+            steps.append(_within_limits(usage))
+        elif named is None and (
+            limited := await _limited(resolved.first.user_id, resolved.channels, usage, steps)
+        ):
+            return limited
+        steps += [ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED), _template(resolved.first)]
+        return await self._committed(resolved, steps)
+
+    async def _committed(self, resolved: ResolvedRequest, steps: list[ExplainedStep]) -> DryRun:
+        """The outcome from the commit on."""
+        if due := resolved.rows[0].send_at:
+            waits = Step.DIGEST if resolved.rows[0].digest_key else Step.SCHEDULE
+            steps.append(ExplainedStep(step=waits, verdict=Verdict.WAITS, until=due))
+        if resolved.claims:
+            holders = await self._keys.holders(resolved)
+            is_duplicate = len(holders) == len(resolved.claims)
+            resolved = resolved.without(holders, "deduplicated")
+            if is_duplicate:
+                earlier, is_other = next(iter(holders.values()))
+                message = f"An earlier notification has this `dedupe_key`: {earlier}"
+                stopped = _stopped(steps, Step.DEDUPE, message, replay_of=earlier)
+                warnings = [OTHER_RECIPIENT] if is_other and resolved.reach is None else []
+                return _with_people(msgspec.structs.replace(stopped, warnings=warnings), resolved)
+            steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
+        if resolved.reach is not None:
+            detail = _count_of(resolved.reach)
+            if not resolved.reach.places:
+                stopped = _stopped(steps, Step.RECIPIENTS, detail)
+                return _with_people(msgspec.structs.replace(stopped, reason=Reason.NO_RECIPIENTS), resolved)
+            steps.append(ExplainedStep(step=Step.RECIPIENTS, verdict=Verdict.PASSED, detail=detail))
+        return _with_people(taken(steps, await self._outlooks(resolved)), resolved)
+
+    async def _outlooks(self, resolved: ResolvedRequest) -> list[ChannelOutlook]:
+        outlooks: list[ChannelOutlook] = []
+        contact = resolved.contacts.get(resolved.first.user_id)
+        for row in resolved.first_rows:
+            # A fallback is due immediately if the first notification fails.
+            at_once = row.fallback_of is not None and outlooks[0].would is Would.NOT_SEND
+            outlooks.append(await self._outlook(row, None if at_once else row.send_at, contact))
+        return outlooks
+
+    async def _outlook(self, row: NewRow, due: datetime | None, contact: Contact | None) -> ChannelOutlook:
+        message, steps = _without_files(row.message)
+        found = await self._services.dry_run(message, due or now(), contact)
+        would, until = found.would, found.until
+        if due is not None and would is Would.SEND:
+            would, until = Would.WAIT, due
+        return ChannelOutlook(
+            channel=message.channel,
+            fallback=row.fallback_of is not None,
+            would=would,
+            reason=found.reason,
+            detail=found.detail,
+            until=until,
+            steps=[*steps, *map(step_of, found.decisions)],
+        )
+
+
+def _stopped(
+    steps: Sequence[ExplainedStep],
+    last: Step,
+    detail: str,
+    *,
+    code: str | None = None,
+    replay_of: UUID | None = None,
+    verdict: Verdict = Verdict.STOPPED,
+) -> DryRun:
+    """The response if the `last` step of the gateway decides the outcome."""
+    return DryRun(
+        would=Would.UNKNOWN if verdict is Verdict.UNKNOWN else Would.NOT_SEND,
+        code=code,
+        detail=detail,
+        replay_of=replay_of,
+        steps=[*steps, ExplainedStep(step=last, verdict=verdict, detail=detail)],
+    )
+
+
+def _repeated(earlier: AcceptReceipt, fingerprint: bytes) -> DryRun:
+    if earlier.fingerprint == fingerprint:
+        code, detail = None, f"The response would name notification {earlier.notification_id} again"
+    else:
+        code = "idempotency_key_reused"
+        detail = f"The key was used for another request; it became notification {earlier.notification_id}"
+    return _stopped([], Step.IDEMPOTENCY, detail, code=code, replay_of=earlier.notification_id)
+
+
+async def _limited(
+    user_id: str, channels: Sequence[Channel], usage: RateLimitUsage, steps: list[ExplainedStep]
+) -> DryRun | None:
+    """The response if a limit is used up; otherwise the step is added to `steps`."""
+    spent = await usage.look_for(user_id, channels)
+    if spent is not None:
+        detail = f"The limit `{spent.limit.name}` is used up: {spent.limit.quota:,} {spent.limit.words}"
+        return _stopped(steps, Step.LIMITS, detail, code="rate_limited")
+    steps.append(_within_limits(usage))
+    return None
+
+
+def _within_limits(usage: RateLimitUsage) -> ExplainedStep:
+    if usage.standings:
+        return ExplainedStep(step=Step.LIMITS, verdict=Verdict.PASSED)
+    return ExplainedStep(
+        step=Step.LIMITS, verdict=Verdict.SKIPPED, detail="limits are currently not enforced"
+    )
+
+
+def _with_people(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
+    """The outcome with the warnings of the request, and with the people of an event."""
+    outcome = msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
+    if resolved.reach is None:
+        return outcome
+    places, left_out = resolved.reach
+    return msgspec.structs.replace(
+        outcome,
+        recipients=len(places),
+        user_ids=list(places)[:MOST_IN_LIST],
+        left_out=list(left_out[:MOST_IN_LIST]),
+        left_out_count=len(left_out),
+    )
+
+
+def _count_of(reach: Reach) -> str:
+    reasons = Counter(one.reason for one in reach.left_out)
+    left_out = ", ".join(f"{count:,} {reason}" for reason, count in reasons.items())
+    return f"Recipients: {len(reach.places):,}. Left out: {left_out or 'no one'}"
+
+
+def _template(message: DeliveryMessage) -> ExplainedStep:
+    if message.content is not None:
+        return ExplainedStep(step=Step.TEMPLATE, verdict=Verdict.SKIPPED, detail=INLINE)
+    if message.template_version is None:
+        text = "The template service is not responding. The template is checked before sending"
+        return ExplainedStep(step=Step.TEMPLATE, verdict=Verdict.UNKNOWN, detail=text)
+    text = f"{message.template_id}, version {message.template_version} would be used"
+    return ExplainedStep(step=Step.TEMPLATE, verdict=Verdict.PASSED, detail=text)
+
+
+def _without_files(message: DeliveryMessage) -> tuple[DeliveryMessage, list[ExplainedStep]]:
+    """The message without attachments: a dry run does not store them, so the channel could not fetch them."""
+    if message.email is None or not message.email.attachments:
+        return message, []
+    text = "attachments are not fetched in a dry run"
+    email = msgspec.structs.replace(message.email, attachments=[])
+    step = ExplainedStep(step=Step.ATTACHMENTS, verdict=Verdict.SKIPPED, detail=text)
+    return msgspec.structs.replace(message, email=email), [step]

@@ -1,0 +1,190 @@
+"""The email options of a request: checked, and split into parts for the broker and files that stay here."""
+
+import mimetypes
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import Final
+
+import msgspec
+
+from tidings.contracts.codes import Channel
+from tidings.contracts.email import MAX_FILE_BYTES, Attachment, EmailOptions, EmailParts, NewAttachment
+from tidings.gateway.notifications.storage.attachments import KeptFile
+from tidings.kit.errors import ContentTooLarge, FieldFault, invalid_fields
+from tidings.kit.ids import new_id
+from tidings.kit.mail.addresses import ascii_address, check_address, normal_email
+from tidings.kit.mail.headers import (
+    UNSUBSCRIBE_HEADERS,
+    check_content_id,
+    check_content_type,
+    check_filename,
+    check_headers,
+)
+
+ANY_BYTES: Final = "application/octet-stream"
+
+_OFFICE = "application/vnd.openxmlformats-officedocument"
+_MISSING = {
+    ".docx": f"{_OFFICE}.wordprocessingml.document",
+    ".ics": "text/calendar",
+    ".pptx": f"{_OFFICE}.presentationml.presentation",
+    ".webp": "image/webp",
+    ".xlsx": f"{_OFFICE}.spreadsheetml.sheet",
+}
+
+
+def content_type_of(filename: str) -> str:
+    """The media type for the ending of a file name; the type for any bytes if the ending is not known."""
+    guessed, encoding = _TYPES.guess_type(filename)
+    if encoding is not None:  # `x.tar.gz` is no longer a tar
+        return "application/gzip" if encoding == "gzip" else ANY_BYTES
+    # MIME has special rules for attached emails (RFC 2046, section 5.2).
+    return ANY_BYTES if guessed is None or guessed.startswith("message/") else guessed
+
+
+def _types() -> mimetypes.MimeTypes:
+    # Only Python's own table, because the system's table differs between machines.
+    types = mimetypes.MimeTypes()
+    for ending, content_type in _MISSING.items():
+        types.add_type(content_type, ending)
+    return types
+
+
+_TYPES = _types()
+
+
+Check = tuple[str, Callable[[str], object], str]
+
+
+class Enclosed(msgspec.Struct, frozen=True):
+    """The additions to one email: `parts` in the broker's message, and the files that these refer to."""
+
+    parts: EmailParts | None = None
+    files: tuple[KeptFile, ...] = ()
+
+
+def enclosed(options: EmailOptions, channels: Collection[Channel]) -> Enclosed:
+    """The additions to the email of a request for these channels.
+
+    Raises:
+        Unprocessable: options are not valid, or no channel is email.
+        ContentTooLarge: `attachments_too_large`.
+    """
+    if Channel.EMAIL not in channels:
+        named = " and ".join(channels)
+        raise invalid_fields([_fault("", f"These options are only for emails, and the channel is {named}")])
+    _refuse_too_large(options.attachments)
+    faults = list(_faults(options))
+    if faults:
+        raise invalid_fields(faults)
+    return _split(options)
+
+
+def parts_for(channel: Channel, parts: EmailParts | None, key_senders: Sequence[str]) -> EmailParts | None:
+    """The part of the options that the message on one channel carries, with the senders of the API key.
+
+    Other channels get only the senders.
+    """
+    if channel is not Channel.EMAIL:
+        parts = EmailParts(sender=parts.sender) if parts and parts.sender else None
+    if not key_senders:
+        return parts
+    return msgspec.structs.replace(parts or EmailParts(), key_senders=list(key_senders))
+
+
+def _refuse_too_large(attachments: Iterable[NewAttachment]) -> None:
+    size = sum(len(one.content) for one in attachments if one.content is not None)
+    if size > MAX_FILE_BYTES:
+        message = (
+            f"The attachments have {size:,} bytes together. The limit is {MAX_FILE_BYTES:,} "
+            "(10 MiB), including files given by `url`. Link to larger files instead of attaching "
+            "them"
+        )
+        raise ContentTooLarge(message, code="attachments_too_large", errors=[_fault(".attachments", message)])
+
+
+def _faults(options: EmailOptions) -> Iterator[FieldFault]:
+    for place, check, value in (*_address_checks(options), *_attachment_checks(options)):
+        try:
+            check(value)
+        except ValueError as error:
+            yield _fault(place, str(error))
+    for name, message in check_headers(options.headers).items():
+        yield _fault(f".headers.{name}", message)
+    uses = Counter(one.content_id for one in options.attachments if one.content_id is not None)
+    for number, one in enumerate(options.attachments):
+        if (one.content is None) == (one.url is None):
+            yield _fault(f".attachments[{number}]", "Give either `content` or `url`")
+        if one.content_id is not None and uses[one.content_id] > 1:
+            yield _fault(f".attachments[{number}].content_id", "Another attachment has the same `content_id`")
+
+
+def _address_checks(options: EmailOptions) -> Iterator[Check]:
+    if isinstance(options.reply_to, str):
+        yield ".reply_to", _usable_address, options.reply_to
+    if options.from_name_for:
+        yield ".from_name_for", check_address, options.from_name_for
+    several = options.reply_to if isinstance(options.reply_to, list) else []
+    for name, addresses in (("reply_to", several), ("cc", options.cc), ("bcc", options.bcc)):
+        for number, address in enumerate(addresses):
+            yield f".{name}[{number}]", _usable_address, address
+    for name, shown in (("shown_to", options.shown_to), ("shown_cc", options.shown_cc)):
+        for number, one in enumerate(shown):
+            # Nothing is sent to it, so it may be at a private domain.
+            yield f".{name}[{number}].address", check_address, one.address
+
+
+def _attachment_checks(options: EmailOptions) -> Iterator[Check]:
+    for number, one in enumerate(options.attachments):
+        place = f".attachments[{number}]"
+        yield f"{place}.filename", check_filename, one.filename
+        if one.content_type is not None:
+            yield f"{place}.content_type", check_content_type, one.content_type
+        if one.content_id is not None:
+            yield f"{place}.content_id", check_content_id, one.content_id
+
+
+def _usable_address(address: str) -> str:
+    normal = normal_email(address)
+    check_address(normal)
+    return normal
+
+
+def _split(options: EmailOptions) -> Enclosed:
+    pairs = [_reference(one) for one in options.attachments]
+    given = [options.reply_to] if isinstance(options.reply_to, str) else options.reply_to or []
+    replies = list(dict.fromkeys(map(normal_email, given)))
+    leaving = {name: value for name, value in options.headers.items() if name.lower() in UNSUBSCRIBE_HEADERS}
+    parts = EmailParts(
+        reply_to=replies[0] if replies else None,
+        further_reply_to=replies[1:],
+        cc=[normal_email(address) for address in options.cc],
+        bcc=[normal_email(address) for address in options.bcc],
+        headers={name: value for name, value in options.headers.items() if name not in leaving},
+        unsubscribe_headers=leaving,
+        from_name=options.from_name or None,
+        from_name_for=ascii_address(options.from_name_for) if options.from_name_for else None,
+        attachments=[reference for reference, _ in pairs],
+        sender=options.sender,
+        shown_to=options.shown_to,
+        shown_cc=options.shown_cc,
+    )
+    return Enclosed(parts, tuple(kept for _, kept in pairs if kept is not None))
+
+
+def _reference(one: NewAttachment) -> tuple[Attachment, KeptFile | None]:
+    """The reference to a file in the broker's message, and the file itself if the request contains it."""
+    reference = Attachment(
+        filename=one.filename,
+        content_type=one.content_type or content_type_of(one.filename),
+        url=one.url,
+        content_id=one.content_id,
+    )
+    if one.content is None:
+        return reference, None
+    kept = KeptFile(new_id(), one.filename, reference.content_type, one.content_id, one.content)
+    return msgspec.structs.replace(reference, id=kept.id, size=len(kept.content)), kept
+
+
+def _fault(place: str, message: str) -> FieldFault:
+    return FieldFault(field=f"$.email{place}", message=message)

@@ -1,0 +1,131 @@
+"""`POST /v1/notifications` without the web framework, which costs as much as all other steps together.
+
+Plain requests that arrive at the same time are accepted together, in the same steps as in `api.py`. Requests
+that are not plain, or are for several people, go to the framework. So do those that cannot be read or lack a
+valid credential, because it explains the error.
+"""
+
+import asyncio
+import re
+from collections.abc import Mapping, Sequence
+from typing import Any, Final
+
+import msgspec
+from litestar import Request
+from litestar.types import HTTPScope
+
+from tidings.contracts.notifications import Accepted, NewNotification
+from tidings.gateway.access.limits.middleware import headers_of
+from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
+from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Submission
+from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
+from tidings.kit.auth import Authenticator, Principal
+from tidings.kit.errors import ProblemError
+from tidings.kit.http.json_bodies import decode_json, read_as
+from tidings.kit.http.problems import render_problem
+from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back, respond_to
+from tidings.kit.telemetry import continue_logging
+
+MOST_BYTES: Final = 64 * 1024
+
+_UNUSUAL = frozenset({b"idempotency-key", b"transfer-encoding", b"expect"})
+_HOST = re.compile(rb"[\w.:\[\]-]+")
+
+
+class PlainAccepts:
+    """The shortcut of the gateway. It gives the responses that `send_notification` gives."""
+
+    def __init__(self, authenticator: Authenticator, acceptance: Acceptance, limits: CallerLimits) -> None:
+        self._authenticator = authenticator
+        self._acceptance = acceptance
+        self._limits = limits
+
+    def accepts(self, scope: HTTPScope) -> bool:
+        """Whether the head of a request is plain."""
+        if scope["path"] != PATH or scope["method"] != "POST" or scope["query_string"]:
+            return False
+        headers = dict(scope["headers"])
+        return (
+            _UNUSUAL.isdisjoint(headers)
+            and int(headers.get(b"content-length", MOST_BYTES + 1)) <= MOST_BYTES
+            and headers.get(b"content-type", b"").startswith(b"application/json")
+            and _HOST.fullmatch(headers.get(b"host", b"")) is not None
+            and bool(headers.get(b"authorization"))
+        )
+
+    async def respond(self, requests: Sequence[PlainRequest]) -> None:
+        """Accept the requests, and respond to each."""
+        arrived = await self._read(requests)
+
+        async def respond(outcomes: Mapping[Submission, Outcome]) -> None:
+            responses = {}
+            for submission, outcome in outcomes.items():
+                request, usage = arrived[submission], submission.usage
+                try:
+                    if isinstance(outcome, Exception):
+                        await usage.settle()
+                        responses[request] = _refusal(request, outcome, usage)
+                    else:
+                        responses[request] = _response(outcome, usage)
+                except Exception as error:  # noqa: BLE001 - the other requests still get their responses
+                    fall_back([request], error)
+            respond_to(responses)
+
+        await self._acceptance.accept_promptly(list(arrived), respond)
+
+    async def _read(self, requests: Sequence[PlainRequest]) -> dict[Submission, PlainRequest]:
+        """The valid requests of callers who may send. The others are left to the framework."""
+        credentials = [_credential(one) for one in requests]
+        distinct = set(credentials)
+        callers = dict(zip(distinct, await asyncio.gather(*map(self._caller, distinct)), strict=True))
+        arrived = {}
+        for one, credential in zip(requests, credentials, strict=True):
+            caller = callers[credential]
+            if caller and (submission := self._submission(one, caller)):
+                one.scope["path_template"] = PATH
+                arrived[submission] = one
+            else:
+                one.leave_to_application()
+        return arrived
+
+    async def _caller(self, credential: str) -> Principal | None:
+        try:
+            caller = await self._authenticator.authenticate(credential)
+        except ProblemError:
+            return None
+        return caller if caller.may(SCOPE) else None
+
+    def _submission(self, request: PlainRequest, caller: Principal) -> Submission | None:
+        body = request.body
+        try:
+            notification = read_as(NewNotification, decode_json(body))
+        except (ProblemError, ValueError, RecursionError):  # msgspec's errors are ValueErrors
+            return None
+        if notification.is_for_several:
+            return None
+        usage = RateLimitUsage(self._limits, caller)
+        return Submission(notification, None, caller, usage, request.log_ids, body=body)
+
+
+def _response(outcome: tuple[Accepted, bool], usage: RateLimitUsage) -> ShortResponse:
+    accepted, replayed = outcome
+    content = msgspec.json.encode(accepted)
+    headers = [(b"content-type", b"application/json"), (b"content-length", b"%d" % len(content))]
+    for name, value in accepted_headers(accepted, replayed=replayed).items():
+        headers.append((name.encode(), value.encode()))
+    return ShortResponse(202, headers + headers_of(usage), content)
+
+
+def _refusal(plain: PlainRequest, error: Exception, usage: RateLimitUsage) -> ShortResponse:
+    continue_logging(plain.log_ids)
+    request: Request[Any, Any, Any] = Request(plain.scope)
+    response = render_problem(request, error).to_asgi_response(None, request)
+    return ShortResponse(
+        response.status_code, [*response.encode_headers(), *headers_of(usage)], response.body
+    )
+
+
+def _credential(request: PlainRequest) -> str:
+    return next(value for name, value in request.scope["headers"] if name == b"authorization").decode(
+        "latin-1"
+    )

@@ -1,0 +1,406 @@
+"""Resolves a request to notify: checks it, finds its recipients, and builds its notifications."""
+
+import asyncio
+from collections.abc import Container, Mapping, Sequence
+from datetime import timedelta
+from functools import partial
+from typing import NamedTuple
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+import msgspec
+
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel
+from tidings.contracts.contents import INLINE_ID, INLINE_VERSION
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import NewNotification
+from tidings.contracts.recipients import FoundRecipient
+from tidings.contracts.secrets import CONTENT, VARIABLES
+from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.contracts.users import Contact
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
+from tidings.gateway.notifications.storage.resolved import NewRow, Reach, ResolvedRequest
+from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, parts_for
+from tidings.gateway.sending.accept.fan_out import FanOut, Holds
+from tidings.gateway.sending.accept.ids import new_ids
+from tidings.gateway.sending.accept.inline_content import check_content, content_for
+from tidings.gateway.sending.accept.recipients import RecipientFinder, zone_in
+from tidings.gateway.sending.accept.room import Room
+from tidings.gateway.sending.accept.senders import SenderChecks
+from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
+from tidings.gateway.sending.accept.timing import Timing, timing_of
+from tidings.gateway.sending.accept.warnings import UNKNOWN_ACTOR, content_warnings
+from tidings.kit.auth import Principal
+from tidings.kit.errors import Unprocessable, invalid_field
+from tidings.kit.ids import new_id, now
+from tidings.kit.telemetry import trace_headers
+from tidings.rendering.secrets import all_paths
+
+DEDUPE_SECONDS = 3_600
+"""How long a business key applies, unless the request says otherwise."""
+_AT_ONCE = Timing(None, None)
+
+
+class _CheckedContent(NamedTuple):
+    """The channels of a request, each with the field that names it, its email options and its template.
+
+    `by_template`: the template has chosen the channels.
+    """
+
+    channels: dict[Channel, str]
+    email: Enclosed
+    template: CheckedTemplate
+    by_template: bool
+
+
+class RequestResolver:
+    """Turns requests into notifications.
+
+    If the user service or the template service is not responding, a request is accepted unchecked where that
+    is possible, and the worker checks it.
+    """
+
+    def __init__(
+        self,
+        recipients: RecipientFinder,
+        templates: TemplateChecks,
+        senders: SenderChecks,
+        holds: Holds,
+        *,
+        absent: Container[Channel] = (),
+    ) -> None:
+        self.recipients = recipients
+        self.templates = templates
+        self.senders = senders
+        self._holds = holds
+        self._absent = absent
+        """The channels whose services this installation does not run."""
+        self._large_event = asyncio.Lock()
+
+    def room(self) -> Room:
+        """The room of one HTTP request, for a `with` block that lasts as long as it has notifications."""
+        return Room(self._large_event)
+
+    async def resolve(
+        self,
+        request: NewNotification,
+        key: str,
+        fingerprint: bytes,
+        caller: Principal,
+        *,
+        schedule_id: UUID | None = None,
+        shared: Enclosed | None = None,
+        batch_keys: frozenset[str] = frozenset(),
+        room: Room | None = None,
+        dry_run: bool = False,
+    ) -> ResolvedRequest:
+        """The notifications of a request. A new recipient in `to` is stored, except in a `dry_run`.
+
+        `shared` are the request's email options, if several requests share them and they were checked before.
+        `batch_keys` are the idempotency keys of its batch. `room` limits a request for several people.
+
+        Raises:
+            Unprocessable: the request could never be delivered.
+            ContentTooLarge: the attachments are too large, or the notifications for the `room`.
+            Forbidden: the caller may not store the recipient, or not use the sender.
+            Unavailable: only the user service or the template service can answer, and it is not responding.
+        """
+        request, version = request.with_content_channel(), None
+        if request.channel is None and request.template_id is not None:
+            request, version = await self._with_template_channels(request, request.template_id)
+        content = await self._content(request, caller, shared, version)
+        # A request with a `user_id` should not have to wait for the user service.
+        warnings = await self._warnings(request, content.template.category, cached=request.to is None)
+        # Look up the recipients after the content, so that a rejected request stores no user.
+        reach = None
+        rows: Sequence[NewRow]
+        if request.is_event:
+            # The time of acceptance comes before the followers are read. So the removal of a follower finds
+            # the events that still have them.
+            common = _messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
+            people = await self.recipients.find_people(request, caller, dry_run=dry_run)
+            build = partial(_rows, request, owner=caller.owner, schedule_id=schedule_id)
+            fan_out = FanOut(self.recipients, self._holds, build, request, content.template.category)
+            # A schedule goes on while its topic is muted, and the worker suppresses each occurrence.
+            rows = await fan_out.rows(common, people, room, heed_mutes=schedule_id is None)
+            reach = Reach({one.user_id: one.place for one in people.wanted.values()}, people.left_out)
+            contacts = {one.user_id: one.named.contact for one in people.wanted.values() if one.named.contact}
+            if request.actor is not None and people.actor_id is None:
+                warnings.append(UNKNOWN_ACTOR)
+        else:
+            rows, contacts = await self._to_one(request, content, caller, key, schedule_id, dry_run=dry_run)
+        return ResolvedRequest(
+            owner=caller.owner,
+            key=key,
+            fingerprint=fingerprint,
+            rows=tuple(rows),
+            files=content.email.files if reach is None or reach.places else (),
+            claims=_claims(request, rows, key, batch_keys) if reach is None or reach.places else (),
+            contacts=contacts,
+            warnings=warnings,
+            reach=reach,
+            keeps_response=reach is not None
+            or (len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows))),
+        )
+
+    async def _to_one(
+        self,
+        request: NewNotification,
+        content: _CheckedContent,
+        caller: Principal,
+        key: str,
+        schedule_id: UUID | None,
+        *,
+        dry_run: bool,
+    ) -> tuple[Sequence[NewRow], dict[str, Contact]]:
+        user_id, found = await self.recipients.find(request, caller, dry_run=dry_run)
+        contact = found.contact
+
+        async def find_zone() -> ZoneInfo:
+            return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
+
+        has_times = request.send_at or request.send_at_local or request.expires_at or request.fallback
+        timing = await timing_of(request, find_zone) if has_times else _AT_ONCE
+        messages = _messages(request, content, caller, key=key, user_id=user_id, named=found)
+        group_id = messages[0].notification_id if len(messages) > 1 else None
+        rows = _rows(request, messages, timing, group_id, owner=caller.owner, schedule_id=schedule_id)
+        contacts = {} if contact is None else {user_id: contact}
+        return await self._holds.hold(rows, content.template.category, contacts), contacts
+
+    async def _with_template_channels(
+        self, request: NewNotification, template_id: str
+    ) -> tuple[NewNotification, int | None]:
+        """The request with the `channels` of its template that this installation has, and the version.
+
+        A template without them has not chosen, so there is no version. It is sent in its only form, or by
+        email.
+        """
+        if request.also or request.fallback:
+            message = (
+                "`also` and `fallback` need a `channel`. Without them, the template chooses the channels"
+            )
+            raise invalid_field("$.channel", message)
+        template = await self.templates.choosing(template_id)
+        if not template.channels:
+            channel = next(iter(template.variables)) if len(template.variables) == 1 else Channel.EMAIL
+            return msgspec.structs.replace(request, channel=channel), None
+        fallback = template.fallback
+        if fallback is not None and fallback.channel in self._absent:
+            fallback = None
+        channels = [one for one in template.channels if one not in self._absent]
+        if not channels:
+            # If the fallback is missing too, the error names the first channel.
+            channels, fallback = [fallback.channel if fallback else template.channels[0]], None
+        chosen = msgspec.structs.replace(request, channel=channels[0], also=channels[1:], fallback=fallback)
+        return chosen, template.version
+
+    async def warnings_again(self, request: NewNotification) -> list[RequestWarning]:
+        """The warnings for a repeated request, which is not resolved again."""
+        template = await self.templates.newest(request.template_id) if request.template_id else None
+        return await self._warnings(request, template.category if template else request.category, cached=True)
+
+    async def _warnings(
+        self, request: NewNotification, category: str | None, *, cached: bool
+    ) -> list[RequestWarning]:
+        named = None if category == DEFAULT_CATEGORY else category
+        unknown = named if named and await self.senders.lacks_category(named, cached=cached) else None
+        return content_warnings(request, unknown) if unknown or request.content else []
+
+    async def prototype(
+        self, request: NewNotification, caller: Principal, version: int | None = None
+    ) -> tuple[DeliveryMessage, str]:
+        """The common message for all recipients of a broadcast, and its category.
+
+        `version` is that of the template; by default, the newest.
+
+        Raises:
+            Unprocessable: it could never be delivered.
+            Forbidden: the caller may not use the sender.
+            Unavailable: the template service is not responding.
+        """
+        content = await self._content(request, caller, None, version, fresh=True)
+        content = content._replace(by_template=False)
+        (message,) = _messages(request, content, caller, key="", user_id="", named=FoundRecipient())
+        return message, content.template.category or DEFAULT_CATEGORY
+
+    async def _content(
+        self,
+        request: NewNotification,
+        caller: Principal,
+        shared: Enclosed | None,
+        version: int | None = None,
+        *,
+        fresh: bool = False,
+    ) -> _CheckedContent:
+        """Check everything but the recipients and the times. `version` has chosen the channels, if any."""
+        channels = _fields_by_channel(request)
+        _refuse_absent(channels, self._absent)
+        email = shared if Channel.EMAIL in channels else None
+        email = email or (Enclosed() if request.email is None else enclosed(request.email, channels))
+        _check_fields(request, channels)
+        template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
+        if request.template_id is not None:
+            template = await self.templates.check(
+                request.template_id, request.variables, channels, version=version, fresh=fresh
+            )
+        requested = email.parts.sender if email.parts else None
+        if requested or caller.senders:
+            await self.senders.check(requested, template.category, caller.senders)
+        return _CheckedContent(channels, email, template, version is not None)
+
+
+def no_channel() -> Unprocessable:
+    """The error for a request whose channel is neither named nor clear from its template or content."""
+    return invalid_field(
+        "$.channel", "Give a `channel`, a `template_id`, or `content` for exactly one channel"
+    )
+
+
+def _fields_by_channel(request: NewNotification) -> dict[Channel, str]:
+    """Each channel of a request with the field that names it, the request's own channel first.
+
+    Raises:
+        Unprocessable: `repeated_channel`.
+    """
+    if request.channel is None:
+        raise no_channel()
+    fields = {request.channel: "$.channel"}
+    others = [(channel, f"$.also[{index}]") for index, channel in enumerate(request.also or ())]
+    if request.fallback is not None:
+        others.append((request.fallback.channel, "$.fallback.channel"))
+    for channel, field in others:
+        if channel in fields:
+            message = f"The channel {channel} is named twice. Each channel gets the notification once"
+            raise invalid_field(field, message, code="repeated_channel")
+        fields[channel] = field
+    return fields
+
+
+def _refuse_absent(channels: Mapping[Channel, str], absent: Container[Channel]) -> None:
+    for channel, field in channels.items():
+        if channel in absent:
+            name = f"TIDINGS_GATEWAY_{channel}_URL".upper()
+            message = f"This installation has no {channel} service. Start it, and set {name}"
+            raise invalid_field(field, message, code="channel_not_set_up")
+
+
+def _check_fields(request: NewNotification, channels: dict[Channel, str]) -> None:
+    """Check that the fields of a request fit together: it has a template, or content that can be sent."""
+    if request.dedupe_seconds is not None and request.dedupe_key is None:
+        message = (
+            "`dedupe_seconds` only works with a `dedupe_key`. Add a `dedupe_key`, or remove `dedupe_seconds`"
+        )
+        raise invalid_field("$.dedupe_seconds", message)
+    if request.content is None:
+        if request.template_id is None:
+            raise invalid_field("$.template_id", "Give a `template_id`, or your own text as `content`")
+        if request.category is not None:
+            message = "The template decides the category. Remove `category`, which is only for `content`"
+            raise invalid_field("$.category", message)
+        if request.confidential:
+            message = (
+                "Remove `confidential`, which is only for `content`. In a template, mark secret "
+                "variables with `writeOnly` in the schema"
+            )
+            raise invalid_field("$.confidential", message)
+    else:
+        check_content(request.content, request, channels)
+
+
+def _messages(
+    request: NewNotification,
+    content: _CheckedContent,
+    caller: Principal,
+    *,
+    key: str,
+    user_id: str,
+    named: FoundRecipient,
+) -> list[DeliveryMessage]:
+    """The messages to one recipient, one for each channel."""
+    channels, email, template, by_template = content
+    paths = all_paths(request.variables) if template.secrets is None else template.secrets
+    secrets = [[VARIABLES, *path] for path in paths]
+    ids = new_ids(len(channels)) if len(channels) > 1 else [new_id()]
+    accepted_at, has_options = now(), email.parts is not None or bool(caller.senders)
+    return [
+        DeliveryMessage(
+            notification_id=notification_id,
+            request_id=request.request_id or key,
+            channel=channel,
+            user_id=user_id,
+            address=CHANNELS[channel].address_of(named),
+            template_id=request.template_id or INLINE_ID,
+            template_version=template.version,
+            variables=request.variables,
+            locale=request.locale,
+            priority=request.priority,
+            metadata=request.metadata,
+            accepted_at=accepted_at,
+            expires_at=request.expires_at,
+            email=parts_for(channel, email.parts, caller.senders) if has_options else None,
+            sandbox=caller.sandbox,
+            content=content_for(request.content, request.category, channel) if request.content else None,
+            secrets=[[CONTENT, channel]] if request.confidential else secrets,
+            topic=request.topic,
+            template_channels=list(channels) if by_template else [],
+        )
+        for notification_id, channel in zip(ids, channels, strict=True)
+    ]
+
+
+def _rows(
+    request: NewNotification,
+    messages: Sequence[DeliveryMessage],
+    timing: Timing,
+    group_id: UUID | None,
+    *,
+    owner: str,
+    schedule_id: UUID | None,
+) -> list[NewRow]:
+    """The notifications to one recipient as they are stored, each with its links to the others."""
+    headers = trace_headers()
+    rows = [
+        NewRow(
+            message=message,
+            body=msgspec.json.encode(message),
+            owner=owner,
+            headers=headers,
+            send_at=timing.send_at,
+            group_id=group_id,
+            schedule_id=schedule_id,
+        )
+        for message in messages
+    ]
+    if request.fallback is not None and len(rows) > 1:
+        rows[0] = msgspec.structs.replace(rows[0], fallback_id=messages[-1].notification_id)
+        rows[-1] = msgspec.structs.replace(
+            rows[-1],
+            send_at=timing.fallback_at,
+            fallback_of=messages[0].notification_id,
+            fallback_unless=request.fallback.unless,
+        )
+    return rows
+
+
+def _claims(
+    request: NewNotification, rows: Sequence[NewRow], key: str, batch_keys: frozenset[str]
+) -> list[BusinessKeyClaim]:
+    """The claim of each recipient's first notification to the `dedupe_key`, if the request has one."""
+    if request.dedupe_key is None:
+        return []
+    period = timedelta(seconds=request.dedupe_seconds or DEDUPE_SECONDS)
+    return [
+        BusinessKeyClaim(
+            row.owner,
+            request.dedupe_key,
+            key,
+            row.message.notification_id,
+            row.message.accepted_at + period,
+            row.message.user_id,
+            row.message.address,
+            None if request.is_event else batch_keys,
+        )
+        for row in rows[:: len(request.channels)]
+    ]

@@ -1,0 +1,65 @@
+"""Limits what one HTTP request can create with lists and followers, and lets large ones take turns."""
+
+import asyncio
+from typing import Final, Self
+
+from tidings.gateway.notifications.store import is_large
+from tidings.kit.errors import ContentTooLarge, Unavailable
+
+MOST_NOTIFICATIONS: Final = 100_000
+MOST_BYTES: Final = 128 * 1024 * 1024
+WAIT_SECONDS: Final = 10
+
+
+class Room:
+    """The notifications that one request or batch has in memory.
+
+    Once they are many, it holds `turn` until the end of its `with` block. All requests share that lock.
+    """
+
+    def __init__(self, turn: asyncio.Lock) -> None:
+        self._turn = turn
+        self._entering = asyncio.Lock()
+        self._has_turn = self._is_left = False
+        self._count = self._size = 0
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._is_left = True
+        if self._has_turn:
+            self._has_turn = False
+            self._turn.release()
+
+    async def take(self, count: int, size: int) -> None:
+        """Make room for `count` notifications, whose messages have `size` bytes together.
+
+        Raises:
+            ContentTooLarge: `event_too_large`.
+            Unavailable: `busy`: other large requests take too long.
+        """
+        count, size = self._count + count, self._size + size
+        if count > MOST_NOTIFICATIONS or size > MOST_BYTES:
+            raise ContentTooLarge(
+                f"The request would create {count:,} notifications with {size:,} bytes, because each has a "
+                f"copy of its values. The limits for a request or batch are {MOST_NOTIFICATIONS:,} "
+                f"notifications and {MOST_BYTES:,} bytes (128 MiB). Send it to fewer users at a time",
+                code="event_too_large",
+            )
+        self._count, self._size = count, size
+        if is_large(count, size):
+            await self._wait_for_turn()
+
+    async def _wait_for_turn(self) -> None:
+        try:
+            async with asyncio.timeout(WAIT_SECONDS), self._entering:
+                self._has_turn = self._has_turn or await self._turn.acquire()
+        except TimeoutError as error:
+            message = (
+                "The gateway accepts one request with more than 1,000 notifications at a time, and this one "
+                f"has waited for {WAIT_SECONDS} s. Send it again"
+            )
+            raise Unavailable(message, code="busy", retry_after=5) from error
+        if self._is_left:  # the tasks of a batch can outlive its request
+            self.__exit__()

@@ -1,0 +1,109 @@
+"""The public API for many notifications at once."""
+
+from dataclasses import dataclass
+from typing import Annotated, Any
+
+from litestar import Request, Response
+from litestar.datastructures import State
+from litestar.di import NamedDependency
+from litestar.exceptions.http_exceptions import RequestEntityTooLarge
+from litestar.params import HeaderParameter
+
+from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
+from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
+from tidings.gateway.access.limits.middleware import COUNTS_ITSELF, usage_of
+from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.accept.api import MAX_BODY_BYTES
+from tidings.gateway.sending.batches import examples
+from tidings.gateway.sending.batches.acceptance import accept_batch
+from tidings.gateway.sending.batches.dry_runs import DryBatches
+from tidings.gateway.sending.batches.together import accept_all_or_nothing
+from tidings.kit.auth import Principal, requires
+from tidings.kit.errors import ContentTooLarge, Problem
+from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
+from tidings.kit.http.problems import render_problem
+from tidings.kit.http.routes import Routes
+
+BatchKey = Annotated[
+    str | None,
+    HeaderParameter(
+        name="Idempotency-Key",
+        max_length=257,
+        description=(
+            "Idempotency key for notifications without a `request_id`; each adds its index. It "
+            "is kept for 24 hours unless the installation sets another time"
+        ),
+    ),
+]
+
+
+def explain_size(request: Request[Any, Any, Any], _error: RequestEntityTooLarge) -> Response[Problem]:
+    """The response to a body that is too large to be read."""
+    message = (
+        f"A batch can have up to {MAX_BODY_BYTES:,} bytes (16 MiB). Split it into several "
+        "batches, and give large files by `url`"
+    )
+    return render_problem(request, ContentTooLarge(message, code="body_too_large"))
+
+
+@dataclass(frozen=True, slots=True)
+class BatchSending:
+    """The dependencies of batches in one object."""
+
+    acceptance: Acceptance
+    dry_batches: DryBatches
+
+
+routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write")], tags=["notifications"])
+
+
+@routes.post(
+    status_code=202,
+    summary="Send up to 1,000 notifications",
+    responses={202: examples.BATCH_ANSWER},
+    request_max_body_size=MAX_BODY_BYTES,
+    exception_handlers={RequestEntityTooLarge: explain_size},
+    opt={COUNTS_ITSELF: True, HAS_KEYS_OF_ITS_OWN: True},
+    errors={
+        413: "`body_too_large`: Split the batch, and give large files by `url`",
+        422: "`invalid_request`: The batch as a whole cannot be read. With `all_or_nothing`, also "
+        "the errors of a notification",
+        403: "`missing_scope`, and with `all_or_nothing` also `sender_not_allowed`",
+        503: "`database_unavailable`: Send the batch again with the same keys",
+    },
+)
+async def send_batch(
+    data: Annotated[NewBatch, examples.BATCH_BODY],
+    request: Request[Principal, None, State],
+    batches: NamedDependency[BatchSending],
+    idempotency_key: BatchKey = None,
+    *,
+    dry_run: DryRunFlag = False,
+) -> Response[BatchAnswer] | Response[DryBatch]:
+    """Accepts or rejects each notification separately, as if you had sent it alone.
+
+    A `dedupe_key` that several notifications of the batch share applies to each recipient.
+
+    With `all_or_nothing`, either all are accepted, or the response is the error of the first one that is not.
+
+    If you send the batch again, notifications that were accepted are `replayed`, and the others are tried
+    again.
+    """
+    key = None if idempotency_key is None else read_key(idempotency_key)
+    usage = usage_of(request)
+    if dry_run or is_dry_run(request):
+        return Response(await batches.dry_batches.run(data, key, request.user, usage), status_code=200)
+    size = len(await request.body())
+    accept = accept_all_or_nothing if data.all_or_nothing else accept_batch
+    return Response(
+        await accept(batches.acceptance, data, key, request.user, usage, size=size), status_code=202
+    )
+
+
+routes.add_dry_run(
+    send_batch,
+    examples.DRY_BATCH_ANSWER,
+    name="dryRunBatch",
+    summary="Try a batch without sending it",
+    text="Lists every decision about each notification.",
+)

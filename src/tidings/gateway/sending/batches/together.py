@@ -1,0 +1,132 @@
+"""Batches with `all_or_nothing`: all notifications are committed in one transaction, or none."""
+
+import asyncio
+from collections.abc import Sequence
+from contextlib import nullcontext
+
+import msgspec
+
+from tidings.contracts.batches import MAX_TOGETHER, BatchAnswer, BatchDefaults, NewBatch
+from tidings.contracts.codes import Channel
+from tidings.contracts.email import EmailOptions
+from tidings.gateway.access.limits.usage import RateLimitUsage
+from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Acceptance, Submission
+from tidings.gateway.sending.accept.email_options import enclosed
+from tidings.gateway.sending.accept.fingerprints import with_digests
+from tidings.gateway.sending.batches.acceptance import PART_BYTES, response_to
+from tidings.gateway.sending.batches.rules import key_within, keys_of, read_item
+from tidings.kit.auth import Principal
+from tidings.kit.errors import ContentTooLarge, FieldFault, ProblemError, invalid_field
+
+MAX_BYTES = 32 * 1024 * 1024
+"""The limit for all notifications with their copies of the defaults, but without attachments. They are
+stored within a second or two."""
+
+
+async def accept_all_or_nothing(
+    acceptance: Acceptance,
+    batch: NewBatch,
+    idempotency_key: str | None,
+    caller: Principal,
+    usage: RateLimitUsage,
+    *,
+    size: int,
+) -> BatchAnswer:
+    """Commit all notifications in one transaction. Those of earlier requests get their first response.
+
+    `size` is the size of the request in bytes. Large batches are accepted one after the other.
+
+    Raises:
+        ProblemError: the error of the first notification that is rejected. Nothing was accepted.
+    """
+    await usage.count_request()
+    async with acceptance.large_batch if size > PART_BYTES else nullcontext():
+        email = batch.defaults.email if batch.defaults else None
+        submissions = await asyncio.to_thread(_read, batch, idempotency_key, caller, usage, email)
+        await acceptance.find_earlier(submissions)
+        _raise_first_error(acceptance, submissions)
+        if new := [one for one in submissions if one.is_open]:
+            _share(email, new)
+            with acceptance.room() as room:
+                for one in new:
+                    one.room = room
+                await acceptance.resolve_all(new)
+                _raise_first_error(acceptance, submissions)
+                await acceptance.commit(new, all_or_nothing=True)
+            _raise_first_error(acceptance, submissions)
+    return response_to(await asyncio.gather(*map(acceptance.outcome, submissions)))
+
+
+def _read(
+    batch: NewBatch,
+    idempotency_key: str | None,
+    caller: Principal,
+    usage: RateLimitUsage,
+    email: EmailOptions | None,
+) -> list[Submission]:
+    """The notifications with their keys. Those without email options of their own share `email`."""
+    if len(batch.notifications) > MAX_TOGETHER:
+        message = f"With `all_or_nothing`, a batch can have up to {MAX_TOGETHER} notifications"
+        raise invalid_field("$.notifications", message)
+    defaults = msgspec.structs.replace(batch.defaults or BatchDefaults(), email=None)
+    encoded = msgspec.json.encode(defaults)
+    if len(encoded) * len(batch.notifications) > MAX_BYTES:
+        raise ContentTooLarge(
+            f"Each of the {len(batch.notifications)} notifications gets a copy of the defaults, which have "
+            f"{len(encoded):,} bytes. The limit is {MAX_BYTES:,} (32 MiB) together. Send it to fewer "
+            "recipients at a time",
+            code="body_too_large",
+        )
+    shared = msgspec.json.decode(encoded)
+    digests = None if email is None else with_digests(email)
+    submissions: dict[str, Submission] = {}
+    batch_keys = keys_of(batch, idempotency_key)
+    for number, item in enumerate(batch.notifications):
+        try:
+            request = read_item(item, shared)
+            if request.email is None:
+                request = msgspec.structs.replace(request, email=email)
+            key = key_within(idempotency_key, number, request)
+            one = Submission(request, key, caller, usage, batch_keys=batch_keys)
+            one.identify(digests if request.email is email else None)
+        except ProblemError as problem:
+            raise _within(number, problem) from problem
+        if submissions.setdefault(one.key, one) is not one:
+            message = "Another notification in this batch has the same `request_id`"
+            raise invalid_field(f"$.notifications[{number}].request_id", message)
+    return list(submissions.values())
+
+
+def _share(email: EmailOptions | None, submissions: Sequence[Submission]) -> None:
+    """Check the email options of the defaults once, so that their attachments are stored once."""
+    sharing = [one for one in submissions if one.request.email is email]
+    if email and sharing:
+        shared = enclosed(email, set.intersection(*(set(one.request.channels or Channel) for one in sharing)))
+        for one in sharing:
+            one.shared = shared
+
+
+def _raise_first_error(acceptance: Acceptance, submissions: Sequence[Submission]) -> None:
+    """Raise the first error, if there is one. The error about a reused key lists all reused keys."""
+    errors = list(enumerate(map(acceptance.error_of, submissions)))
+    for number, error in errors:
+        if isinstance(error, ProblemError) and error.code == KEY_REUSED:
+            error.errors = [
+                FieldFault(field=f"$.notifications[{index}]", message=other.detail)
+                for index, other in errors
+                if isinstance(other, ProblemError) and other.code == KEY_REUSED
+            ]
+            raise error
+        if error is not None:
+            raise _within(number, error) if isinstance(error, ProblemError) else error
+
+
+def _within(number: int, problem: ProblemError) -> ProblemError:
+    """The error of a notification as the error of its batch."""
+    faults = []
+    for fault in problem.errors:
+        field = f"$.notifications[{number}]{fault.field.removeprefix('$')}"
+        faults.append(FieldFault(field=field, message=fault.message))
+        problem.detail = problem.detail.replace(f"{fault.field}: ", f"{field}: ", 1)
+    problem.errors = faults
+    return problem

@@ -1,0 +1,379 @@
+"""The HTTP API for broadcasts."""
+
+from http import HTTPStatus
+from typing import Annotated
+
+import msgspec
+from litestar import Response
+from litestar.di import NamedDependency
+from litestar.openapi import ResponseSpec
+from litestar.openapi.spec import Example
+from litestar.params import FromPath, HeaderParameter, JSONBody, QueryParameter
+
+from tidings.contracts.broadcasts import (
+    Broadcast,
+    BroadcastNotification,
+    BroadcastOutcome,
+    BroadcastPlan,
+    BroadcastRecipients,
+    Broadcasts,
+    BroadcastStatus,
+    NewBroadcast,
+    NewBroadcastTest,
+)
+from tidings.contracts.notifications import Accepted
+from tidings.contracts.scopes import Scope
+from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
+from tidings.gateway.access.limits.middleware import usage_of
+from tidings.gateway.history.explain.outages import OutageFinder
+from tidings.gateway.sending.accept.acceptance import Acceptance, Submission
+from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
+from tidings.gateway.sending.broadcasts import examples
+from tidings.gateway.sending.broadcasts.conditions import with_newer_template, with_outages
+from tidings.gateway.sending.broadcasts.counting import AudienceCounter
+from tidings.gateway.sending.broadcasts.export import RecipientAddresses
+from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, fingerprint_of
+from tidings.gateway.sending.broadcasts.recipients import RecipientStore
+from tidings.gateway.sending.broadcasts.store import BroadcastStore, StoredBroadcast, has_ended
+from tidings.gateway.sending.broadcasts.worker import BroadcastWorkers
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
+from tidings.kit.errors import Conflict, Unprocessable, invalid_field
+from tidings.kit.http.dry_runs import is_dry_run
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
+
+BROADCAST = Resource("broadcast", code="unknown_broadcast")
+UNKNOWN = "`unknown_broadcast`: The broadcast does not exist or belongs to another API key"
+ENDED = "`broadcast_ended`"
+DOWN = "`database_unavailable`"
+AWAY = "`database_unavailable`, `users_unavailable` or `templates_unavailable`: Retry after `Retry-After`"
+CONTENT = (
+    "`invalid_request`, `unknown_sender`, `unknown_template`, `template_lacks_channel`, `archived_template`, "
+    "`missing_variable`, `invalid_variables`, `unknown_category`"
+)
+INVALID = (
+    f"{CONTENT}, `missing_request_id`, `idempotency_key_reused`, `unknown_audience`, `required_category`, "
+    "`naive_time` or `too_far_ahead`: `errors` lists each invalid field"
+)
+TOO_LARGE = "`body_too_large`: Put the text into a template, which is stored only once"
+
+Store = NamedDependency[BroadcastStore]
+Outages = NamedDependency[OutageFinder]
+Key = Annotated[
+    str | None,
+    HeaderParameter(
+        name="Idempotency-Key",
+        max_length=257,
+        description="Idempotency key, instead of `request_id`. It is stored as long as the broadcast",
+    ),
+]
+InState = Annotated[BroadcastStatus | None, QueryParameter(description="Only broadcasts in this state")]
+Outcome = Annotated[BroadcastOutcome | None, QueryParameter(description="Only recipients with this outcome")]
+Because = Annotated[
+    str | None,
+    QueryParameter(
+        pattern=r"^[a-z_]{1,100}(?!\n)$",
+        description="Only recipients with this reason, as in `progress.reasons`",
+    ),
+]
+Addresses = Annotated[
+    bool,
+    QueryParameter(
+        description="Add `address` and `external_id`: those of the notification or, if none are recorded, "
+        "the user's current ones. This also needs the scope `users:read`"
+    ),
+]
+
+
+routes = Routes(
+    "/v1/broadcasts",
+    guards=[requires("notifications:read")],
+    write_guards=[requires("notifications:write")],
+    tags=["broadcasts"],
+    not_found=UNKNOWN,
+    errors={503: DOWN},
+)
+
+
+@routes.post(
+    status_code=202,
+    summary="Send a broadcast",
+    operation_class=example_of(request=examples.NEW),
+    responses={
+        202: ResponseSpec(
+            Broadcast,
+            description="The broadcast is committed",
+            examples=[Example(value=examples.BROADCAST)],
+        ),
+    },
+    opt={HAS_KEYS_OF_ITS_OWN: True},
+    errors={403: SENDER_NOT_ALLOWED, 413: TOO_LARGE, 422: INVALID, 503: AWAY},
+)
+async def send_broadcast(
+    *,
+    data: JSONBody[NewBroadcast],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
+    broadcast_workers: NamedDependency[BroadcastWorkers],
+    audience_counter: NamedDependency[AudienceCounter],
+    idempotency_key: Key = None,
+) -> Response[Broadcast | BroadcastPlan]:
+    """Sends a notification to everyone in an audience, with the priority `bulk`.
+
+    You can safely send the same request again, even after weeks: the response is the same broadcast, and
+    nothing is sent twice. Users who join the audience after the start do not get it.
+    """
+    key = data.request_id if idempotency_key is None else read_key(idempotency_key)
+    if data.dry_run or is_dry_run(request):
+        planned = await broadcast_planner.plan(data, key or "dry-run", request.user)
+        return Response(await audience_counter.count_quickly(planned), status_code=200)
+    if key is None:
+        message = (
+            "Add a `request_id`, such as `terms-2027`, or an Idempotency-Key header. It makes the request "
+            "safe to repeat"
+        )
+        raise invalid_field("$.request_id", message, code="missing_request_id")
+    # A repeated request gets its broadcast, even if its template or its audience has been deleted since.
+    earlier = await broadcasts.by_key(request.user.owner, key)
+    if earlier is None:
+        planned = await broadcast_planner.plan(data, key, request.user)
+        earlier, added = await broadcasts.add(planned, request.user)
+        if added:
+            broadcast_workers.wake()
+            return _accepted(earlier.broadcast, request.user)
+    _check_repeated(earlier, data, key)
+    return _accepted(earlier.broadcast, request.user, replayed=True)
+
+
+routes.add_dry_run(
+    send_broadcast,
+    ResponseSpec(BroadcastPlan, description="Nothing was sent", examples=[Example(value=examples.PLAN)]),
+    name="dryRunBroadcast",
+    summary="Count who would get a broadcast",
+    text="Counts the users who would get the broadcast, and why the others would not.",
+)
+
+
+@routes.post(
+    "/test",
+    status_code=202,
+    summary="Send a broadcast to yourself first",
+    operation_class=example_of(request=examples.NEW_TEST, answer=examples.TESTED),
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        413: TOO_LARGE,
+        422: f"{CONTENT} or `unknown_user`: `errors` lists each invalid field",
+        503: AWAY,
+    },
+)
+async def test_broadcast(
+    data: JSONBody[NewBroadcastTest],
+    request: AuthenticatedRequest,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
+    acceptance: NamedDependency[Acceptance],
+) -> Accepted:
+    """Sends the notification of a broadcast to one recipient, immediately."""
+    wanted, warnings = await broadcast_planner.test(data, request.user)
+    accepted, _ = await acceptance.accept(Submission(wanted, None, request.user, usage_of(request)))
+    return msgspec.structs.replace(accepted, warnings=warnings)
+
+
+@routes.get(
+    summary="List broadcasts, newest first",
+    operation_class=example_of(answer=examples.BROADCASTS),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
+)
+async def list_broadcasts(
+    *,
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    outage_finder: Outages,
+    status: InState = None,
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> Broadcasts:
+    """Lists the broadcasts of your API key with their progress. The scope `*` lists all broadcasts."""
+    found = await broadcasts.page(
+        owner_for(request.user), status=status, before=position_of(cursor), limit=limit + 1
+    )
+    page, next_cursor = page_of(found, limit)
+    return Broadcasts(broadcasts=await with_outages(page, outage_finder), next_cursor=next_cursor)
+
+
+@routes.get(
+    "/{broadcast_id:str}", summary="Read a broadcast", operation_class=example_of(answer=examples.BROADCAST)
+)
+async def read_broadcast(
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
+    outage_finder: Outages,
+) -> Broadcast:
+    """Returns a broadcast with its progress: the number of recipients by outcome."""
+    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    (found,) = await with_outages([found], outage_finder)
+    return await with_newer_template(found, broadcast_planner.templates)
+
+
+@routes.get(
+    "/{broadcast_id:str}/recipients",
+    summary="List the recipients of a broadcast",
+    operation_class=example_of(answer=examples.RECIPIENTS),
+    errors={
+        400: "`malformed_request` or `bad_cursor`",
+        422: "`invalid_request`",
+        503: f"{DOWN} or `users_unavailable`",
+    },
+)
+async def list_broadcast_recipients(
+    *,
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_recipients: NamedDependency[RecipientStore],
+    recipient_addresses: NamedDependency[RecipientAddresses],
+    outcome: Outcome = None,
+    reason: Because = None,
+    addresses: Addresses = False,
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> BroadcastRecipients:
+    """Lists everyone in the audience with the outcome, including users who were skipped."""
+    broadcast = await find_broadcast(broadcasts, broadcast_id, request.user)
+    found = await broadcast_recipients.page(
+        broadcast.id,
+        broadcast.status,
+        outcome=outcome,
+        reason=reason,
+        after=position_of(cursor),
+        limit=limit + 1,
+    )
+    page, next_cursor = page_of(found, limit)
+    if addresses:
+        page = await recipient_addresses.add(page, broadcast.notification.channel, request.user)
+    return BroadcastRecipients(recipients=page, next_cursor=next_cursor)
+
+
+@routes.post(
+    "/{broadcast_id:str}/pause",
+    status_code=HTTPStatus.OK,
+    summary="Pause a broadcast",
+    operation_class=example_of(answer=examples.BROADCAST),
+    errors={409: ENDED},
+)
+async def pause_broadcast(
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_workers: NamedDependency[BroadcastWorkers],
+) -> Broadcast:
+    """Stops sending within a few seconds, until you resume the broadcast. Pausing it twice is not an error.
+
+    Waiting notifications are cancelled. Their recipients get new ones when you resume the broadcast.
+    """
+    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    if await broadcasts.pause(found.id, actor=request.user.owner):
+        broadcast_workers.wake()
+    return await _going_on(broadcasts, broadcast_id, request.user)
+
+
+@routes.post(
+    "/{broadcast_id:str}/resume",
+    status_code=HTTPStatus.OK,
+    summary="Resume a broadcast",
+    operation_class=example_of(answer=examples.BROADCAST),
+    errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 503: AWAY},
+)
+async def resume_broadcast(
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
+    broadcast_workers: NamedDependency[BroadcastWorkers],
+) -> Broadcast:
+    """Continues with the recipients who have not got the notification yet."""
+    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    if request.user.senders and (message := await broadcasts.message(found.id)):
+        await broadcast_planner.check_sender(message, request.user)
+    if await broadcasts.resume(found.id, actor=request.user.owner):
+        broadcast_workers.wake()
+    return await _going_on(broadcasts, broadcast_id, request.user)
+
+
+@routes.delete(
+    "/{broadcast_id:str}",
+    status_code=HTTPStatus.OK,
+    summary="Stop a broadcast",
+    operation_class=example_of(answer=examples.STOPPED),
+    errors={409: "`broadcast_ended`: It has already finished"},
+)
+async def stop_broadcast(
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_workers: NamedDependency[BroadcastWorkers],
+) -> Broadcast:
+    """Stops a broadcast permanently, and cancels waiting notifications. Stopping it twice is not an error."""
+    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    if await broadcasts.stop(found.id, actor=request.user.owner):
+        broadcast_workers.wake()
+    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    if found.status is BroadcastStatus.FINISHED:
+        raise Conflict(f"The broadcast {broadcast_id} has already finished", code="broadcast_ended")
+    return shown_to(found, request.user)
+
+
+def _check_repeated(earlier: StoredBroadcast, data: NewBroadcast, key: str) -> None:
+    if earlier.fingerprint != fingerprint_of(data):
+        raise Unprocessable(
+            f"The key {key!r} was used for another request, which created broadcast {earlier.broadcast.id}. "
+            "Use a new key for a new broadcast",
+            code="idempotency_key_reused",
+        )
+
+
+def _accepted(
+    broadcast: Broadcast, caller: Principal, *, replayed: bool = False
+) -> Response[Broadcast | BroadcastPlan]:
+    headers = {"Location": f"{routes.path}/{broadcast.id}"}
+    if replayed:
+        headers["Idempotent-Replayed"] = "true"
+    return Response(shown_to(broadcast, caller), status_code=202, headers=headers)
+
+
+async def _going_on(broadcasts: BroadcastStore, broadcast_id: str, caller: Principal) -> Broadcast:
+    """The broadcast after a change.
+
+    Raises:
+        Conflict: the broadcast has ended.
+    """
+    found = await find_broadcast(broadcasts, broadcast_id, caller)
+    if found.status in {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}:
+        raise has_ended(found.id, found.status)
+    return shown_to(found, caller)
+
+
+def shown_to(broadcast: Broadcast, caller: Principal) -> Broadcast:
+    """The broadcast, without its content if the caller must not read notifications."""
+    if caller.may(Scope.NOTIFICATIONS_READ):
+        return broadcast
+    kept = broadcast.notification
+    # A caller who can only send does not see the content that others have written.
+    notification = BroadcastNotification(channel=kept.channel, template_id=kept.template_id)
+    return msgspec.structs.replace(broadcast, notification=notification, revisions=[])
+
+
+async def find_broadcast(broadcasts: BroadcastStore, broadcast_id: str, caller: Principal) -> Broadcast:
+    """The broadcast with the id in a path, if the caller may see it.
+
+    Raises:
+        NotFound: `unknown_broadcast`.
+    """
+    return BROADCAST.found(
+        await broadcasts.find(BROADCAST.id_of(broadcast_id), owner_for(caller)), broadcast_id
+    )

@@ -1,0 +1,94 @@
+"""Checks a running broadcast before each of its steps, because its category and its users can change."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Final
+from uuid import UUID
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import Details, UsersClient
+from tidings.contracts.audiences import ReachableQuery
+from tidings.contracts.broadcasts import PERSON
+from tidings.contracts.email import EmailParts
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.templates import CompiledTemplate
+from tidings.gateway.sending.accept.templates import TemplateChecks
+from tidings.gateway.sending.broadcasts.rules import digest_of
+from tidings.kit.errors import Unavailable
+from tidings.rendering.secrets import may_be_secret
+
+SECRET_PERSON: Final = (
+    "The schema of the template marks details in `person` as secret, which a broadcast cannot keep hidden"  # noqa: S105 - a message
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Unfit:
+    """The reason why a broadcast must be paused."""
+
+    because: str
+
+
+class RunningChecks:
+    """Asks the user service and the template service whether a broadcast can continue."""
+
+    def __init__(self, users: UsersClient, templates: TemplateChecks) -> None:
+        self._users = users
+        self._templates = templates
+
+    async def addresses(
+        self, message: DeliveryMessage, user_ids: Sequence[UUID]
+    ) -> dict[UUID, UUID] | Unfit | None:
+        """The digest of the address of each user who can get the message now.
+
+        None if the user service belongs to a release that cannot say. The service also caches the contacts.
+        Otherwise, workers would request them a few at a time, which costs five times as much.
+        """
+        category = await self._category_of(message)
+        if isinstance(category, Unfit):
+            return category
+        parts = message.email or EmailParts()
+        query = ReachableQuery(
+            user_ids=list(user_ids),
+            channel=message.channel,
+            category=category,
+            sender=parts.sender,
+            key_senders=parts.key_senders,
+        )
+        try:
+            found = await self._users.reachable(query)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            if not isinstance(error, RemoteProblem) or error.problem.status != HTTPStatus.NOT_FOUND:
+                raise _not_responding(error) from error
+            if error.code not in {"unknown_category", "unknown_sender"}:
+                return None
+            return Unfit(f"{error.problem.detail}. Add it and resume the broadcast, or stop the broadcast")
+        return {user_id: digest_of(key) for user_id, key in found.address_keys.items()}
+
+    async def people(self, user_ids: Sequence[str]) -> dict[str, Details]:
+        """The present `person` of these users."""
+        try:
+            return await self._users.people(user_ids) if user_ids else {}
+        except (RemoteUnavailable, RemoteProblem) as error:
+            raise _not_responding(error) from error
+
+    async def _category_of(self, message: DeliveryMessage) -> str | Unfit:
+        """The id of the category of a broadcast's message, unless its template cannot be sent."""
+        if message.content is not None:
+            return message.content.category
+        template = await self._templates.compiled(message.template_id, message.template_version)
+        if template is None:
+            return Unfit(f"There is no version {message.template_version} of {message.template_id}")
+        if has_secret_person(template, message):
+            return Unfit(f"{SECRET_PERSON}. Stop the broadcast")
+        return template.category
+
+
+def _not_responding(error: Exception) -> Unavailable:
+    return Unavailable(f"The user service is not responding: {error}", code="users_unavailable")
+
+
+def has_secret_person(template: CompiledTemplate, message: DeliveryMessage) -> bool:
+    """Whether the details that a broadcast fills in for each recipient may contain a secret."""
+    return PERSON in message.variables and may_be_secret(template.schema, PERSON)

@@ -1,0 +1,104 @@
+"""The HTTP API for correcting a broadcast, and for sending it again to the recipients who failed."""
+
+from http import HTTPStatus
+
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody
+
+from tidings.contracts.broadcast_changes import BroadcastPatch, BroadcastRetry
+from tidings.contracts.broadcasts import Broadcast
+from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
+from tidings.gateway.sending.broadcasts import examples
+from tidings.gateway.sending.broadcasts.api import (
+    AWAY,
+    CONTENT,
+    TOO_LARGE,
+    UNKNOWN,
+    Store,
+    find_broadcast,
+    shown_to,
+)
+from tidings.gateway.sending.broadcasts.editing import BroadcastEditor
+from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
+from tidings.gateway.sending.broadcasts.worker import BroadcastWorkers
+from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.routes import Routes
+
+routes = Routes(
+    "/v1/broadcasts",
+    guards=[requires("notifications:write")],
+    tags=["broadcasts"],
+    not_found=UNKNOWN,
+    errors={403: SENDER_NOT_ALLOWED, 503: AWAY},
+)
+
+
+@routes.patch(
+    "/{broadcast_id:str}",
+    summary="Change a scheduled, paused or finished broadcast",
+    operation_class=example_of(request=examples.PATCH, answer=examples.CORRECTED),
+    errors={
+        409: "`broadcast_running`, `broadcast_ended`, `redacted_broadcast`, `broadcast_changed` or "
+        "`too_many_revisions`",
+        413: TOO_LARGE,
+        422: f"{CONTENT}, `unknown_version` or `required_category`: `errors` lists each invalid field",
+    },
+)
+async def edit_broadcast(
+    *,
+    broadcast_id: FromPath[str],
+    data: JSONBody[BroadcastPatch],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_editor: NamedDependency[BroadcastEditor],
+    broadcast_workers: NamedDependency[BroadcastWorkers],
+) -> Broadcast:
+    """Changes the notification, the speed or the name, for the recipients who have not got the broadcast.
+
+    A changed notification is a new `revision`, and must pass the same checks as that of a new broadcast.
+    A finished broadcast stays finished, and a retry uses the changes.
+    """
+    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    await broadcast_editor.edit(found.id, data, request.user)
+    broadcast_workers.wake()
+    return shown_to(await find_broadcast(broadcasts, broadcast_id, request.user), request.user)
+
+
+@routes.post(
+    "/{broadcast_id:str}/retry",
+    status_code=HTTPStatus.ACCEPTED,
+    summary="Send a broadcast again to those who failed",
+    operation_class=example_of(answer=examples.RETRY),
+    errors={409: "`broadcast_ended`: It was stopped. `redacted_broadcast`: Its content has been deleted"},
+)
+async def retry_broadcast(
+    *,
+    broadcast_id: FromPath[str],
+    request: AuthenticatedRequest,
+    broadcasts: Store,
+    broadcast_planner: NamedDependency[BroadcastPlanner],
+    broadcast_workers: NamedDependency[BroadcastWorkers],
+    dry_run: DryRunFlag = False,
+) -> BroadcastRetry:
+    """Sends the current revision to the recipients who failed, except after a hard bounce or unknown outcome.
+
+    A finished broadcast runs again. You can safely repeat the request: no recipient gets the broadcast twice.
+    """
+    found = await find_broadcast(broadcasts, broadcast_id, request.user)
+    if request.user.senders and (message := await broadcasts.message(found.id)):
+        await broadcast_planner.check_sender(message, request.user)
+    if dry_run or is_dry_run(request):
+        return await broadcast_workers.retrier.count(found.id)
+    started = await broadcast_workers.retrier.start(found.id, actor=request.user.owner)
+    broadcast_workers.wake()
+    return started
+
+
+routes.add_dry_run(
+    retry_broadcast,
+    name="dryRunBroadcastRetry",
+    summary="Count who would get a broadcast again",
+    text="Counts the failed recipients whom a retry would include, and why it would leave out the others.",
+)

@@ -1,0 +1,155 @@
+"""Counts who would get a broadcast, one part of its audience at a time. Both kinds of dry run use this."""
+
+import asyncio
+from collections import Counter
+from datetime import datetime
+from http import HTTPStatus
+from time import monotonic
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from tidings.client.http import RemoteProblem
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.audiences import AudienceReach, AudienceReachQuery
+from tidings.contracts.broadcasts import (
+    PERSON,
+    BroadcastNotification,
+    BroadcastPlan,
+    NewBroadcast,
+    SkipReason,
+)
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.history.providers.client import ProviderReader
+from tidings.gateway.sending.accept.templates import TemplateChecks
+from tidings.gateway.sending.broadcasts.planner import about_audience
+from tidings.gateway.sending.broadcasts.rules import due_in_zone
+from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
+from tidings.gateway.sending.broadcasts.warnings import details_in, lack_warnings, warm_up_warnings
+
+QUICK_SECONDS: Final = 5.0
+"""How long a quick dry run counts."""
+_KEPT: Final = (
+    *("notification_id", "request_id", "user_id", "template_id", "accepted_at"),
+    *("channel", "priority", "sandbox"),
+)
+"""The required fields of a message, and those that decide which allowances it uses."""
+_UNREACHABLE: Final = ("no_address", "suppressed", "opted_out")
+
+
+class Tally(msgspec.Struct, frozen=True, kw_only=True):
+    """The numbers of a dry run so far. `query` asks for the next part of the audience.
+
+    It can be stored: `request` and `message` have no content. `needs` comes from `details_in`.
+    """
+
+    request: NewBroadcast
+    message: DeliveryMessage
+    starts_at: datetime
+    warnings: list[RequestWarning]
+    needs: dict[str, bool]
+    query: AudienceReachQuery
+    is_complete: bool = False
+    reachable: int = 0
+    skipped: dict[str, int] = {}
+    lacking: dict[str, int] = {}
+    countries: dict[str, int] = {}
+
+    @property
+    def numbers(self) -> BroadcastPlan:
+        """The result, without the warnings that depend on the numbers."""
+        return BroadcastPlan(
+            recipients=self.reachable - self.skipped.get(SkipReason.TOO_LATE, 0),
+            skipped=self.skipped,
+            exact=self.is_complete,
+            lacking=self.lacking,
+            warnings=self.warnings,
+        )
+
+
+class AudienceCounter:
+    """Counts the users who would get a broadcast now, and why others would not."""
+
+    def __init__(self, users: UsersClient, templates: TemplateChecks, providers: ProviderReader) -> None:
+        self._users = users
+        self._templates = templates
+        self._providers = providers
+
+    async def count_quickly(self, planned: PlannedBroadcast) -> BroadcastPlan:
+        """Count for about 5 seconds. Raises the errors of `add_part`."""
+        tally, ends = await self.begin(planned), monotonic() + QUICK_SECONDS
+        while True:
+            tally = await self.add_part(tally)
+            if tally.is_complete or monotonic() > ends:
+                return await self.result(tally)
+
+    async def begin(self, planned: PlannedBroadcast) -> Tally:
+        """An empty tally."""
+        message = planned.message
+        needs, unchecked = await self._needs(message)
+        empty = BroadcastNotification(channel=message.channel, template_id=message.template_id)
+        return Tally(
+            request=replace(planned.request, name=None, notification=empty),
+            message=DeliveryMessage(**{name: getattr(message, name) for name in _KEPT}),
+            starts_at=planned.starts_at,
+            warnings=[*planned.warnings, *unchecked],
+            needs=needs,
+            query=AudienceReachQuery(
+                channel=message.channel, category=planned.category, sender=planned.sender, details=list(needs)
+            ),
+        )
+
+    async def add_part(self, tally: Tally) -> Tally:
+        """Count the next part of the audience, which takes about a second.
+
+        Raises:
+            Unprocessable: the audience or the category no longer exists.
+            Unavailable: the user service is not responding.
+        """
+        part = await about_audience(self._reach(tally.request.audience, tally.query))
+        skipped = {reason: getattr(part, reason) for reason in _UNREACHABLE}
+        skipped[SkipReason.TOO_LATE.value] = sum(
+            count
+            for zone, count in part.time_zones.items()
+            if due_in_zone(tally.request, zone, tally.starts_at) is None
+        )
+        return replace(
+            tally,
+            query=replace(tally.query, after=part.next, up_to=part.up_to),
+            is_complete=part.next is None,
+            reachable=tally.reachable + part.reachable,
+            skipped=_added(tally.skipped, skipped),
+            lacking=_added(tally.lacking, part.lacking),
+            countries=_added(tally.countries, part.countries),
+        )
+
+    async def result(self, tally: Tally) -> BroadcastPlan:
+        """The numbers with all warnings."""
+        plan = tally.numbers
+        waits = await self._providers.waits_of(
+            tally.message, recipients=plan.recipients, countries=tally.countries, starts_at=tally.starts_at
+        )
+        lacks = lack_warnings(tally.needs, tally.lacking, tally.reachable)
+        warming = warm_up_warnings(tally.request.warm_up, plan.recipients)
+        return replace(plan, warnings=[*plan.warnings, *lacks, *warming, *waits])
+
+    async def _needs(self, message: DeliveryMessage) -> tuple[dict[str, bool], list[RequestWarning]]:
+        if PERSON not in message.variables:
+            return {}, []
+        template = await self._templates.compiled(message.template_id, message.template_version)
+        return await asyncio.to_thread(details_in, template, message.channel) if template else ({}, [])
+
+    async def _reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
+        try:
+            return await self._users.audience_reach(audience_id, query)
+        except RemoteProblem as refused:
+            if not query.details or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
+                raise
+        # A user service of an earlier release does not know `details`.
+        return await self._users.audience_reach(audience_id, replace(query, details=[]))
+
+
+def _added(total: dict[str, int], part: dict[str, int]) -> dict[str, int]:
+    return dict(Counter(total) + Counter(part))

@@ -1,0 +1,124 @@
+"""Complete dry runs. Any gateway counts the next part of an audience; after a kill, another repeats it."""
+
+from datetime import timedelta
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.base import given
+from tidings.contracts.broadcast_dry_runs import BroadcastDryRun, DryRunStatus
+from tidings.gateway.sending.broadcasts.counting import AudienceCounter, Tally
+from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
+from tidings.kit.database import Database
+from tidings.kit.errors import Conflict, Unprocessable
+from tidings.kit.ids import new_id
+from tidings.kit.jobs import Wakeup
+
+MOST_RUNNING: Final = 5
+"""For each owner."""
+LEASE: Final = timedelta(seconds=15)
+LIFETIME: Final = timedelta(hours=24)
+"""How long a result is stored. A dry run that has not finished in this time is deleted too."""
+NEXT_DRY_RUN: Final = "select min(due_at) from broadcast_dry_runs"
+
+
+class CompleteDryRuns:
+    """Starts, reads and continues complete dry runs."""
+
+    def __init__(self, database: Database, counter: AudienceCounter) -> None:
+        self._database = database
+        self._counter = counter
+        self.wakeup = Wakeup()
+
+    async def start(self, planned: PlannedBroadcast, owner: str) -> BroadcastDryRun:
+        """Store a new dry run.
+
+        Raises:
+            Conflict: `too_many_dry_runs`.
+        """
+        tally = await self._counter.begin(planned)
+        async with self._database.transaction() as connection:
+            await connection.execute(_TAKE_TURNS, owner)
+            row = await connection.fetchrow(
+                _INSERT,
+                new_id(),
+                owner,
+                planned.request.audience,
+                _stored(tally),
+                tally.numbers,
+                MOST_RUNNING,
+            )
+        if row is None:
+            message = f"{MOST_RUNNING} complete dry runs are running, which is the limit. Wait for one to end"
+            raise Conflict(message, code="too_many_dry_runs")
+        self.wakeup.wake()
+        return _shown(row)
+
+    async def find(self, dry_run_id: UUID, owner: str | None) -> BroadcastDryRun | None:
+        """A dry run, if it exists. If `owner` is None, it can have any owner."""
+        row = await self._database.fetchrow(_READ, dry_run_id, owner)
+        return None if row is None else _shown(row)
+
+    async def work(self) -> bool:
+        """Count the next part of an audience, or delete an old dry run; returns whether any was due."""
+        row = await self._database.fetchrow(_CLAIM, LEASE, LIFETIME)
+        if row is None:
+            return False
+        if row["is_old"]:
+            await self._database.execute("delete from broadcast_dry_runs where id = $1", row["id"])
+            return True
+        tally, lease = msgspec.convert(row["tally"], Tally), (row["id"], row["due_at"])
+        try:
+            tally = await self._counter.add_part(tally)
+        except Unprocessable as error:
+            await self._database.execute(
+                _END, *lease, DryRunStatus.FAILED, error.detail, row["plan"], LIFETIME
+            )
+            return True
+        if tally.is_complete:
+            plan = await self._counter.result(tally)
+            await self._database.execute(_END, *lease, DryRunStatus.FINISHED, None, plan, LIFETIME)
+        else:
+            await self._database.execute(_MOVE_ON, *lease, _stored(tally), tally.numbers)
+        return True
+
+
+def _stored(tally: Tally) -> object:
+    """Without the defaults of requests, so that gateways of other releases can continue it."""
+    return msgspec.structs.asdict(tally) | {"request": given(tally.request), "query": given(tally.query)}
+
+
+def _shown(row: asyncpg.Record) -> BroadcastDryRun:
+    counted = row["plan"]["recipients"] + sum(row["plan"]["skipped"].values())
+    return msgspec.convert({**row, "counted": counted}, BroadcastDryRun)
+
+
+_TAKE_TURNS = "select pg_advisory_xact_lock(hashtext(current_schema || '.broadcast_dry_runs'), hashtext($1))"
+_INSERT = """
+insert into broadcast_dry_runs (id, owner, audience, status, tally, plan, due_at, created_at)
+select $1, $2, $3, 'running', $4, $5, now(), now()
+where (select count(*) from broadcast_dry_runs where owner = $2 and status = 'running') < $6
+returning id, audience, status, plan, created_at
+"""
+_READ = """
+select id, audience, status, status_because, plan, created_at, finished_at from broadcast_dry_runs
+where id = $1 and ($2::text is null or owner = $2)
+"""
+_CLAIM = """
+update broadcast_dry_runs set due_at = clock_timestamp() + $1
+where id = any(array(
+    select id from broadcast_dry_runs where due_at <= now() order by due_at limit 1 for update skip locked
+))
+returning id, due_at, tally, plan, tally is null or created_at + $2 < now() as is_old
+"""
+# `due_at` identifies the lease. If another gateway has taken over, these statements change nothing.
+_MOVE_ON = """
+update broadcast_dry_runs set tally = $3, plan = $4, due_at = clock_timestamp() where id = $1 and due_at = $2
+"""
+_END = """
+update broadcast_dry_runs
+set status = $3, status_because = $4, plan = $5, tally = null, finished_at = now(), due_at = now() + $6
+where id = $1 and due_at = $2
+"""

@@ -1,0 +1,158 @@
+"""Changes a broadcast that is not running. A change of its notification is a new revision."""
+
+from typing import Any, Final
+from uuid import UUID
+
+import asyncpg
+import msgspec
+from msgspec import UNSET
+from msgspec.structs import asdict, replace
+
+from tidings.contracts.broadcast_changes import MAX_REVISIONS, BroadcastPatch
+from tidings.contracts.broadcasts import BroadcastStatus, NewBroadcast
+from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
+from tidings.gateway.sending.broadcasts.retrying import can_still_send
+from tidings.gateway.sending.broadcasts.store import stored_request
+from tidings.kit.audit.store import record as record_audit
+from tidings.kit.auth import Principal
+from tidings.kit.database import Database
+from tidings.kit.errors import Conflict, invalid_field
+from tidings.kit.ids import now
+
+_NOT_IN_REQUEST: Final = {"revision", "template_version"}
+
+
+class BroadcastEditor:
+    """Stores changes of broadcasts, after the checks that a new broadcast must pass."""
+
+    def __init__(self, database: Database, planner: BroadcastPlanner) -> None:
+        self._database = database
+        self._planner = planner
+
+    async def edit(self, broadcast_id: UUID, patch: BroadcastPatch, caller: Principal) -> None:
+        """Change a broadcast that the caller may see. A patch that changes nothing is not an error.
+
+        Raises:
+            Conflict: `broadcast_running`, `broadcast_ended`, `redacted_broadcast`, `broadcast_changed` or
+                `too_many_revisions`.
+            Unprocessable: the changed broadcast could never be delivered.
+            ContentTooLarge: the content is too large to be copied for each recipient.
+            Forbidden: the caller may not use the sender.
+            Unavailable: the user service or the template service is not responding.
+        """
+        storable(patch)
+        row = _editable(await self._database.fetchrow(_READ, broadcast_id), broadcast_id)
+        if patch.revision not in {UNSET, row["revision"]}:
+            raise _changed(broadcast_id)
+        old, message = _request(row), msgspec.convert(row["message"], DeliveryMessage)
+        if caller.senders:
+            await self._planner.check_sender(message, caller)
+        changes = {name: value for name, value in asdict(patch).items() if value is not UNSET}
+        new = replace(old, **{name: changes[name] for name in changes.keys() - _NOT_IN_REQUEST})
+        check_warm_up(new.warm_up)
+        edited = [name for name, value in asdict(new).items() if value != getattr(old, name)]
+        revised = None
+        if changes.keys() & {"notification", "template_version"}:
+            revised = await self._revised(row, new, _version(patch, old, new, message), caller)
+        if revised is None:
+            edited = [name for name in edited if name != "notification"]
+        elif "notification" not in edited:
+            edited.append("template_version" if new.notification.template_id else "notification")
+        if edited:
+            await self._store(row, new, revised, edited, actor=caller.owner)
+
+    async def _revised(
+        self, row: asyncpg.Record, new: NewBroadcast, version: int | None, caller: Principal
+    ) -> tuple[Any, Any] | None:
+        """The message and the warnings of a new revision, as they are stored; None if nothing differs."""
+        old = msgspec.convert(row["message"], DeliveryMessage)
+        if new.notification.channel is not old.channel:
+            text = f"The channel cannot change. Use {old.channel}, or send another broadcast"
+            raise invalid_field("$.notification.channel", text)
+        message, warnings = await self._planner.revise(new, old, caller, version)
+        if caller.senders:
+            await self._planner.check_sender(message, caller)
+        message = replace(message, notification_id=old.notification_id, accepted_at=old.accepted_at)
+        if message == old:
+            return None
+        if row["revision"] >= MAX_REVISIONS:
+            text = f"A broadcast can have up to {MAX_REVISIONS} revisions. Stop it, and send another one"
+            raise Conflict(text, code="too_many_revisions")
+        return msgspec.to_builtins(message), msgspec.to_builtins(warnings)
+
+    async def _store(
+        self,
+        read: asyncpg.Record,
+        new: NewBroadcast,
+        revised: tuple[Any, Any] | None,
+        edited: list[str],
+        *,
+        actor: str,
+    ) -> None:
+        broadcast_id = read["id"]
+        async with self._database.transaction() as connection:
+            # It was not locked while other services checked the change.
+            row = _editable(await connection.fetchrow(_LOCK, broadcast_id), broadcast_id)
+            if (row["revision"], _request(row)) != (read["revision"], _request(read)):
+                raise _changed(broadcast_id)
+            if revised is not None:
+                await connection.execute(_KEEP_REVISION, broadcast_id, now())
+                await connection.execute(_REVISE, broadcast_id, *revised)
+            await connection.execute(_CHANGE, broadcast_id, stored_request(new), now())
+            # Only the names of the fields, because the audit log is never redacted.
+            detail = {"edited_fields": edited, "revision": row["revision"] + (revised is not None)}
+            await record_audit(connection, actor, "broadcast.edited", str(broadcast_id), detail)
+
+
+def _request(row: asyncpg.Record) -> NewBroadcast:
+    return msgspec.convert(row["request"], NewBroadcast)
+
+
+def _version(
+    patch: BroadcastPatch, old: NewBroadcast, new: NewBroadcast, message: DeliveryMessage
+) -> int | None:
+    """The version of the template to send; None for the newest, and without a template."""
+    template_id = new.notification.template_id
+    if patch.template_version is UNSET:
+        is_same = template_id is not None and template_id == old.notification.template_id
+        return message.template_version if is_same else None
+    if template_id is None and patch.template_version is not None:
+        text = "This broadcast has no template. Change the `content` of its `notification`"
+        raise invalid_field("$.template_version", text)
+    return patch.template_version
+
+
+def _editable(row: asyncpg.Record | None, broadcast_id: UUID) -> asyncpg.Record:
+    row = can_still_send(row, broadcast_id)
+    if row["status"] == BroadcastStatus.RUNNING:
+        message = f"The broadcast {broadcast_id} is running. Pause it, change it, and then resume it"
+        raise Conflict(message, code="broadcast_running")
+    return row
+
+
+def _changed(broadcast_id: UUID) -> Conflict:
+    message = f"Another request has changed the broadcast {broadcast_id}. Read it again"
+    return Conflict(message, code="broadcast_changed")
+
+
+_READ = """
+select id, status, revision, request, message, message = '{}' as is_redacted from broadcasts where id = $1
+"""
+_LOCK = f"{_READ} for no key update"
+_KEEP_REVISION = """
+insert into broadcast_revisions
+select id, revision, round, request -> 'notification',
+    case when request #>> '{notification,template_id}' is not null
+        then (message ->> 'template_version')::integer end,
+    $2
+from broadcasts where id = $1
+"""
+_REVISE = """
+update broadcasts
+set message = $2, warnings = $3, revision = revision + 1, round = round + 1,
+    replacing_at = case when started_at is not null then clock_timestamp() end
+where id = $1
+"""
+_CHANGE = "update broadcasts set request = $2, updated_at = $3 where id = $1"

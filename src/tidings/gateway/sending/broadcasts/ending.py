@@ -1,0 +1,146 @@
+"""Finishes a broadcast that has nothing left to send.
+
+Before that, each shared address whose holder's notification did not go there is passed on to its next user.
+"""
+
+from collections.abc import Mapping
+from http import HTTPStatus
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+import structlog
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.audiences import MAX_SLICE, AddressKeysQuery
+from tidings.contracts.broadcasts import BroadcastStatus, SkipReason
+from tidings.contracts.channels import SINGLE_KINDS
+from tidings.contracts.codes import Reason, Status
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.storage.recipients import RECIPIENT
+from tidings.gateway.sending.broadcasts.addresses import move_holders
+from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED
+from tidings.gateway.sending.broadcasts.rules import CREATED, SKIPPED, Counts, digest_of
+from tidings.gateway.sending.broadcasts.store import BY_KEY, finish
+from tidings.kit.database import Connection
+
+OF_THE_USER: Final = frozenset(
+    {
+        Reason.UNKNOWN_USER,
+        Reason.USER_ERASED,
+        *(kind.missing for kind in SINGLE_KINDS),
+        Reason.CHANNEL_SWITCHED_OFF,
+        Reason.CATEGORY_SWITCHED_OFF,
+        Reason.FREQUENCY_CAPPED,
+    }
+)
+"""The reasons for not sending that need not apply to another user with the same address."""
+UNCHECKED_SECONDS: Final = 1.0
+
+log = structlog.get_logger(__name__)
+
+
+class BroadcastEnding:
+    """Takes the last steps of running and paused broadcasts."""
+
+    def __init__(self, users: UsersClient, outbox: CallbackOutbox) -> None:
+        self._users = users
+        self._outbox = outbox
+
+    async def step(self, connection: Connection, broadcast_id: UUID, counts: Counts) -> None:
+        """Check the next shared addresses, or finish the broadcast if there are none. Until then, it is due.
+
+        The transaction of `connection` must have locked the broadcast, and all recipients must have outcomes.
+        """
+        if await connection.fetchval(_IS_RETRYING, broadcast_id):
+            await connection.execute(_DUE_IN, broadcast_id, UNCHECKED_SECONDS)
+            return
+        shared: list[asyncpg.Record] = []
+        if counts.get((SKIPPED, SkipReason.SAME_ADDRESS)):
+            await connection.execute(BY_KEY)
+            shared = await connection.fetch(_SHARED, broadcast_id, MAX_SLICE)
+        if not shared:
+            await finish(connection, self._outbox, broadcast_id, BroadcastStatus.FINISHED)
+            created = counts.get((CREATED, ""), 0)
+            log.info("broadcast_finished", broadcast_id=str(broadcast_id), created=created)
+            return
+        try:
+            digests = await self._digests({one["recipient"] for one in shared if one["recipient"]})
+        except (RemoteUnavailable, RemoteProblem) as error:
+            log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=str(error))
+            await connection.execute(_DUE_IN, broadcast_id, UNCHECKED_SECONDS)
+            return
+        await move_holders(connection, broadcast_id, _unserved(shared, digests))
+        checked = [one["address"] for one in shared], [one["id"] for one in shared]
+        await connection.execute(_CHECKED, broadcast_id, *checked)
+        await connection.execute(_DUE_IN, broadcast_id, 0.0)
+
+    async def _digests(self, addresses: set[str]) -> dict[str, UUID]:
+        """The digests of these addresses; none if the user service belongs to a release that cannot say."""
+        try:
+            query = AddressKeysQuery(addresses=list(addresses))
+            keys = await self._users.address_keys(query) if addresses else {}
+        except RemoteProblem as error:
+            if error.problem.status != HTTPStatus.NOT_FOUND:
+                raise
+            return {}
+        return {address: digest_of(key) for address, key in keys.items()}
+
+
+def _unserved(shared: list[asyncpg.Record], digests: Mapping[str, UUID]) -> dict[UUID, UUID | None]:
+    """The addresses that certainly got nothing, each with the address that was used instead, if any."""
+    found: dict[UUID, UUID | None] = {}
+    for one in shared:
+        if one["status"] is None or one["may_have_arrived"]:
+            continue
+        if one["status"] == Status.CANCELLED:
+            # If a person cancels a notification, no other one replaces it.
+            if one["is_erased"]:
+                found[one["address"]] = None
+        elif one["reason"] in OF_THE_USER:
+            found[one["address"]] = None
+        elif (used := digests.get(one["recipient"])) not in {None, one["address"]}:
+            found[one["address"]] = used
+    return found
+
+
+# `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast for each holder.
+_SHARED = f"""
+select shared.address, n.id, n.status, n.reason, holder.user_id is null as is_erased,
+    {RECIPIENT.format(row="n")} ->> 'address' as recipient,
+    {MAY_HAVE_ARRIVED} as may_have_arrived
+from (
+    select distinct on (shared_address) shared_address as address, holder_notification
+    from broadcast_recipients where broadcast_id = $1 and shared_address is not null
+    order by shared_address, holder_notification limit $2
+) as shared
+left join lateral (
+    select user_id from broadcast_recipients where broadcast_id = $1 and address = shared.address limit 1
+) as holder on true
+left join lateral (
+    select id from notifications
+    where user_id = holder.user_id::text and broadcast_id is not distinct from $1 order by id desc limit 1
+) as its on true
+left join lateral (
+    select id, status, reason, message from notifications
+    where id = case when holder.user_id is null then shared.holder_notification else its.id end limit 1
+) as n on true
+"""  # noqa: S608 - a constant of ours
+# The users who still share these addresses stay skipped, and keep the holder's notification (receivers.py).
+# An erasure removes those whose rows it has locked.
+_CHECKED = """
+with sharing as materialized (
+    select found.user_id, checked.id from unnest($2::uuid[], $3::uuid[]) as checked (address, id)
+    cross join lateral (
+        select user_id from broadcast_recipients
+        where broadcast_id = $1 and shared_address = checked.address for update skip locked
+    ) as found
+)
+insert into broadcast_recipients (broadcast_id, user_id, holder_notification) select $1, * from sharing
+on conflict (user_id, broadcast_id) do update
+set shared_address = null, shared_due_at = null, holder_notification = excluded.holder_notification,
+    details = null
+"""
+_IS_RETRYING = "select retry_up_to is not null from broadcasts where id = $1"
+_DUE_IN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"

@@ -1,0 +1,78 @@
+"""Adds the addresses to a page of recipients, for an export."""
+
+from collections.abc import Sequence
+from typing import Final
+
+import msgspec
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.broadcasts import BroadcastRecipient, SkipReason
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel
+from tidings.contracts.messages import RecordedRecipient
+from tidings.contracts.scopes import Scope
+from tidings.gateway.notifications.storage.recipients import RECIPIENT
+from tidings.gateway.sending.broadcasts.recipients import TIMEOUT
+from tidings.kit.auth import Principal
+from tidings.kit.database import Database
+from tidings.kit.errors import Forbidden, Unavailable
+
+_UNKNOWN: Final = RecordedRecipient()
+
+
+class RecipientAddresses:
+    """Finds the address that each notification went to, and otherwise the user's current one."""
+
+    def __init__(self, database: Database, users: UsersClient) -> None:
+        self._database = database
+        self._users = users
+
+    async def add(
+        self, recipients: Sequence[BroadcastRecipient], channel: Channel, caller: Principal
+    ) -> list[BroadcastRecipient]:
+        """The recipients with their `address` and `external_id`. Erased users have neither.
+
+        Raises:
+            Forbidden: the caller must not read users.
+            Unavailable: the user service is not responding.
+        """
+        if not caller.may(Scope.USERS_READ):
+            raise Forbidden(
+                "To read the addresses of recipients, the API key also needs the scope users:read",
+                code="missing_scope",
+            )
+        notifications = [one.notification_id for one in recipients if one.notification_id]
+        rows = await self._database.fetch(_RECORDED, notifications, limit=TIMEOUT)
+        found = {
+            row["id"]: msgspec.convert(row["recipient"], RecordedRecipient)
+            for row in rows
+            if row["recipient"]
+        }
+        others = [one for one in recipients if one.id not in found and one.user_id != SkipReason.ERASED]
+        current = await self._current([one.user_id for one in others], channel) if others else []
+        found.update(zip((one.id for one in others), current, strict=True))
+        return [_with(one, found.get(one.id, _UNKNOWN)) for one in recipients]
+
+    async def _current(self, user_ids: Sequence[str], channel: Channel) -> list[RecordedRecipient]:
+        try:
+            contacts = await self._users.contacts(user_ids)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            message = f"Cannot look up the addresses, because the user service is not responding: {error}"
+            raise Unavailable(message, code="users_unavailable", retry_after=2) from error
+        address_of = CHANNELS[channel].address_of
+        return [
+            RecordedRecipient(address=address_of(one), external_id=one.external_id) if one else _UNKNOWN
+            for one in contacts
+        ]
+
+
+def _with(recipient: BroadcastRecipient, known: RecordedRecipient) -> BroadcastRecipient:
+    return msgspec.structs.replace(recipient, address=known.address, external_id=known.external_id)
+
+
+_RECORDED = f"""
+select n.id, {RECIPIENT.format(row="n")} as recipient
+from unnest($1::uuid[]) as wanted (id)
+cross join lateral (select id, message from notifications where id = wanted.id limit 1) as n
+"""  # noqa: S608 - a constant of ours

@@ -1,0 +1,81 @@
+"""Cancels the notifications of paused and stopped broadcasts, including those in the queues of the broker.
+
+After a pause, a trigger marks their recipients as due again (migrations/0028_broadcasts.sql).
+"""
+
+from collections.abc import Mapping
+from typing import Final
+from uuid import UUID
+
+from tidings.contracts.broadcasts import BroadcastStatus
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.sending.broadcasts.counts import read_counts
+from tidings.gateway.sending.broadcasts.ending import BroadcastEnding
+from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
+from tidings.gateway.sending.broadcasts.store import finish
+from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.cancel.store import WAITING
+from tidings.kit.database import Database
+
+BATCH_TIMEOUT: Final = 10.0
+LEASE_SECONDS: Final = 10.0
+AGAIN_SECONDS: Final = 1.0
+"""The delay before the next check of notifications that a worker is sending."""
+
+_REASONS: Final[Mapping[BroadcastStatus, str]] = {
+    BroadcastStatus.PAUSED: "The broadcast was paused. When it continues, it creates another notification",
+    BroadcastStatus.STOPPED: "The broadcast was stopped",
+}
+
+
+class BroadcastHalter:
+    """Works on broadcasts that were paused or stopped."""
+
+    def __init__(
+        self, database: Database, canceller: Canceller, ending: BroadcastEnding, outbox: CallbackOutbox
+    ) -> None:
+        self._database = database
+        self._outbox = outbox
+        self._canceller = canceller
+        self._ending = ending
+
+    async def work(self) -> bool:
+        """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due."""
+        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BATCH_TIMEOUT)
+        if row is None:
+            return False
+        status = BroadcastStatus(row["status"])
+        rows = await self._database.fetch(_UNSENT, row["id"], WAITING, limit=BATCH_TIMEOUT)
+        await self._canceller.cancel_queued([one["id"] for one in rows], _REASONS[status])
+        await self._settle(row["id"], status)
+        return True
+
+    async def _settle(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            locked = await connection.fetchrow(_LOCK, broadcast_id)
+            if locked is None or locked["status"] != status:
+                return
+            counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+            if untried(counts) + held(counts):
+                await connection.execute(_LOOK_AGAIN, broadcast_id, AGAIN_SECONDS)
+            elif status is BroadcastStatus.STOPPED:
+                await finish(connection, self._outbox, broadcast_id, status)
+            elif locked["complete"] and not unfinished(counts):
+                await self._ending.step(connection, broadcast_id, counts)
+            else:
+                await connection.execute("update broadcasts set due_at = null where id = $1", broadcast_id)
+
+
+_CLAIM = """
+update broadcasts set due_at = clock_timestamp() + make_interval(secs => $1)
+where id = any(array(
+    select id from broadcasts where status in ('paused', 'stopped') and due_at <= clock_timestamp()
+    order by due_at limit 1 for update skip locked
+))
+returning id, status
+"""
+_UNSENT = """
+select id from notifications where broadcast_id = $1 and status = any($2::text[]) order by id
+"""
+_LOCK = "select status, listing_at is null as complete from broadcasts where id = $1 for no key update"
+_LOOK_AGAIN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"

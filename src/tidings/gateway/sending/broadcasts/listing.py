@@ -1,0 +1,174 @@
+"""Lists the recipients of a broadcast when it starts.
+
+The list has two unique keys, the user and the address, so the database ensures that each recipient is listed
+once. Any gateway can read the next part of the audience. If it is killed, another gateway repeats that part.
+"""
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Final
+from uuid import UUID
+
+import msgspec
+import structlog
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.audiences import AudienceDefinition, AudienceSlice, AudienceSliceQuery
+from tidings.contracts.broadcasts import PERSON, NewBroadcast
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.sending.broadcasts.counts import change_counts
+from tidings.gateway.sending.broadcasts.receivers import ReceiverCopier
+from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
+from tidings.gateway.sending.broadcasts.watching import pause_automatically
+from tidings.kit.database import Connection, Database
+
+BATCH_TIMEOUT: Final = 10.0
+LEASE_SECONDS: Final = 10.0
+"""After this time, another gateway reads a part of an audience that was not stored."""
+UNKNOWN_AUDIENCE: Final = "unknown_audience"
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class _Part:
+    """The next part of an audience, which this gateway reads."""
+
+    id: UUID
+    request: dict[str, Any]
+    message: dict[str, Any]
+    planned_start: datetime
+    started_at: datetime
+    listed_after: UUID | None
+    listed_up_to: UUID | None
+    definitions: dict[str, Any] | None
+    looked_again: bool
+
+
+class AudienceLister:
+    """Reads the audiences of broadcasts that have started."""
+
+    def __init__(self, database: Database, users: UsersClient, outbox: CallbackOutbox) -> None:
+        self._database = database
+        self._outbox = outbox
+        self._users = users
+        self._receivers = ReceiverCopier(database, users)
+
+    async def work(self) -> bool:
+        """Read the next part of an audience; returns whether there was any."""
+        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BATCH_TIMEOUT)
+        if row is None:
+            return False
+        part = _Part(**row)
+        if part.looked_again and part.listed_up_to is not None:
+            # A gateway of an earlier release wants the newest users again, but they may have joined since.
+            await self._add(part, AudienceSlice(people=[], up_to=part.listed_up_to), [])
+            return True
+        request = msgspec.convert(part.request, NewBroadcast)
+        query = AudienceSliceQuery(
+            after=part.listed_after,
+            up_to=part.listed_up_to,
+            channel=request.notification.channel,
+            details=PERSON in part.message["variables"],
+            definitions=msgspec.convert(part.definitions, dict[str, AudienceDefinition] | None),
+        )
+        try:
+            if part.listed_after is None and not await self._receivers.catch_up(
+                request.audience, part.started_at
+            ):
+                await self._database.execute(_TRY_SOON, part.id, limit=BATCH_TIMEOUT)
+                return True
+            found = await self._users.audience_slice(request.audience, query)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            if not isinstance(error, RemoteProblem) or error.code != UNKNOWN_AUDIENCE:
+                log.warning("audience_waits", broadcast_id=str(part.id), error=str(error))
+                return False
+            await self._refuse(part.id, error)
+            return True
+        lister = recipient_lister(request, part.planned_start)
+        await self._add(part, found, [lister(one) for one in found.people])
+        return True
+
+    async def _refuse(self, broadcast_id: UUID, refused: RemoteProblem) -> None:
+        because = f"Cannot read the audience: {refused.problem.detail}"
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await pause_automatically(connection, self._outbox, broadcast_id, because)
+
+    async def _add(self, part: _Part, found: AudienceSlice, listed: Sequence[ListedRecipient]) -> None:
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            position = (part.listed_after, found.next, found.up_to)
+            moved = await connection.fetchval(
+                _MOVE_ON, part.id, *position, msgspec.to_builtins(found.definitions)
+            )
+            if moved is not None:  # otherwise another gateway was faster, or the broadcast was stopped
+                await add_recipients(connection, part.id, listed)
+
+
+async def add_recipients(
+    connection: Connection, broadcast_id: UUID, listed: Sequence[ListedRecipient]
+) -> None:
+    """Add new recipients to the list. Users are skipped if another one with the same address is on it."""
+    added = await connection.fetch(
+        _ADD,
+        broadcast_id,
+        [one.user_id for one in listed],
+        [one.address for one in listed],
+        [one.due_at for one in listed],
+        [one.skipped for one in listed],
+        [one.details for one in listed],
+    )
+    known = {row["user_id"] for row in added}
+    rest = [(one.user_id, one.address, one.due_at, one.details) for one in listed if one.user_id not in known]
+    if rest:
+        added += await connection.fetch(_SKIP, broadcast_id, *map(list, zip(*rest, strict=True)))
+    counted = Counter((SKIPPED, row["skipped"]) if row["skipped"] else (PENDING, "") for row in added)
+    await change_counts(connection, broadcast_id, counted)
+
+
+# This statement starts scheduled broadcasts. It also reads the audience of paused ones, which must be the
+# audience at the start. Local times are compared with the planned start, which a pause does not delay.
+_CLAIM = """
+update broadcasts
+set listing_at = clock_timestamp() + make_interval(secs => $1),
+    status = case when status = 'scheduled' then 'running' else status end,
+    started_at = coalesce(started_at, clock_timestamp()),
+    active_since = case when status = 'paused' then null else coalesce(active_since, clock_timestamp()) end,
+    due_at = coalesce(due_at, clock_timestamp())
+where id = any(array(
+    select id from broadcasts
+    where listing_at <= clock_timestamp()
+        and (status in ('scheduled', 'running') or status = 'paused' and started_at is not null)
+    order by listing_at limit 1 for update skip locked
+))
+returning id, request, message, least(starts_at, started_at) as planned_start, listed_after, listed_up_to,
+    definitions, looked_again, started_at
+"""
+_TRY_SOON = """
+update broadcasts set listing_at = clock_timestamp() + interval '1 second'
+where id = $1 and listing_at is not null and listed_after is null
+"""
+# `looked_again` keeps gateways of earlier releases from reading the newest users again at the end.
+_MOVE_ON = """
+update broadcasts
+set listed_after = coalesce($3, listed_after), listed_up_to = $4,
+    listing_at = case when $3::uuid is null then null else clock_timestamp() end,
+    definitions = case when $3::uuid is not null then coalesce(definitions, $5) end,
+    looked_again = $3::uuid is null
+where id = $1 and listing_at is not null and listed_after is not distinct from $2
+    and status in ('running', 'paused')
+returning id
+"""
+# In the order of ids, so that the first of several users with the same address holds it.
+_ADD = """
+insert into broadcast_recipients (broadcast_id, user_id, address, due_at, skipped, details)
+select $1, * from unnest($2::uuid[], $3::uuid[], $4::timestamptz[], $5::text[], $6::jsonb[])
+on conflict do nothing returning user_id, skipped
+"""
+_SKIP = """
+insert into broadcast_recipients (broadcast_id, skipped, user_id, shared_address, shared_due_at, details)
+select $1, 'same_address', * from unnest($2::uuid[], $3::uuid[], $4::timestamptz[], $5::jsonb[])
+on conflict (user_id, broadcast_id) do nothing returning user_id, skipped
+"""

@@ -1,0 +1,310 @@
+"""Checks new broadcasts, once for all recipients."""
+
+import asyncio
+from collections.abc import Awaitable
+from datetime import datetime, timedelta, timezone, tzinfo
+from hashlib import sha256
+from typing import Any, Final, NamedTuple, TypeVar
+from uuid import UUID
+
+import msgspec
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.audiences import AudienceSliceQuery
+from tidings.contracts.base import given
+from tidings.contracts.broadcasts import (
+    EVERYONE,
+    PERSON,
+    BroadcastNotification,
+    NewBroadcast,
+    NewBroadcastTest,
+)
+from tidings.contracts.codes import Priority
+from tidings.contracts.email import EmailOptions
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import NewNotification
+from tidings.contracts.senders import choose_sender
+from tidings.contracts.templates import CompiledTemplate
+from tidings.contracts.users import Category
+from tidings.contracts.warm_up import WarmUp
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.timing import timing_of
+from tidings.gateway.sending.broadcasts.checks import SECRET_PERSON, has_secret_person
+from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
+from tidings.gateway.sending.broadcasts.warnings import in_notification, warnings_about
+from tidings.kit.auth import Principal
+from tidings.kit.errors import (
+    ContentTooLarge,
+    FieldFault,
+    ProblemError,
+    Unavailable,
+    Unprocessable,
+    invalid_field,
+    invalid_fields,
+)
+from tidings.kit.ids import new_id, now
+from tidings.kit.wall_clock import zone_named
+
+MAX_MESSAGE_BYTES: Final = 32 * 1024
+"""The limit is low because each recipient's notification contains a copy."""
+FIRST_ZONE: Final = timezone(timedelta(hours=14))
+"""The time zone in which each day begins first."""
+LISTING_TIME: Final = timedelta(minutes=10)
+"""Time to read the audience before the first recipients are due."""
+
+T = TypeVar("T")
+
+
+class _Checked(NamedTuple):
+    """The notification of a broadcast that passed the checks, without a recipient."""
+
+    request: NewNotification
+    message: DeliveryMessage
+    category: Category
+    warnings: list[RequestWarning]
+
+
+class BroadcastPlanner:
+    """Checks broadcasts before they are stored."""
+
+    def __init__(self, resolver: RequestResolver, users: UsersClient) -> None:
+        self._resolver = resolver
+        self._users = users
+        self.templates = resolver.templates
+
+    async def plan(self, new: NewBroadcast, key: str, caller: Principal) -> PlannedBroadcast:
+        """Check the content, the audience and the times of a broadcast.
+
+        Raises:
+            Unprocessable: the broadcast could never be delivered.
+            ContentTooLarge: the content is too large to be copied for each recipient.
+            Forbidden: the caller may not use the sender.
+            Unavailable: the user service or the template service is not responding.
+        """
+        starts_at = await _start(new)
+        check_warm_up(new.warm_up)
+        storable(new)
+        _, message, category, warnings = await self._check(new.notification, key, caller)
+        _check_category(new, category)
+        wanted = AudienceSliceQuery(limit=1, channel=message.channel)
+        await about_audience(self._users.audience_slice(new.audience, wanted))
+        requested = message.email.sender if message.email else None
+        return PlannedBroadcast(
+            request=new,
+            key=key,
+            fingerprint=fingerprint_of(new),
+            message=message,
+            starts_at=starts_at,
+            category=category.id,
+            sender=choose_sender(requested, category.sender, caller.senders).id,
+            warnings=warnings,
+        )
+
+    async def test(
+        self, wanted: NewBroadcastTest, caller: Principal
+    ) -> tuple[NewNotification, list[RequestWarning]]:
+        """The request that sends the notification of a broadcast to one recipient, and its warnings.
+
+        Raises:
+            Unprocessable: there is no such recipient, or the broadcast would be rejected.
+            ContentTooLarge: the content is too large for a broadcast.
+            Forbidden: the caller may not store the recipient.
+            Unavailable: the user service or the template service is not responding.
+        """
+        # The checks come first, so that a rejected test stores no new recipient.
+        request, *_, warnings = await self._check(wanted.notification, str(new_id()), caller)
+        named = msgspec.structs.replace(
+            request, to=wanted.to, user_id=wanted.user_id, priority=Priority.NORMAL
+        )
+        if PERSON not in request.variables:
+            return named, warnings
+        user_id, _ = await self._resolver.recipients.find(named, caller)
+        variables = request.variables | {PERSON: await self._details(UUID(user_id), request)}
+        return msgspec.structs.replace(named, variables=variables), warnings
+
+    async def revise(
+        self, new: NewBroadcast, old: DeliveryMessage, caller: Principal, version: int | None
+    ) -> tuple[DeliveryMessage, list[RequestWarning]]:
+        """The message and the warnings of a corrected broadcast. It raises the errors of `plan`."""
+        # Whoever edits it, the broadcast of a test key stays a test, and the senders of its key apply.
+        senders = tuple(old.email.key_senders if old.email else ())
+        creator = msgspec.structs.replace(caller, sandbox=old.sandbox, senders=senders)
+        _, message, category, warnings = await self._check(new.notification, old.request_id, creator, version)
+        _check_category(new, category)
+        return message, warnings
+
+    async def check_sender(self, message: DeliveryMessage, caller: Principal) -> None:
+        """Check that a caller can use the sender of a stored broadcast.
+
+        Raises:
+            Forbidden: `sender_not_allowed`.
+            Unavailable: the user service or the template service is not responding.
+        """
+        category = message.content.category if message.content else None
+        if category is None:
+            template = await self.templates.compiled(message.template_id, message.template_version)
+            category = template.category if template else None
+        await self._resolver.senders.check_again(message, category, caller.senders)
+
+    async def _check(
+        self, notification: BroadcastNotification, key: str, caller: Principal, version: int | None = None
+    ) -> _Checked:
+        """The checks that a broadcast, its dry run, its test and its corrections share."""
+        try:
+            request = await self._request(notification, key, version)
+            message, category_id = await self._resolver.prototype(request, caller, version)
+            category = await about_audience(self._users.stored_category(category_id))
+            if category is None:
+                raise _unknown_category(category_id, request.template_id)
+        except ProblemError as error:
+            error.errors = [_within(fault) for fault in error.errors]
+            raise
+        template = None
+        if request.template_id is not None:
+            template = await self.templates.compiled(request.template_id, message.template_version)
+        _check_message(message, template)
+        warnings = await asyncio.to_thread(warnings_about, request, template, category)
+        return _Checked(request, message, category, warnings)
+
+    async def _request(
+        self, notification: BroadcastNotification, key: str, version: int | None
+    ) -> NewNotification:
+        """The request for one recipient. If the template uses `person`, its details are still empty."""
+        if PERSON in notification.variables:
+            message = "Leave out `person`. Tidings fills it in for each recipient"
+            raise invalid_field("$.variables.person", message)
+        if notification.email is not None:
+            _check_email(notification.email)
+        variables = notification.variables
+        if notification.template_id and await self.templates.uses(notification.template_id, PERSON, version):
+            variables = variables | {PERSON: {"name": None, "locale": None, "external_id": None}}
+        fields = msgspec.structs.asdict(notification) | {"priority": Priority.BULK, "variables": variables}
+        if notification.content is not None and notification.content.fill_unsubscribe_url is None:
+            fields["content"] = msgspec.structs.replace(notification.content, fill_unsubscribe_url=True)
+        return NewNotification(request_id=key, **fields)
+
+    async def _details(self, user_id: UUID, request: NewNotification) -> dict[str, Any] | None:
+        query = AudienceSliceQuery(
+            after=UUID(int=user_id.int - 1), up_to=user_id, limit=1, channel=request.channels[0], details=True
+        )
+        found = await about_audience(self._users.audience_slice(EVERYONE, query))
+        return found.people[0].details if found.people else None
+
+
+async def about_audience(answer: Awaitable[T]) -> T:
+    """The response of the user service, with its errors as those of a broadcast."""
+    try:
+        return await answer
+    except RemoteProblem as refused:
+        raise invalid_field("$.audience", refused.problem.detail, code=refused.code) from refused
+    except RemoteUnavailable as error:
+        message = f"Cannot look up the audience, because the user service is not responding: {error}"
+        raise Unavailable(message, code="users_unavailable", retry_after=2) from error
+
+
+def fingerprint_of(new: NewBroadcast) -> bytes:
+    """A fingerprint that is equal for the same request, even if a later release has more fields."""
+    return sha256(msgspec.json.encode(given(new), order="deterministic")).digest()
+
+
+async def _start(new: NewBroadcast) -> datetime:
+    """The time at which the audience is read: early enough for the first time zone."""
+    if (new.late is None) != (new.send_at_local is None):
+        message = (
+            "Use `late` together with `send_at_local`. It says what to do if a recipient's time has already "
+            "passed when the broadcast starts: `now`, `next_day` or `skip`"
+        )
+        raise invalid_field("$.late", message)
+    _check_time_zone(new)
+
+    async def find_zone() -> tzinfo:
+        return FIRST_ZONE
+
+    times = NewNotification(
+        channel=new.notification.channel, send_at=new.send_at, send_at_local=new.send_at_local
+    )
+    send_at = (await timing_of(times, find_zone)).send_at
+    if send_at is None:
+        return now()
+    return send_at if new.send_at else max(now(), send_at - LISTING_TIME)
+
+
+def _check_time_zone(new: NewBroadcast) -> None:
+    if new.time_zone is None:
+        return
+    if new.send_at_local is None:
+        message = "Use `time_zone` together with `send_at_local`. It applies to users without a time zone"
+        raise invalid_field("$.time_zone", message)
+    try:
+        zone_named(new.time_zone)
+    except ValueError as error:
+        raise invalid_field("$.time_zone", str(error)) from error
+
+
+def check_warm_up(warm_up: WarmUp | None) -> None:
+    """Check that the limits of a warm-up agree.
+
+    Raises:
+        Unprocessable: the maximum is below the first limit.
+    """
+    if warm_up and warm_up.max_limit and warm_up.max_limit < warm_up.limit:
+        raise invalid_field("$.warm_up.max_limit", f"Must be at least `limit`, which is {warm_up.limit:,}")
+
+
+def _check_email(options: EmailOptions) -> None:
+    for number, file in enumerate(options.attachments):
+        if file.content is not None:
+            message = "A broadcast cannot store files. Use attachments with a `url`, or link to them"
+            raise invalid_field(f"$.email.attachments[{number}].content", message)
+    for name in ("cc", "bcc"):
+        if getattr(options, name):
+            message = (
+                "A broadcast cannot have copies: each recipient's email would be copied, with that "
+                "recipient's link to unsubscribe. Add the address to the audience, or send it a test"
+            )
+            raise invalid_field(f"$.email.{name}", message)
+
+
+def _unknown_category(category_id: str, template_id: str | None) -> ProblemError:
+    missing = f"There is no category {category_id}"
+    if template_id is not None:
+        missing += f", which the template {template_id} names"
+    message = f"{missing}. Correct the name, or add the category with PUT /v1/categories/{category_id}"
+    return invalid_field("$.template_id" if template_id else "$.category", message, code="unknown_category")
+
+
+def _check_message(common: DeliveryMessage, template: CompiledTemplate | None) -> None:
+    encoded, secrets = msgspec.json.encode(common), common.secrets
+    if template is not None and has_secret_person(template, common):
+        raise invalid_field(
+            "$.notification.template_id", f"{SECRET_PERSON}. Send single notifications instead"
+        )
+    if secrets:
+        message = "A broadcast cannot contain values that the template marks as secret"
+        raise invalid_fields(
+            [FieldFault(field=f"$.notification.{'.'.join(path)}", message=message) for path in secrets]
+        )
+    if len(encoded) > MAX_MESSAGE_BYTES:
+        raise ContentTooLarge(
+            f"The notification has {len(encoded):,} bytes. The limit is {MAX_MESSAGE_BYTES:,} (32 KiB), "
+            "because each recipient gets a copy. Put the text into a template, which is stored only once",
+            code="body_too_large",
+        )
+
+
+def _check_category(new: NewBroadcast, category: Category) -> None:
+    if category.required and not new.confirm_required:
+        raise Unprocessable(
+            f"Recipients cannot turn off the category {category.id}. For news and offers, use another "
+            "category. If everyone has to get this notification, set `confirm_required`",
+            code="required_category",
+        )
+
+
+def _within(fault: FieldFault) -> FieldFault:
+    if fault.field == "$.template_version":  # a field of the correction itself
+        return fault
+    return FieldFault(field=in_notification(fault.field), message=fault.message)

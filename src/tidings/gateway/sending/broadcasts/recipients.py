@@ -1,0 +1,245 @@
+"""SQL for the recipients of a broadcast, with their outcomes."""
+
+from collections.abc import Sequence
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+
+from tidings.contracts.broadcasts import (
+    OUTCOMES,
+    BroadcastOutcome,
+    BroadcastRecipient,
+    BroadcastStatus,
+    SkipReason,
+)
+from tidings.contracts.codes import Status
+from tidings.gateway.sending.broadcasts.addresses import pass_on
+from tidings.gateway.sending.broadcasts.store import BY_KEY
+from tidings.kit.database import Connection, Database
+
+TIMEOUT: Final = 5.0
+
+# These comparisons only fit the primary key (migrations/0035_recipients_by_key.sql). Erased users have no id.
+_USER = "(case when length(n.user_id) = 36 then n.user_id end)::uuid"
+ITS_RECIPIENT: Final = f"""
+broadcast_recipients r where r.user_id = {_USER}
+    and (r.user_id, r.broadcast_id) >= ({_USER}, $1) and (r.user_id, r.broadcast_id) <= ({_USER}, $1)
+"""
+"""SQL that follows `from`, for the recipient `r` of the notification `n` in the broadcast `$1`."""
+ROUND: Final = f"(select r.round from {ITS_RECIPIENT})"  # noqa: S608 - a constant of ours
+"""SQL for the broadcast's `round` in which the notification `n` was created."""
+MAY_HAVE_ARRIVED: Final = """
+(select true from events e where e.notification_id = n.id and e.reason = 'outcome_unknown' limit 1) is true
+"""
+"""SQL for whether the outcome of any attempt to send the notification `n` was unknown."""
+MAY_REACH: Final = f"""(
+    n.status not in ('failed', 'bounced', 'dead_lettered', 'suppressed', 'expired', 'cancelled')
+    or n.status <> 'bounced' and (
+        coalesce(n.reason, '') in ('outcome_unknown', 'delivery_limit', 'handler_failed')
+        or {MAY_HAVE_ARRIVED}
+    )
+)"""
+"""SQL for whether the notification `n` was sent, may have arrived, or is still on its way."""
+REPEATS: Final = """(
+    with recursive repeats as (
+        select id, status, reason from notifications where replay_of = n.id
+        union all
+        select later.* from repeats cross join lateral (
+            select id, status, reason from notifications where replay_of = repeats.id offset 0
+        ) as later
+    )
+    select * from repeats
+)"""
+"""SQL for the replays and repeats of the notification `n`, and for theirs."""
+WAS_REPEATED: Final = f"""
+(select true from {REPEATS} as n where {MAY_REACH} limit 1) is true
+"""  # noqa: S608 - constants of ours
+"""SQL for whether a replay or a repeat of the notification `n` may reach the user."""
+
+
+class RecipientStore:
+    """The recipients of broadcasts."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def page(
+        self,
+        broadcast_id: UUID,
+        status: BroadcastStatus,
+        *,
+        outcome: BroadcastOutcome | None,
+        reason: str | None,
+        after: UUID | None,
+        limit: int,
+    ) -> list[BroadcastRecipient]:
+        """A page of recipients, from the one that follows `after`."""
+        # Sent notifications have no reason. They are left out because there are so many.
+        left_out = set() if reason is None or outcome else {BroadcastOutcome.SENT, BroadcastOutcome.DELIVERED}
+        statuses = [
+            state for state, its in OUTCOMES.items() if outcome in (None, its) and its not in left_out
+        ]
+        stopped = status is BroadcastStatus.STOPPED
+        pending = BroadcastOutcome.SKIPPED if stopped else BroadcastOutcome.WAITING
+        rows = await self._database.fetch(
+            _PAGE,
+            *(broadcast_id, statuses, after or UUID(int=0), limit, reason),
+            *(outcome in (None, BroadcastOutcome.SKIPPED), outcome in (None, pending)),
+            SkipReason.STOPPED if stopped else None,
+            limit=TIMEOUT,
+        )
+        return [_recipient(row) for row in rows]
+
+
+async def next_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
+    """The users whom `take_due` would take now."""
+    await connection.execute(BY_KEY)
+    return [row["user_id"] for row in await connection.fetch(_NEXT, broadcast_id, limit)]
+
+
+async def without_details(connection: Connection, broadcast_id: UUID, user_ids: Sequence[UUID]) -> list[str]:
+    """Those of these recipients who have no `person`: they are retried, or a correction has added it."""
+    rows = await connection.fetch(_WITHOUT_DETAILS, broadcast_id, [str(one) for one in user_ids])
+    return [row["user_id"] for row in rows]
+
+
+async def take_due(
+    connection: Connection, broadcast_id: UUID, *, limit: int, round_number: int
+) -> Sequence[asyncpg.Record]:
+    """Take the next recipients who are due, in the transaction that creates their notifications.
+
+    `round_number` is the broadcast's `round`. Returns each recipient's `user_id`, `address` and `details`.
+    """
+    await connection.execute(BY_KEY)
+    rows: Sequence[asyncpg.Record] = await connection.fetch(_TAKE, broadcast_id, limit, round_number)
+    return rows
+
+
+async def forget_recipient(connection: Connection, user_id: UUID) -> None:
+    """Remove an erased user from all broadcasts, in the transaction of `connection`.
+
+    The user's rows stay without personal data, so that the numbers still add up. If there is no notification
+    yet, the row counts as skipped. Rows that are locked now are left to the next search for the user's data.
+    The user's notifications must not have been redacted yet.
+    """
+    await connection.execute(_NOTE_HOLDER, user_id)
+    for unused in await connection.fetch(_FORGET, user_id, SkipReason.ERASED):
+        await pass_on(connection, unused["broadcast_id"], [unused["address"]])
+
+
+def _recipient(row: asyncpg.Record) -> BroadcastRecipient:
+    status, reason = row["status"], row["reason"]
+    if status is not None:
+        outcome = OUTCOMES[Status(status)]
+    else:
+        outcome = BroadcastOutcome.SKIPPED if reason else BroadcastOutcome.WAITING
+    return BroadcastRecipient(
+        id=row["position"],
+        user_id=row["user_id"],
+        outcome=outcome,
+        reason=reason,
+        notification_id=row["notification_id"],
+        status=None if status is None else Status(status),
+        revision=row["revision"],
+        updated_at=row["updated_at"],
+    )
+
+
+# Each part follows the order of an index, so a page with a rare outcome reads few rows. With `status =`,
+# PostgreSQL expects many rows for each status, and may search all notifications in the order of their ids.
+_RECIPIENTS = """
+(
+    select found.id as position, found.user_id, found.id as notification_id, found.status, found.reason,
+        found.updated_at
+    from unnest($2::text[]) as its_status (status) cross join lateral (
+        select id, user_id, status, reason, updated_at from notifications
+        where broadcast_id = $1 and (status, id) > (its_status.status, $3) and status <= its_status.status
+            and ($5::text is null or coalesce(reason, status) = $5)
+        order by status, id limit $4
+    ) as found
+    order by position limit $4
+)
+union all (
+    select user_id, case when skipped = 'erased' then skipped else user_id::text end, null, null, skipped,
+        null
+    from broadcast_recipients r
+    where $6 and broadcast_id = $1 and skipped is not null and user_id > $3
+        and ($5::text is null or skipped = $5)
+    order by r.user_id limit $4
+)
+union all (
+    select user_id, user_id::text, null, null, $8::text, null from broadcast_recipients r
+    where $7 and broadcast_id = $1 and due_at is not null and user_id > $3
+        and ($5::text is null or $8 = $5)
+    order by r.user_id limit $4
+)
+order by position limit $4
+"""
+_PAGE = f"""
+select n.*, (
+    select 1 + (select count(*) from broadcast_revisions where broadcast_id = $1 and last_round < r.round)
+    from {ITS_RECIPIENT} and r.round is not null and n.notification_id is not null
+) as revision
+from ({_RECIPIENTS}) as n order by position
+"""  # noqa: S608 - constants of ours
+_WITHOUT_DETAILS = f"""
+select n.user_id from unnest($2::text[]) as n (user_id)
+where (select r.details is null from {ITS_RECIPIENT})
+"""  # noqa: S608 - the same
+_NEXT = """
+select user_id from broadcast_recipients where broadcast_id = $1 and due_at <= now()
+order by due_at, user_id limit $2
+"""
+# Rows that an erasure has locked are left out, because the erasure removes their users. All rows exist, so
+# nothing is inserted: `on conflict` always finds a row by its key. PostgreSQL has no statistics about a new
+# broadcast, so an `update` might compare all of its recipients with each one that is due.
+_TAKE = """
+with due as materialized (
+    select user_id, address, details from broadcast_recipients
+    where broadcast_id = $1 and due_at <= now()
+    order by due_at, user_id limit $2 for update skip locked
+), taken as (
+    insert into broadcast_recipients (user_id, broadcast_id) select user_id, $1 from due
+    on conflict (user_id, broadcast_id) do update
+    set due_at = null, details = null, cancelled_by_pause = null, round = $3
+)
+select user_id, address, details from due
+"""
+# A notification that a person has cancelled is not noted, because no other one replaces it.
+_NOTE_HOLDER = """
+with sharing as materialized (
+    select other.user_id, holder.broadcast_id, its.id from broadcast_recipients holder
+    cross join lateral (
+        select user_id from broadcast_recipients
+        where broadcast_id = holder.broadcast_id and shared_address = holder.address for update skip locked
+    ) as other
+    cross join lateral (
+        select id, status, reason from notifications
+        where user_id = holder.user_id::text and broadcast_id is not distinct from holder.broadcast_id
+        order by id desc limit 1
+    ) as its
+    where holder.user_id = $1 and (its.status <> 'cancelled' or its.reason = 'user_erased')
+)
+insert into broadcast_recipients (user_id, broadcast_id, holder_notification) select * from sharing
+on conflict (user_id, broadcast_id) do update set holder_notification = excluded.holder_notification
+"""
+_FORGET = """
+with theirs as materialized (
+    select broadcast_id, address, coalesce(skipped, '') as reason,
+        case when due_at is not null then 'pending' when skipped is not null then 'skipped' end as status
+    from broadcast_recipients where user_id = $1 for update skip locked
+), forgotten as (
+    update broadcast_recipients r
+    set user_id = gen_random_uuid(), address = null, details = null, due_at = null,
+        shared_address = null, shared_due_at = null, holder_notification = null,
+        skipped = case when theirs.status is not null then $2 end
+    from theirs where r.user_id = $1 and r.broadcast_id = theirs.broadcast_id
+), counted as (
+    insert into broadcast_changes (broadcast_id, status, reason, change)
+    select broadcast_id, status, reason, -1 from theirs where status is not null
+    union all
+    select broadcast_id, 'skipped', $2, 1 from theirs where status is not null
+)
+select broadcast_id, address from theirs where status = 'pending' and address is not null
+"""

@@ -1,0 +1,57 @@
+"""Cancels the waiting notifications of earlier revisions, so that their recipients get the current one.
+
+A pause cancels them too, but only until the broadcast is resumed, which may be a moment later.
+"""
+
+from typing import Final
+
+from tidings.gateway.sending.broadcasts.halting import BATCH_TIMEOUT
+from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND
+from tidings.gateway.sending.broadcasts.store import BY_KEY
+from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.cancel.store import WAITING
+from tidings.kit.database import Database
+
+NEXT_REPLACING: Final = "select min(replacing_at) from broadcasts where replacing_at is not null"
+AGAIN_SECONDS: Final = 3.0
+"""The delay before the next look. A worker may have been sending a notification that now waits again."""
+REASON: Final = "The broadcast was corrected. It creates another notification with the new content"
+
+
+class RevisionReplacer:
+    """Works on corrected broadcasts until none of their earlier notifications can be replaced."""
+
+    def __init__(self, database: Database, canceller: Canceller) -> None:
+        self._database = database
+        self._canceller = canceller
+
+    async def work(self) -> bool:
+        """Cancel the outdated notifications of a broadcast; returns whether any broadcast was due."""
+        claimed = await self._database.fetchrow(_CLAIM, AGAIN_SECONDS, limit=BATCH_TIMEOUT)
+        if claimed is None:
+            return False
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(BY_KEY)
+            rows = await connection.fetch(_OUTDATED, claimed["id"], WAITING)
+            if not rows:
+                await connection.execute(_DONE, claimed["id"], claimed["revision"])
+        await self._canceller.cancel_queued([row["id"] for row in rows], REASON)
+        return True
+
+
+_CLAIM = """
+update broadcasts set replacing_at = clock_timestamp() + make_interval(secs => $1)
+where id = any(array(
+    select id from broadcasts where replacing_at <= clock_timestamp()
+    order by replacing_at limit 1 for no key update skip locked
+))
+returning id, revision
+"""
+_OUTDATED = f"""
+select id from notifications n
+where broadcast_id = $1 and status = any($2::text[])
+    and {ROUND} <= (select max(last_round) from broadcast_revisions where broadcast_id = $1)
+    and not (status = 'retrying' and {MAY_HAVE_ARRIVED})
+order by id
+"""  # noqa: S608 - constants of ours
+_DONE = "update broadcasts set replacing_at = null where id = $1 and revision = $2"

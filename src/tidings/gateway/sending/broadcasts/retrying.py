@@ -1,0 +1,244 @@
+"""Sends a broadcast again to the recipients who failed.
+
+As after a pause, the failed notification leaves the broadcast and its recipient is due again, in one
+transaction. So each recipient counts once, and gateways of all releases create the new notification.
+"""
+
+from collections import Counter
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+
+from tidings.contracts.broadcast_changes import FINAL_REASONS, BroadcastRetry
+from tidings.contracts.broadcasts import OUTCOMES, BroadcastOutcome, BroadcastStatus
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.sending.broadcasts.counts import change_counts, read_counts
+from tidings.gateway.sending.broadcasts.recipients import (
+    ITS_RECIPIENT,
+    MAY_HAVE_ARRIVED,
+    REPEATS,
+    ROUND,
+    WAS_REPEATED,
+)
+from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING
+from tidings.gateway.sending.broadcasts.store import BY_KEY, has_ended
+from tidings.gateway.sending.broadcasts.warm_up import keep_used
+from tidings.kit.audit.store import record as record_audit
+from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Conflict
+from tidings.kit.ids import new_id, now
+
+NEXT_RETRY: Final = "select now() from broadcasts where retry_up_to is not null limit 1"
+BATCH_TIMEOUT: Final = 20.0
+BATCH: Final = 1_000
+MOST_CHECKED: Final = 10_000
+"""The number of failed notifications that a request looks at to count them."""
+FAILURES: Final = [status for status, outcome in OUTCOMES.items() if outcome is BroadcastOutcome.FAILED]
+_FIRST: Final = UUID(int=0)
+_LAST: Final = UUID(int=2**128 - 1)
+
+
+class BroadcastRetrier:
+    """Counts the recipients who can be retried, and makes them due in steps that any gateway can take."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def count(self, broadcast_id: UUID) -> BroadcastRetry:
+        """The number of recipients whom a retry would include now.
+
+        Raises:
+            Conflict: `broadcast_ended` or `redacted_broadcast`.
+        """
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(BY_KEY)
+            can_still_send(await connection.fetchrow(_READ, broadcast_id), broadcast_id)
+            counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+            rows = await _failed(connection, broadcast_id, _FIRST, _LAST, limit=MOST_CHECKED)
+        left_out = Counter(row["obstacle"] for row in rows if row["obstacle"])
+        is_exact = len(rows) < MOST_CHECKED
+        failed = [(reason, count) for (status, reason), count in counts.items() if status in FAILURES]
+        others = len(rows) if is_exact else sum(count for why, count in failed if why not in FINAL_REASONS)
+        recipients = others - left_out.total()
+        for reason, count in failed:
+            if reason in FINAL_REASONS:
+                left_out[FINAL_REASONS[reason].value] += count
+        same = Counter(row["reason"] for row in rows if row["has_same_content"] and not row["obstacle"])
+        warnings = [_same_content(same)] if same else []
+        return BroadcastRetry(
+            recipients=recipients, left_out=dict(left_out), exact=is_exact, warnings=warnings
+        )
+
+    async def start(self, broadcast_id: UUID, *, actor: str) -> BroadcastRetry:
+        """Start a retry, unless it would include no one, and take its first step.
+
+        Raises:
+            Conflict: `broadcast_ended` or `redacted_broadcast`.
+        """
+        counted = await self.count(broadcast_id)
+        if counted.recipients:
+            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+                await connection.execute(BY_KEY)
+                can_still_send(await connection.fetchrow(_LOCK, broadcast_id), broadcast_id)
+                await connection.execute(_REOPEN, broadcast_id, now())
+                await _step(connection, await connection.fetchrow(_START, broadcast_id, FAILURES, new_id()))
+                detail = {"recipients": counted.recipients}
+                await record_audit(connection, actor, "broadcast.retried", str(broadcast_id), detail)
+        return counted
+
+    async def work(self) -> bool:
+        """Take the next step of a retry; returns whether there was one."""
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(BY_KEY)
+            broadcast = await connection.fetchrow(_NEXT)
+            await _step(connection, broadcast)
+        return broadcast is not None
+
+
+def can_still_send(row: asyncpg.Record | None, broadcast_id: UUID) -> asyncpg.Record:
+    """The row of a broadcast, with `status` and `is_redacted`, if at least a retry could send it.
+
+    Raises:
+        Conflict: `broadcast_ended` or `redacted_broadcast`.
+    """
+    if row is None or row["status"] == BroadcastStatus.STOPPED:
+        raise has_ended(broadcast_id, row["status"] if row else "deleted")
+    if row["is_redacted"]:
+        message = f"The content of the broadcast {broadcast_id} has been deleted. Send another broadcast"
+        raise Conflict(message, code="redacted_broadcast")
+    return row
+
+
+def _same_content(failures: Counter[str]) -> RequestWarning:
+    reasons = ", ".join(f"{count:,} {reason}" for reason, count in sorted(failures.items()))
+    message = (
+        f"The retry sends the same content and template version that failed ({reasons}). Unless you have "
+        "fixed the cause elsewhere, edit the broadcast first"
+    )
+    return RequestWarning(code="same_content", field="$.notification", message=message)
+
+
+async def _failed(
+    connection: Connection, broadcast_id: UUID, after: UUID, up_to: UUID, *, limit: int
+) -> list[asyncpg.Record]:
+    """Failed notifications without a final reason, by id, each with the `obstacle` to its retry, if any."""
+    return await connection.fetch(_FAILED, broadcast_id, FAILURES, list(FINAL_REASONS), after, up_to, limit)
+
+
+async def _step(connection: Connection, broadcast: asyncpg.Record | None) -> None:
+    """Make the next recipients due. The transaction has locked the broadcast."""
+    if broadcast is None:
+        return
+    broadcast_id, after, up_to = broadcast["id"], broadcast["retry_after"], broadcast["retry_up_to"]
+    found = []
+    if broadcast["status"] != BroadcastStatus.STOPPED:
+        found = await _failed(connection, broadcast_id, after, up_to, limit=BATCH)
+    if ids := [row["id"] for row in found if not row["obstacle"]]:
+        with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
+        await connection.execute(_LOCK_NOTIFICATIONS, *span_of(with_repeats))
+        await connection.execute(_LOCK_LETTERS, with_repeats)
+        # A replay or a late receipt may have come before the locks.
+        again = await _failed(connection, broadcast_id, after, found[-1]["id"], limit=BATCH)
+        still = {row["id"] for row in again if not row["obstacle"]}
+        await _make_due(connection, broadcast_id, [one for one in ids if one in still])
+    position = (found[-1]["id"], up_to) if len(found) == BATCH else (None, None)
+    await connection.execute(_MOVE_ON, broadcast_id, *position)
+
+
+async def _make_due(connection: Connection, broadcast_id: UUID, ids: list[UUID]) -> None:
+    due = await connection.fetchval(_MAKE_DUE, broadcast_id, *span_of(ids)) if ids else 0
+    if due:
+        await change_counts(connection, broadcast_id, {(CREATED, ""): -due, (PENDING, ""): due})
+        await keep_used(connection, broadcast_id, removed=due)
+        # A gateway of an earlier release may have finished it between two steps.
+        await connection.execute(_REOPEN, broadcast_id, now())
+
+
+_READ = "select status, message = '{}' as is_redacted from broadcasts where id = $1"
+_LOCK = f"{_READ} for no key update"
+_REOPEN = """
+update broadcasts
+set status = 'running', finished_at = null, updated_at = $2, due_at = clock_timestamp(),
+    active_since = clock_timestamp()
+where id = $1 and status = 'finished'
+"""
+# The retry ends at the newest failure, so it never includes its own notifications. From now on, only new
+# failures can cause an automatic pause.
+_START = """
+update broadcasts
+set retry_after = '00000000-0000-0000-0000-000000000000', first_notification = $3, retry_up_to = (
+    select newest.id from unnest($2::text[]) as its (status) cross join lateral (
+        select id from notifications where broadcast_id = $1 and status between its.status and its.status
+        order by status desc, id desc limit 1
+    ) as newest order by newest.id desc limit 1
+)
+where id = $1 returning id, status, retry_after, retry_up_to
+"""
+_NEXT = """
+select id, status, retry_after, retry_up_to from broadcasts where retry_up_to is not null
+order by id limit 1 for no key update skip locked
+"""
+_MOVE_ON = "update broadcasts set retry_after = $2, retry_up_to = $3 where id = $1"
+# Each state is read in the order of the index, as in recipients.py.
+_FAILED = f"""
+select id, reason, case
+    when (select true from {ITS_RECIPIENT}) is null then 'erased'
+    when {MAY_HAVE_ARRIVED} then 'outcome_unknown'
+    when {WAS_REPEATED} then 'already_repeated'
+    when (select true from events e where e.notification_id = n.id and e.reason = 'complained' limit 1)
+        then 'complained'
+    else (
+        select case when e.reason in ('complained', 'outcome_unknown') then e.reason else 'hard_bounce' end
+        from {REPEATS} as again cross join lateral (
+            select reason from events where notification_id = again.id
+                and reason in ('complained', 'outcome_unknown', 'hard_bounce', 'recipient_refused')
+            limit 1
+        ) as e limit 1
+    )
+end as obstacle, case when reason in ('render_failed', 'content_refused') then
+    {ROUND} > all(select last_round from broadcast_revisions where broadcast_id = $1)
+end as has_same_content
+from (
+    select found.* from unnest($2::text[]) as its (status) cross join lateral (
+        select id, user_id, reason from notifications
+        where broadcast_id = $1 and (status, id) > (its.status, $4) and (status, id) <= (its.status, $5)
+            and status between its.status and its.status and coalesce(reason, '') <> all($3::text[])
+        order by status, id limit $6
+    ) as found
+    order by id limit $6
+) as n
+order by id
+"""  # noqa: S608 - constants of ours
+_THEIR_REPEATS = f"""
+select array(select again.id from unnest($1::uuid[]) as n (id) cross join lateral {REPEATS} as again)
+"""  # noqa: S608 - a constant of ours
+# Notifications are locked before dead letters, as in erasures. A replay only locks its dead letter.
+_LOCK_NOTIFICATIONS = """
+select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
+"""
+_LOCK_LETTERS = "select from dead_letters where notification_id = any($1::uuid[]) order by id for update"
+# Rows that an erasure has locked are left out, because the erasure removes their users. All rows exist, so
+# nothing is inserted. The dead letters are deleted, also those of failed repeats, because a replay would now
+# be a duplicate.
+_MAKE_DUE = f"""
+with chosen as materialized (
+    select n.id, its.user_id from notifications n
+    cross join lateral (select r.user_id from {ITS_RECIPIENT} for update skip locked) as its
+    where n.id = any($2::uuid[]) and n.id between $3 and $4
+), due as (
+    insert into broadcast_recipients (user_id, broadcast_id) select user_id, $1 from chosen
+    on conflict (user_id, broadcast_id) do update set due_at = now()
+), released as (
+    update notifications set broadcast_id = null, retried_in = $1
+    where id = any(array(select id from chosen)) and id between $3 and $4
+), repeated as (
+    update notifications set retried_in = $1
+    where id = any(array(select again.id from chosen n cross join lateral {REPEATS} as again)) returning id
+), discarded as (
+    delete from dead_letters
+    where notification_id = any(array(select id from chosen union all select id from repeated))
+)
+select count(*) from chosen
+"""  # noqa: S608 - a constant of ours

@@ -1,0 +1,214 @@
+"""Decides when recipients get a broadcast, and calculates its progress."""
+
+from collections import Counter
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from hashlib import sha256
+from typing import Any, Final
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+from tidings.contracts.audiences import AudienceMember
+from tidings.contracts.broadcasts import (
+    OUTCOMES,
+    BroadcastCount,
+    BroadcastOutcome,
+    BroadcastProgress,
+    BroadcastStatus,
+    LateRecipients,
+    NewBroadcast,
+    OncePer,
+    SkipReason,
+)
+from tidings.contracts.codes import Reason, Status
+from tidings.gateway.sending.accept.recipients import DEFAULT_ZONE
+from tidings.kit.ids import now
+from tidings.kit.wall_clock import coming_moment_of, zone_named
+
+PENDING: Final = "pending"
+"""Recipients who have no notification yet."""
+CREATED: Final = "created"
+"""All notifications, in any state."""
+SKIPPED: Final = "skipped"
+"""Recipients who get no notification."""
+MOST_AT_ONCE: Final = 1_000
+"""The number of notifications that one step creates."""
+FEW_UNTRIED: Final = 1_500
+"""The number of notifications that can wait for a worker at the start, and if the workers are slow."""
+MOST_UNTRIED: Final = 5_000
+"""The number of notifications that can wait for fast workers. That is more than two seconds of work."""
+RESERVE_SECONDS: Final = 1.5
+"""The work that is left when a step adds more. Notifications that wait long need a mark (`QueuedMarks`)."""
+MOST_HELD: Final = 10_000
+"""If more notifications than this are retried, and more than 5 % of all, a provider is probably down."""
+MOST_ASLEEP: Final = 100_000
+"""The number of notifications that can wait for quiet hours to end: half of what a waiting queue accepts.
+
+Broadcasts with only a few of them continue anyway.
+"""
+_SPLIT: Final = {BroadcastOutcome.ON_HOLD, BroadcastOutcome.FAILED, BroadcastOutcome.SKIPPED}
+_REACHED: Final = {BroadcastOutcome.SENT, BroadcastOutcome.DELIVERED, BroadcastOutcome.FAILED}
+
+Counts = Mapping[tuple[str, str], int]
+"""Numbers of recipients by state and reason."""
+
+
+@dataclass(frozen=True, slots=True)
+class ListedRecipient:
+    """A user in the audience. `due_at` is the time to create the notification, unless the user is skipped.
+
+    `address` is a digest of the address. Only one recipient of a broadcast can have it.
+    """
+
+    user_id: UUID
+    address: UUID | None
+    due_at: datetime | None
+    skipped: SkipReason | None = None
+    details: dict[str, Any] | None = None
+
+
+def recipient_lister(
+    request: NewBroadcast, started_at: datetime
+) -> Callable[[AudienceMember], ListedRecipient]:
+    """Returns a function that decides when a user in the audience is due, or why the user is skipped.
+
+    A local time has only passed if it was before `started_at`, however long sending takes.
+    """
+    by_zone: dict[str | None, datetime | None] = {}
+
+    def due_in(zone: str | None) -> datetime | None:
+        if zone not in by_zone:
+            by_zone[zone] = due_in_zone(request, zone, started_at)
+        return by_zone[zone]
+
+    def listed(member: AudienceMember) -> ListedRecipient:
+        if member.address_key is None:
+            return ListedRecipient(member.user_id, None, None, SkipReason.NO_ADDRESS)
+        due_at = due_in(member.time_zone)
+        if due_at is None:
+            return ListedRecipient(member.user_id, None, None, SkipReason.TOO_LATE)
+        shared = request.once_per is OncePer.ADDRESS
+        address = digest_of(member.address_key) if shared else None
+        return ListedRecipient(member.user_id, address, due_at, details=member.details)
+
+    return listed
+
+
+def digest_of(address_key: str) -> UUID:
+    """The form in which an address is stored. It takes a third of the space that the key would take."""
+    return UUID(bytes=sha256(address_key.encode()).digest()[:16])
+
+
+def due_in_zone(request: NewBroadcast, zone: str | None, started_at: datetime) -> datetime | None:
+    """The time for recipients in a time zone; None if it has passed and they are skipped."""
+    wall = request.send_at_local
+    if wall is None:
+        return started_at
+    where = _zone(zone) or _zone(request.time_zone) or DEFAULT_ZONE
+    due_at = coming_moment_of(wall, where, started_at)
+    if due_at > started_at or request.late is LateRecipients.NOW:
+        return max(due_at, started_at)
+    if request.late is LateRecipients.SKIP:
+        return None
+    today = datetime.combine(started_at.astimezone(where), wall.time())
+    due_at = coming_moment_of(today, where, started_at)
+    # Not 24 hours later: when the clock changes, a day is shorter or longer.
+    return due_at if due_at > started_at else coming_moment_of(today + timedelta(days=1), where, started_at)
+
+
+def _zone(name: str | None) -> ZoneInfo | None:
+    try:
+        return zone_named(name) if name else None
+    except ValueError:
+        return None
+
+
+def untried(counts: Counts) -> int:
+    """The number of notifications that no worker has tried to send."""
+    return counts.get((CREATED, ""), 0) - sum(
+        count for (status, _), count in counts.items() if status not in {CREATED, PENDING, SKIPPED}
+    )
+
+
+def held(counts: Counts) -> int:
+    """The number of notifications that are retried later."""
+    return sum(count for (status, _), count in counts.items() if status in {Status.RETRYING, Status.PARKED})
+
+
+def unfinished(counts: Counts) -> int:
+    """The number of recipients who have no outcome yet."""
+    return counts.get((PENDING, ""), 0) + untried(counts) + held(counts)
+
+
+def room_for(counts: Counts, *, asleep: int, per_second: float) -> int:
+    """The number of notifications of a broadcast that can be created now.
+
+    `asleep` is the number of those that wait for quiet hours to end, in all broadcasts on the channel.
+    `per_second` is the recent speed of the workers.
+    """
+    its_asleep = counts.get((Status.PARKED, Reason.QUIET_HOURS), 0)
+    troubled = held(counts) - its_asleep
+    if troubled > max(MOST_HELD, counts.get((CREATED, ""), 0) // 20):
+        return 0
+    if asleep > MOST_ASLEEP and its_asleep > MOST_UNTRIED:
+        return 0
+    wanted = MOST_AT_ONCE + round(per_second * RESERVE_SECONDS)
+    return min(MOST_UNTRIED, max(FEW_UNTRIED, wanted)) - untried(counts)
+
+
+def progress_of(
+    counts: Counts,
+    *,
+    status: BroadcastStatus,
+    complete: bool,
+    seconds: float,
+    last_due_at: datetime | None,
+) -> BroadcastProgress:
+    """The progress of a broadcast that has been running for `seconds`.
+
+    `last_due_at` is the time at which the last recipients are due. The broadcast cannot end earlier.
+    """
+    pending = counts.get((PENDING, ""), 0)
+    by_reason: Counter[tuple[BroadcastOutcome, str]] = Counter()
+    for (state, reason), count in counts.items():
+        if state not in {CREATED, PENDING}:
+            outcome = BroadcastOutcome.SKIPPED if state == SKIPPED else OUTCOMES[Status(state)]
+            by_reason[outcome, reason or state] += count
+    waiting = untried(counts)
+    if status is BroadcastStatus.STOPPED:
+        by_reason[BroadcastOutcome.SKIPPED, SkipReason.STOPPED] += pending
+    else:
+        waiting += pending
+    found = [
+        BroadcastCount(outcome=outcome, reason=reason, count=count)
+        for (outcome, reason), count in by_reason.items()
+        if count
+    ]
+    totals = {outcome.value: _total(found, [outcome]) for outcome in BroadcastOutcome}
+    totals["waiting"] = waiting
+    rate = _total(found, _REACHED) / seconds if seconds > 0 else 0.0
+    left = waiting + totals["on_hold"]
+    ends_at = None
+    if rate and complete and status is BroadcastStatus.RUNNING and _is_moving(counts):
+        ends_at = max(now() + timedelta(seconds=left / rate), last_due_at or now())
+    return BroadcastProgress(
+        people=sum(totals.values()),
+        complete=complete,
+        reasons=sorted((one for one in found if one.outcome in _SPLIT), key=lambda one: -one.count),
+        per_second=round(rate, 1) or None,
+        ends_at=ends_at,
+        **totals,
+    )
+
+
+def _is_moving(counts: Counts) -> bool:
+    """Whether recipients are left, and the speed so far says when they are done."""
+    parked = {reason for (status, reason), count in counts.items() if status == Status.PARKED and count}
+    return counts.get((PENDING, ""), 0) + untried(counts) > 0 and parked <= {Reason.QUIET_HOURS}
+
+
+def _total(
+    counts: Sequence[BroadcastCount], outcomes: Sequence[BroadcastOutcome] | set[BroadcastOutcome]
+) -> int:
+    return sum(one.count for one in counts if one.outcome in outcomes)

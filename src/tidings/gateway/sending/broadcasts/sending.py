@@ -1,0 +1,256 @@
+"""Creates the notifications of a broadcast, so that only a few thousand wait for workers.
+
+This way, a pause, a stop and opt-outs take effect within seconds, and tables and queues stay small.
+"""
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from time import monotonic
+from typing import Any, Final
+from uuid import UUID
+
+import asyncpg
+import msgspec
+import structlog
+from cachetools import LRUCache
+
+from tidings.client.internal.users import Details
+from tidings.contracts.broadcasts import PERSON, OncePer
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.warm_up import WarmUp
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.storage.short_rows import short_rows
+from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.broadcasts.addresses import settle_addresses
+from tidings.gateway.sending.broadcasts.checks import RunningChecks, Unfit
+from tidings.gateway.sending.broadcasts.counts import change_counts, read_counts
+from tidings.gateway.sending.broadcasts.ending import UNCHECKED_SECONDS, BroadcastEnding
+from tidings.gateway.sending.broadcasts.recipients import next_due, take_due, without_details
+from tidings.gateway.sending.broadcasts.rules import (
+    CREATED,
+    MOST_AT_ONCE,
+    PENDING,
+    Counts,
+    held,
+    room_for,
+    unfinished,
+    untried,
+)
+from tidings.gateway.sending.broadcasts.speed import WorkerSpeed
+from tidings.gateway.sending.broadcasts.warm_up import read_room
+from tidings.gateway.sending.broadcasts.watching import WATCHED, pause_automatically
+from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Unavailable
+from tidings.kit.ids import new_id, now
+from tidings.kit.telemetry import trace_headers
+
+BATCH_TIMEOUT: Final = 20.0
+"""The time for a step, including its requests to other services."""
+PAGES: Final = 29
+"""About how many pages of PostgreSQL the short rows of a full step fill."""
+SLICE_SECONDS: Final = 0.25
+IDLE_SECONDS: Final = 0.5
+MOST_MEASURED: Final = 1_000
+
+log = structlog.get_logger(__name__)
+
+
+class _OthersAreDue(Exception):
+    """Rolls back a step, because the next recipients changed while they were checked."""
+
+
+class BroadcastSender:
+    """Creates notifications for the recipients who are due."""
+
+    def __init__(
+        self,
+        database: Database,
+        acceptance: Acceptance,
+        checks: RunningChecks,
+        ending: BroadcastEnding,
+        outbox: CallbackOutbox,
+    ) -> None:
+        self._database = database
+        self._outbox = outbox
+        self._checks = checks
+        self._ending = ending
+        self._acceptance = acceptance
+        self._speeds: LRUCache[tuple[UUID, int], WorkerSpeed] = LRUCache(MOST_MEASURED)
+
+    async def work(self) -> bool:
+        """Create the next notifications of a running broadcast, or finish it; False if none is due."""
+        with suppress(_OthersAreDue):
+            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+                broadcast = await connection.fetchrow(_NEXT)
+                if broadcast is None:
+                    return False
+                rows = await self._step(connection, broadcast)
+            self._acceptance.hand_over(rows)
+        return True
+
+    async def _step(self, connection: Connection, broadcast: asyncpg.Record) -> Sequence[NewRow]:
+        broadcast_id, common = broadcast["id"], msgspec.convert(broadcast["message"], DeliveryMessage)
+        counts, size = await _counts(connection, broadcast_id), _size(broadcast)
+        asleep = await connection.fetchval(_ASLEEP, common.channel)
+        speed = self._speeds.setdefault(run := (broadcast_id, broadcast["round"]), WorkerSpeed())
+        speed.note(counts.get((CREATED, ""), 0) - untried(counts), at=monotonic())
+        room = room_for(counts, asleep=asleep, per_second=speed.per_second)
+        if warm_up := msgspec.convert(broadcast["request"].get("warm_up"), WarmUp | None):
+            size = min(size, await read_room(connection, broadcast_id, warm_up, begin=False))
+        # Wait for room for a whole step, or for the rest. Many small steps would cost several times as much.
+        lacking = max(0, min(size, counts.get((PENDING, ""), size)) - room)
+        user_ids = (
+            [] if lacking or not size else await next_due(connection, broadcast_id, limit=min(size, room))
+        )
+        if not user_ids and not untried(counts):
+            del self._speeds[run]  # workers without work are not slow
+        try:
+            is_sending = user_ids or untried(counts) + held(counts)
+            present = await self._checks.addresses(common, user_ids) if is_sending else None
+            people = await self._missing_people(connection, broadcast_id, common, user_ids)
+        except Unavailable as error:
+            log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=error.detail)
+            await connection.execute(_POSTPONE, broadcast_id, UNCHECKED_SECONDS)
+            return []
+        # A pause waits for this lock until the notifications are committed, but not for the other services.
+        locked = await connection.fetchrow(_LOCK, broadcast_id, broadcast["round"])
+        if locked is None:
+            return []
+        if warm_up and is_sending:
+            user_ids = user_ids[: await read_room(connection, broadcast_id, warm_up, begin=True)]
+        if isinstance(present, Unfit):
+            await pause_automatically(connection, self._outbox, broadcast_id, present.because)
+        elif user_ids:
+            return await _create(connection, broadcast, common, user_ids, present=present, people=people)
+        elif locked["complete"] and not unfinished(counts := await _counts(connection, broadcast_id)):
+            await self._ending.step(connection, broadcast_id, counts)
+        else:
+            await connection.execute(
+                _POSTPONE, broadcast_id, speed.wait_for(lacking) if lacking else IDLE_SECONDS
+            )
+        return []
+
+    async def _missing_people(
+        self, connection: Connection, broadcast_id: UUID, common: DeliveryMessage, user_ids: Sequence[UUID]
+    ) -> Mapping[str, Details]:
+        if not user_ids or PERSON not in common.variables:
+            return {}
+        return await self._checks.people(await without_details(connection, broadcast_id, user_ids))
+
+
+async def _create(
+    connection: Connection,
+    broadcast: asyncpg.Record,
+    common: DeliveryMessage,
+    user_ids: Sequence[UUID],
+    *,
+    present: Mapping[UUID, UUID] | None,
+    people: Mapping[str, Details],
+) -> Sequence[NewRow]:
+    """Create the notifications of these users.
+
+    `present` are their addresses, if those are known. `people` has the details that the list lacks.
+    """
+    broadcast_id, request = broadcast["id"], broadcast["request"]
+    due = await take_due(connection, broadcast_id, limit=len(user_ids), round_number=broadcast["round"])
+    if {one["user_id"] for one in due}.difference(user_ids):
+        raise _OthersAreDue
+    if present is not None and request.get("once_per") != OncePer.PERSON:
+        due = await settle_addresses(connection, broadcast_id, due, present)
+    common = msgspec.structs.replace(common.of_broadcast(broadcast_id), accepted_at=now())
+    rows = _rows(broadcast, common, due, people)
+    if not rows:
+        return []
+    created = (await _counts(connection, broadcast_id)).get((CREATED, ""), 0)
+    await add_notifications(connection, _scattered(await short_rows(connection, common, rows)))
+    await change_counts(connection, broadcast_id, {(PENDING, ""): -len(rows), (CREATED, ""): len(rows)})
+    watched = [row.message.notification_id for row in rows[: max(0, WATCHED - created)]]
+    first, last = (watched[0], watched[-1]) if watched else (None, None)
+    rate = request.get("per_second")
+    await connection.execute(_MOVE_ON, broadcast_id, len(rows) / rate if rate else 0.0, first, last)
+    return rows
+
+
+def _scattered(rows: Sequence[NewRow]) -> list[NewRow]:
+    """Rows in an order in which those that are sent together are stored in different pages.
+
+    A report then changes few rows of a page, and their new versions fit where the last report left old ones.
+    """
+    return [row for first in range(PAGES) for row in rows[first::PAGES]]
+
+
+def _size(broadcast: asyncpg.Record) -> int:
+    """The number of notifications that one step creates."""
+    rate: int | None = broadcast["request"].get("per_second")
+    return MOST_AT_ONCE if rate is None else min(MOST_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
+
+
+async def _counts(connection: Connection, broadcast_id: UUID) -> Counts:
+    return (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+
+
+def _rows(
+    broadcast: asyncpg.Record,
+    common: DeliveryMessage,
+    due: Sequence[asyncpg.Record],
+    people: Mapping[str, Details],
+) -> list[NewRow]:
+    headers = trace_headers()
+    rows = []
+    for recipient in due:
+        user_id = str(recipient["user_id"])
+        message = msgspec.structs.replace(
+            common,
+            notification_id=new_id(),
+            user_id=user_id,
+            variables=_variables(common.variables, recipient["details"] or people.get(user_id)),
+        )
+        row = NewRow(
+            message=message,
+            body=msgspec.json.encode(message),
+            owner=broadcast["owner"],
+            headers=headers,
+            broadcast_id=broadcast["id"],
+        )
+        rows.append(row)
+    return rows
+
+
+def _variables(common: dict[str, Any], details: dict[str, Any] | None) -> dict[str, Any]:
+    return common if details is None or PERSON not in common else {**common, PERSON: details}
+
+
+# The advisory lock gives the step to one gateway. `materialized` keeps it from locking more than one.
+_NEXT = """
+with due as materialized (
+    select id from broadcasts where status = 'running' and due_at <= clock_timestamp() order by due_at
+)
+select id, owner, request, message, round from broadcasts
+where id = (
+    select id from due where pg_try_advisory_xact_lock(hashtext(current_schema), hashtext(id::text)) limit 1
+)
+"""
+_LOCK = """
+select listing_at is null as complete from broadcasts
+where id = $1 and status = 'running' and round = $2 and due_at <= clock_timestamp() for no key update
+"""
+# All broadcasts on a channel share its waiting queues.
+_ASLEEP = """
+select coalesce(sum(count), 0)::bigint from broadcast_counts c join broadcasts b on b.id = c.broadcast_id
+where c.status = 'parked' and c.reason = 'quiet_hours' and b.request #>> '{notification,channel}' = $1
+"""
+_POSTPONE = """
+update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2)
+where id = $1 and status = 'running'
+"""
+# With a maximum speed, the next notifications are due when these have used up their time. After a delay, at
+# most one second is caught up.
+_MOVE_ON = """
+update broadcasts
+set due_at = greatest(due_at, clock_timestamp() - interval '1 second') + make_interval(secs => $2),
+    first_notification = coalesce(first_notification, $3),
+    last_watched = coalesce($4, last_watched)
+where id = $1
+"""

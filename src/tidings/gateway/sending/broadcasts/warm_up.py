@@ -1,0 +1,139 @@
+"""Keeps a broadcast within its limit for each hour or day.
+
+The use of a period is calculated from the counts of the broadcast, which change in the transactions that
+create and cancel its notifications. So it is exact for any number of gateways, whatever is killed.
+"""
+
+from datetime import datetime, timedelta
+from math import ceil
+from typing import Final
+from uuid import UUID
+
+import msgspec
+from msgspec.structs import replace
+
+from tidings.contracts.broadcasts import OUTCOMES, Broadcast, BroadcastOutcome, BroadcastStatus
+from tidings.contracts.warm_up import MAX_LIMIT, WarmUp, WarmUpPeriod
+from tidings.gateway.sending.broadcasts.counts import read_counts
+from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING, Counts, held, untried
+from tidings.kit.database import Connection
+from tidings.kit.ids import now
+
+LENGTHS: Final = {WarmUpPeriod.HOUR: timedelta(hours=1), WarmUpPeriod.DAY: timedelta(days=1)}
+MOST_FORECAST: Final = 1_000
+"""A forecast of the end ignores the growth after so many periods."""
+FARTHEST_END: Final = timedelta(days=36_500)
+_SKIPPED: Final = {status for status, outcome in OUTCOMES.items() if outcome is BroadcastOutcome.SKIPPED}
+
+
+class Period(msgspec.Struct, frozen=True, kw_only=True):
+    """An hour or a day of a warm-up. `before` notifications had been sent or had failed when it began.
+
+    The `limit` has grown from `first_limit`. It is not rounded, so that slow growth adds up.
+    """
+
+    began_at: datetime
+    per: WarmUpPeriod
+    first_limit: int
+    limit: float
+    before: int
+
+    @property
+    def ends_at(self) -> datetime:
+        return self.began_at + LENGTHS[self.per]
+
+    def room(self, counts: Counts) -> int:
+        """How many more notifications it allows. Those that still wait from earlier periods count too."""
+        return max(0, round(self.limit) - (_not_skipped(counts) - self.before))
+
+
+def period_at(at: datetime, warm_up: WarmUp, latest: Period | None, counts: Counts) -> Period:
+    """The period that applies at a time: the latest, or one that begins then."""
+    done = _not_skipped(counts) - untried(counts) - held(counts)
+    first = Period(began_at=at, per=warm_up.per, first_limit=warm_up.limit, limit=warm_up.limit, before=done)
+    if latest is None:
+        return first
+    if (latest.first_limit, latest.per) != (warm_up.limit, warm_up.per):
+        changed = replace(first, began_at=latest.began_at, before=latest.before)
+        return changed if at < changed.ends_at else first
+    if at < latest.ends_at:
+        return replace(latest, limit=_capped(latest.limit, warm_up))
+    growth = warm_up.growth if done - latest.before > latest.limit / 2 else 1
+    return replace(first, limit=_capped(latest.limit * growth, warm_up))
+
+
+async def read_room(connection: Connection, broadcast_id: UUID, warm_up: WarmUp, *, begin: bool) -> int:
+    """The number of notifications that a warm-up allows now.
+
+    With `begin`, a new period is stored. The transaction of `connection` must then have locked the broadcast.
+    """
+    counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+    ((stored, at),) = await connection.fetch(_READ, broadcast_id)
+    latest = msgspec.convert(stored, Period | None)
+    period = period_at(at, warm_up, latest, counts)
+    if begin and period != latest:
+        await connection.execute(_STORE, broadcast_id, msgspec.to_builtins(period))
+    return period.room(counts)
+
+
+async def keep_used(connection: Connection, broadcast_id: UUID, *, removed: int) -> None:
+    """Keep the room of the latest period unchanged, although failed notifications leave the broadcast."""
+    await connection.execute(_KEEP_USED, broadcast_id, removed)
+
+
+def with_warm_up(
+    broadcast: Broadcast, stored: object, counts: Counts, last_due_at: datetime | None
+) -> Broadcast:
+    """The broadcast with the end that its warm-up allows, and with the cause if it waits for a period."""
+    warm_up, progress, at = broadcast.warm_up, broadcast.progress, now()
+    if warm_up is None or broadcast.status is not BroadcastStatus.RUNNING:
+        return broadcast
+    period = period_at(at, warm_up, msgspec.convert(stored, Period | None), counts)
+    pending, room = counts.get((PENDING, ""), 0), period.room(counts)
+    ends_at = None
+    if progress.complete and (pending or progress.ends_at):
+        ends_at = _end(warm_up, period, pending - room) if pending > room else at
+    if ends_at is not None:
+        sending = timedelta(seconds=pending / broadcast.per_second if broadcast.per_second else 0)
+        ends_at = max(ends_at, at + sending, last_due_at or at)
+    broadcast = replace(broadcast, progress=replace(progress, ends_at=ends_at))
+    if room or not pending:
+        return broadcast
+    because = f"the warm-up has reached its limit of {round(period.limit):,} for this {period.per}"
+    return replace(broadcast, waiting_because=because, next_try_at=period.ends_at)
+
+
+def periods_for(count: int, warm_up: WarmUp, limit: float) -> int:
+    """The number of periods that so many notifications need, if the first one has this `limit`."""
+    periods = 0
+    while (
+        count > 0 and periods < MOST_FORECAST and (grown := _capped(limit * warm_up.growth, warm_up)) > limit
+    ):
+        periods, count, limit = periods + 1, count - round(limit), grown
+    return periods + ceil(max(0, count) / round(limit))
+
+
+def _end(warm_up: WarmUp, period: Period, left: int) -> datetime | None:
+    """The beginning of the last period, if so many notifications are left after this one."""
+    periods = periods_for(left, warm_up, _capped(period.limit * warm_up.growth, warm_up))
+    length = LENGTHS[period.per]
+    return period.began_at + periods * length if periods < FARTHEST_END / length else None
+
+
+def _capped(limit: float, warm_up: WarmUp) -> float:
+    return min(limit, warm_up.max_limit or MAX_LIMIT)
+
+
+def _not_skipped(counts: Counts) -> int:
+    """The number of notifications that have reached a provider, or still can."""
+    skipped = sum(count for (status, _), count in counts.items() if status in _SKIPPED)
+    return counts.get((CREATED, ""), 0) - skipped
+
+
+_READ = "select warm_up_period, clock_timestamp() from broadcasts where id = $1"
+_STORE = "update broadcasts set warm_up_period = $2 where id = $1"
+_KEEP_USED = """
+update broadcasts
+set warm_up_period = warm_up_period || jsonb_build_object('before', (warm_up_period -> 'before')::bigint - $2)
+where id = $1 and warm_up_period is not null
+"""

@@ -1,0 +1,184 @@
+"""Warnings about broadcasts that can be sent, but probably should not be sent like this."""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+import msgspec
+
+from tidings.contracts.audiences import MAX_DETAILS
+from tidings.contracts.codes import Channel
+from tidings.contracts.contents import SHORT, InlineContent
+from tidings.contracts.notifications import NewNotification
+from tidings.contracts.templates import DEFAULT_CATEGORY, CompiledTemplate
+from tidings.contracts.unsubscribe_tag import TAG, tag_warnings
+from tidings.contracts.users import Category
+from tidings.contracts.warm_up import WarmUp
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.sending.broadcasts.warm_up import periods_for
+from tidings.rendering.readings import details_used, hides_details
+from tidings.rendering.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
+
+MOST_QUOTED: Final = 5
+_ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
+_LINK: Final = re.compile(rf"\{{\{{\s*+(?:{'|'.join(sorted(PREFERENCE_LINKS))})\s*+\}}\}}")
+_PREFIXED_LINK: Final = re.compile(rf"(?i:(https?://(?:www\.)?|mailto:)){_LINK.pattern}")
+_COMMENT: Final = re.compile(r"<!--.*?(?:-->|\Z)", re.DOTALL)
+_NULLABLE: Final = {"name", "locale", "external_id"}
+"""Details that are null, and not missing, for users without them."""
+
+
+def warnings_about(
+    request: NewNotification, template: CompiledTemplate | None, category: Category
+) -> list[RequestWarning]:
+    """The warnings about the notification of a broadcast. Reading a long template takes a while."""
+    found = [*tag_warnings(request.content)] if request.content else []
+    if request.content:
+        found += _other_tags(request.content, request.channels[0], {one.field for one in found})
+    if not category.required:
+        found += _bad_links(request, template)
+    if category.id == DEFAULT_CATEGORY:
+        message = (
+            f"The broadcast is in the default category, {category.id}. Users who turned off marketing get "
+            "it, and users who unsubscribe from it also lose your other notifications in this category. For "
+            f"news and offers, give the {'template' if template else 'notification'} a category such as "
+            "marketing"
+        )
+        field = "$.template_id" if template else "$.category"
+        found.append(RequestWarning(code="default_category", field=field, message=message))
+    return [msgspec.structs.replace(one, field=in_notification(one.field)) for one in found]
+
+
+def outdated_template(template_id: str, *, kept: int, newest: int) -> RequestWarning:
+    """The warning that a broadcast does not send the newest version of its template."""
+    message = (
+        f"The broadcast sends version {kept} of {template_id}, but the newest is version {newest}. To send "
+        "the newest, pause the broadcast and change its version"
+    )
+    return RequestWarning(code="outdated_template", field="$.notification.template_id", message=message)
+
+
+def warm_up_warnings(warm_up: WarmUp | None, recipients: int) -> Iterator[RequestWarning]:
+    """A warning if a warm-up spreads the broadcast over several periods."""
+    if warm_up and (periods := periods_for(recipients, warm_up, warm_up.limit)) > 1:
+        message = f"The warm-up spreads {recipients:,} notifications over {periods:,} {warm_up.per}s"
+        yield RequestWarning(code="waits_for_warm_up", field="$.warm_up", message=message)
+
+
+def in_notification(field: str) -> str:
+    """The path of a field of a single request in the request for a broadcast."""
+    return f"$.notification{field.removeprefix('$')}"
+
+
+def _other_tags(content: InlineContent, channel: Channel, warned: set[str]) -> Iterator[RequestWarning]:
+    """A warning for each field with tags that only a template fills in.
+
+    The fields in `warned` already have a warning about the tag to unsubscribe.
+    """
+    for name, value in (msgspec.to_builtins(content.on(channel)) or {}).items():
+        field = f"$.content.{channel}.{name}"
+        text = (value if isinstance(value, str) else msgspec.json.encode(value).decode()).replace(TAG, "")
+        is_warned = any(one.startswith(field) for one in warned)
+        tags = dict.fromkeys(
+            one for one in _ANY_TAG.findall(text) if not (is_warned and "unsub" in one.lower())
+        )
+        if tags:
+            message = (
+                f"Recipients see {', '.join(f'`{one}`' for one in list(tags)[:MOST_QUOTED])} unchanged, "
+                f"because only `{TAG}` is filled in without a template. Use a template for other tags"
+            )
+            yield RequestWarning(code="unfilled_tag", field=field, message=message)
+
+
+def _bad_links(request: NewNotification, template: CompiledTemplate | None) -> Iterator[RequestWarning]:
+    """Warnings about links to unsubscribe that are missing, hidden, or do not work."""
+    if template is not None:
+        reader = TemplateReader(template.forms, template.partials)
+        locales, sources = [], [*template.partials.values()]
+        for locale, local in template.forms.items():
+            if form := local.on(request.channels[0]):
+                fields = form.fields()
+                sources += fields.values()
+                html = fields.get("html", "")
+                is_hidden = not PREFERENCE_LINKS & reader.used_variables(_without_hidden_links(html))
+                if reader.without_unsubscribe_link(form) or (html and is_hidden):
+                    locales.append(locale)
+        if locales:
+            yield _missing_link("$.template_id", f"The template {template.id} ({', '.join(locales)})")
+        yield from _broken_link("$.template_id", "\n".join(sources))
+    elif request.content is not None and request.channels[0] not in SHORT:
+        for name in BODIES:
+            field = f"$.content.{request.channels[0]}.{name}"
+            if (body := getattr(request.content.on(request.channels[0]), name)) is not None:
+                visible = _without_hidden_links(body) if name == "html" else body
+                if not (request.content.fill_unsubscribe_url and TAG in visible):
+                    yield _missing_link(field, f"The {name}")
+                yield from _broken_link(field, visible)
+
+
+def _without_hidden_links(html: str) -> str:
+    """The HTML without the tags for links in its comments. Other tags stay, so that a template compiles."""
+    return _COMMENT.sub(lambda comment: _LINK.sub("", comment[0]), html)
+
+
+def _missing_link(field: str, subject: str) -> RequestWarning:
+    message = (
+        f"{subject} has no visible link to unsubscribe, which Gmail and Yahoo require in bulk email. "
+        f"Add a link to `{TAG}`"
+    )
+    return RequestWarning(code="missing_unsubscribe_link", field=field, message=message)
+
+
+def _broken_link(field: str, text: str) -> Iterator[RequestWarning]:
+    if found := _PREFIXED_LINK.search(text):
+        message = f"The link `{found[0]}` does not work, because the tag is a whole URL. Remove `{found[1]}`"
+        yield RequestWarning(code="broken_unsubscribe_link", field=field, message=message)
+
+
+def details_in(template: CompiledTemplate, channel: Channel) -> tuple[dict[str, bool], list[RequestWarning]]:
+    """The details that a template reads, and whether it needs each: some field has no fallback for it.
+
+    There is a warning if the template may read others.
+    """
+    forms = [form for local in template.forms.values() if (form := local.on(channel))]
+    sources = [source for form in forms for source in form.fields().values()]
+    if any(map(uses_partials, sources)):
+        sources += template.partials.values()
+    needs: dict[str, bool] = {}
+    for source in sources:
+        uses = details_used(source)
+        allowed = {
+            one.name for one in uses if one.allows_missing or (one.allows_null and one.name in _NULLABLE)
+        }
+        for use in uses:
+            needs[use.name] = needs.get(use.name, False) or use.name not in allowed
+    counted = dict(list(needs.items())[:MAX_DETAILS])
+    if any(map(hides_details, sources)):
+        cause = "uses `person` as a whole, as in `set p = person`. Write `person.plan` for each detail"
+    elif len(needs) > MAX_DETAILS:
+        cause = f"reads more than {MAX_DETAILS} details. Give each one a `default`"
+    else:
+        return counted, []
+    message = f"Cannot count all recipients who lack a value, because the template {cause}"
+    field = "$.notification.template_id"
+    return counted, [RequestWarning(code="unchecked_values", field=field, message=message)]
+
+
+def lack_warnings(
+    needs: Mapping[str, bool], lacking: Mapping[str, int], recipients: int
+) -> Iterator[RequestWarning]:
+    """A warning for each detail that some recipients lack and the template needs, or that all lack."""
+    for name, count in lacking.items():
+        if needs[name]:
+            message = (
+                f"{count:,} of {recipients:,} recipients {'has' if count == 1 else 'have'} no value for "
+                f"`person.{name}`, so their notifications fail or show a placeholder such as NULL. Write "
+                f'`person.{name} | default("…")` in the template'
+            )
+        elif count == recipients and name not in _NULLABLE:
+            message = (
+                f"No recipient has a value for `person.{name}`, so all get the default. Check its spelling"
+            )
+        else:
+            continue
+        yield RequestWarning(code="missing_value", field="$.notification.template_id", message=message)

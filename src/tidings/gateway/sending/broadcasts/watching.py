@@ -1,0 +1,127 @@
+"""Pauses a broadcast if too many of its first or latest notifications fail or are reported as spam."""
+
+from typing import Final
+from uuid import UUID
+
+import msgspec
+import structlog
+from prometheus_client import Counter
+
+from tidings.contracts.broadcasts import NewBroadcast
+from tidings.contracts.codes import Reason, Status
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.sending.broadcasts.counts import read_counts
+from tidings.gateway.sending.broadcasts.rules import unfinished
+from tidings.gateway.sending.broadcasts.store import BY_KEY, pause
+from tidings.kit.database import Connection, Database
+
+BATCH_TIMEOUT: Final = 10.0
+WATCHED: Final = 1_000
+"""The number of the first notifications that are watched, and that of the latest."""
+FEWEST_REFUSED: Final = 10
+TRIED: Final = (Status.SENT, Status.DELIVERED, Status.BOUNCED, Status.FAILED, Status.DEAD_LETTERED)
+ACTOR: Final = "gateway"
+REFUSALS: Final = (
+    Reason.RECIPIENT_REFUSED,
+    Reason.CONTENT_REFUSED,
+    Reason.ATTACHMENT_REFUSED,
+    Reason.RENDER_FAILED,
+    Reason.SENDER_NOT_ALLOWED,
+    Reason.UNKNOWN_SENDER,
+)
+"""The failures that count besides bounces and complaints. A block as spam is `content_refused`."""
+
+PAUSED = Counter("tidings_broadcasts_paused_total", "Broadcasts that Tidings paused automatically")
+
+log = structlog.get_logger(__name__)
+
+
+class RefusalWatch:
+    """Watches the first and the latest notifications of each running broadcast."""
+
+    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+        self._database = database
+        self._outbox = outbox
+
+    async def look(self) -> None:
+        """Pause the broadcasts whose limit is exceeded."""
+        if not await self._database.fetchval(_ANY_WATCHED, limit=BATCH_TIMEOUT):
+            return
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(BY_KEY)
+            rows = await connection.fetch(_REFUSED, REFUSALS, TRIED, WATCHED)
+        for row in rows:
+            share = msgspec.convert(row["request"], NewBroadcast).stop_if_refused_over
+            if _are_too_many(row["refused"], row["tried"], share):
+                because = (
+                    f"{row['refused']:,} of the {row['name']} {row['tried']:,} notifications with an outcome "
+                    "bounced, were rejected, could not be rendered or were reported as spam. Check the "
+                    "audience and the notification before you continue"
+                )
+                await self._pause(row["id"], because)
+
+    async def _pause(self, broadcast_id: UUID, because: str) -> None:
+        """Pause a broadcast, unless it has nothing left to send."""
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            is_complete = await connection.fetchval(_LOCK, broadcast_id)
+            if is_complete and not unfinished((await read_counts(connection, [broadcast_id]))[broadcast_id]):
+                return
+            if await pause_automatically(connection, self._outbox, broadcast_id, because):
+                # If a person resumes it, failures no longer pause it.
+                await connection.execute(_UNWATCH, broadcast_id)
+
+
+def _are_too_many(refused: int, tried: int, share: float) -> bool:
+    """Whether more than the share failed, and enough that it is not chance."""
+    return refused > WATCHED * share or (refused >= FEWEST_REFUSED and refused > tried * share)
+
+
+async def pause_automatically(
+    connection: Connection, outbox: CallbackOutbox, broadcast_id: UUID, because: str
+) -> bool:
+    """Pause a broadcast so that operators are alerted; returns whether it was scheduled or running."""
+    is_paused = await pause(connection, outbox, broadcast_id, because, actor=ACTOR)
+    if is_paused:
+        PAUSED.inc()
+        log.warning("broadcast_paused", broadcast_id=str(broadcast_id), because=because)
+    return is_paused
+
+
+_UNWATCH = "update broadcasts set watched = false where id = $1"
+_ANY_WATCHED = """
+select exists (select from broadcasts where status = 'running' and watched and first_notification is not null)
+"""
+_LOCK = "select listing_at is null from broadcasts where id = $1 for no key update"
+# The first notifications stay watched, because bounces and complaints come when the latest ones are others.
+# A complaint does not change the state of a notification, so this looks for its event. Each notification is
+# looked up separately, because PostgreSQL might read all events otherwise. Each state is read in the order of
+# the index, as in recipients.py.
+_REFUSED = """
+select b.id, b.request, part.name, found.tried, found.refused
+from broadcasts b
+cross join lateral (
+    values ('first', b.last_watched), ('latest', 'ffffffff-ffff-ffff-ffff-ffffffffffff')
+) as part (name, last_id)
+cross join lateral (
+    select count(*) as tried, count(*) filter (
+        where n.status = 'bounced' or complained
+            or n.status in ('failed', 'dead_lettered') and n.reason = any($1::text[])
+    ) as refused
+    from (
+        select newest.* from unnest($2::text[]) as its (status) cross join lateral (
+            select id, status, reason from notifications
+            where broadcast_id = b.id and (status, id) <= (its.status, part.last_id) and status >= its.status
+                and id between b.first_notification and part.last_id
+            order by status desc, id desc limit $3
+        ) as newest
+        order by id desc limit $3
+    ) as n
+    left join lateral (
+        select true as complained from events e
+        where n.status in ('sent', 'delivered') and e.notification_id = n.id and e.reason = 'complained'
+        limit 1
+    ) as report on true
+) as found
+where b.status = 'running' and b.watched and b.first_notification is not null and found.refused > 0
+order by part.name
+"""

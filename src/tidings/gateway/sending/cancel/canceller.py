@@ -1,0 +1,146 @@
+"""Decides whether a notification can still be cancelled: always yes or no, never "maybe".
+
+If the sweeper has not taken the notification yet, PostgreSQL decides. If it may be at the broker or with a
+worker, the delivery ledger decides, because the worker has to claim it there just before it sends the body.
+The state changes only after that. If this process dies in between, the worker reports the cancellation.
+"""
+
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager
+from uuid import UUID
+
+from prometheus_client import Counter
+
+from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, CancelProblem, NewCancels
+from tidings.contracts.codes import Status
+from tidings.gateway.history.search.store import NOTIFICATION
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.sending.cancel.ledger import CancelLedger
+from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms, CurrentState
+from tidings.kit.auth import Principal
+from tidings.kit.cache import open_redis
+from tidings.kit.database import Database
+from tidings.kit.errors import Conflict, ProblemError, Unavailable
+
+CANCELS = Counter("tidings_cancels_total", "Requests to cancel a notification, by result", ["answer"])
+
+
+class Canceller:
+    """Cancels notifications, one or many."""
+
+    def __init__(self, store: CancelStore, ledger: CancelLedger) -> None:
+        self._store = store
+        self._ledger = ledger
+
+    async def cancel(self, notification_id: UUID, reason: str | None, caller: Principal) -> None:
+        """Cancel a notification. After this returns, it is never sent. Repeating it is harmless.
+
+        Raises:
+            NotFound: there is no such notification, or a test key cannot see it.
+            Conflict: a worker has begun to send it, or it is finished.
+            Unavailable: PostgreSQL or Redis is not responding, so it may still be sent.
+        """
+        decided = await self._decide([notification_id], CancelTerms(reason, caller.sandbox))
+        if not decided:
+            raise NOTIFICATION.missing(notification_id)
+        ((_, problem),) = decided
+        if problem is not None:
+            raise problem
+
+    async def cancel_many(self, wanted: NewCancels, caller: Principal) -> CancelAnswer:
+        """Cancel up to 1,000 of the selected notifications, independently of each other."""
+        if wanted.dry_run:
+            waiting = await self._store.count(wanted, caller)
+            return CancelAnswer(cancelled=0, refused=0, left=waiting, unknown=[], items=[])
+        found = await self._store.select(wanted, caller)
+        terms = CancelTerms(wanted.reason, caller.sandbox, caller.owner, _subject(wanted))
+        items = await self.cancel_each(found.ids, terms)
+        refused = sum(item.problem is not None for item in items)
+        return CancelAnswer(
+            cancelled=len(items) - refused,
+            refused=refused,
+            left=found.left,
+            unknown=found.unknown,
+            items=items,
+        )
+
+    async def cancel_each(self, ids: Sequence[UUID], terms: CancelTerms) -> list[CancelItem]:
+        """Cancel up to 1,000 notifications. Unknown ids are left out."""
+        return [_item(standing, problem) for standing, problem in await self._decide(ids, terms)]
+
+    async def cancel_queued(self, ids: Sequence[UUID], reason: str) -> None:
+        """Cancel these notifications, unless a worker is already sending them. The audit log gets no entries.
+
+        The delivery ledger bars them first, which takes about a second for 100,000. Then their states change.
+        """
+        decisions = await self._ledger.bar(ids)
+        barred = [one for one, is_barred in decisions.items() if is_barred]
+        terms = CancelTerms(reason, only_tests=False, replaceable=True)
+        for start in range(0, len(barred), MAX_CANCELS):
+            some = barred[start : start + MAX_CANCELS]
+            await self._store.cancel(some, some, terms)
+            CANCELS.labels("cancelled").inc(len(some))
+
+    async def _decide(
+        self, ids: Sequence[UUID], terms: CancelTerms
+    ) -> list[tuple[CurrentState, ProblemError | None]]:
+        standings = await self._store.cancel(ids, (), terms)
+        waiting = [one.id for one in standings.values() if not one.status.settled]
+        decisions: dict[UUID, bool] = {}
+        if waiting:
+            decisions = await self._ledger.bar(waiting)
+            barred = [one for one, is_barred in decisions.items() if is_barred]
+            if barred:
+                standings |= await self._store.cancel(barred, barred, terms)
+        decided = [(standings[one], _problem(standings[one], decisions)) for one in ids if one in standings]
+        for _, problem in decided:
+            CANCELS.labels("cancelled" if problem is None else problem.code).inc()
+        return decided
+
+
+@asynccontextmanager
+async def open_cancelling(
+    cache_url: str | None, database: Database, outbox: CallbackOutbox
+) -> AsyncIterator[Canceller]:
+    """Cancel while the block runs. Without a `cache_url`, only notifications that are not due yet."""
+    store = CancelStore(database, outbox)
+    if cache_url is None:
+        yield Canceller(store, CancelLedger(None))
+        return
+    async with open_redis(cache_url) as redis:
+        yield Canceller(store, CancelLedger(redis))
+
+
+def _subject(wanted: NewCancels) -> str:
+    if wanted.request_ids is not None:
+        return "request_ids"
+    if wanted.filter is not None:
+        return "filter"
+    return str(wanted.group_id or wanted.schedule_id)
+
+
+def _problem(standing: CurrentState, decisions: dict[UUID, bool]) -> ProblemError | None:
+    if standing.status is Status.CANCELLED:
+        return None
+    if standing.status.settled:
+        message = f"The notification {standing.id} is already {standing.status}, so it cannot be cancelled"
+        return Conflict(message, code="already_settled")
+    if standing.id in decisions:
+        message = (
+            f"A worker has already started to send the notification {standing.id}, which is "
+            f"{standing.status}. It may have arrived"
+        )
+        return Conflict(message, code="already_sending")
+    message = (
+        f"Cannot find out whether the notification {standing.id} was sent. Either Redis is not "
+        "responding, or the workers use another one (compare TIDINGS_CACHE_URL). The "
+        "notification may still be sent. Try again"
+    )
+    return Unavailable(message, code="cache_unavailable")
+
+
+def _item(standing: CurrentState, problem: ProblemError | None) -> CancelItem:
+    refused = None
+    if problem is not None:
+        refused = CancelProblem(status=problem.status, code=problem.code, detail=problem.detail)
+    return CancelItem(id=standing.id, request_id=standing.request_id, status=standing.status, problem=refused)

@@ -1,0 +1,290 @@
+"""SQL that cancels notifications."""
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT, NewCancels
+from tidings.contracts.codes import Status
+from tidings.contracts.messages import StatusEvent
+from tidings.contracts.notifications import NotificationFilter
+from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.history.search.search import Search
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.fallbacks import First
+from tidings.gateway.notifications.states import follow, with_fallbacks
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.kit.audit.store import record as audit
+from tidings.kit.auth import Principal
+from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.ids import now
+
+WAITING = [status for status in Status if not status.settled]
+"""States in which a notification can be cancelled."""
+
+
+@dataclass(frozen=True, slots=True)
+class Selection:
+    """The result of a bulk request's selection: up to 1,000 ids, the number of others, and unknown ids."""
+
+    ids: list[UUID]
+    left: int
+    unknown: list[str]
+
+
+async def select(connection: Connection, wanted: NewCancels, caller: Principal) -> Selection:
+    """Select the notifications of a request in the transaction of `connection`, waiting ones first.
+
+    The amount of work is limited, however many are finished, because waiting ones are found by their state.
+    """
+    if wanted.filter is not None:
+        return await _select_by(connection, wanted.filter, wanted.before, caller)
+    condition, terms = _terms(wanted, caller)
+    # Rare and common names need different indexes, and a cached plan does not know which it has.
+    await connection.execute("set local plan_cache_mode = force_custom_plan")
+    rows = await connection.fetch(_WAITING.format(condition=condition), *terms, WAITING, MAX_CANCELS)
+    room = MAX_CANCELS - len(rows)
+    left = 0 if room else await _count(connection, condition, terms, MAX_CANCELS + MAX_LEFT) - MAX_CANCELS
+    if room and wanted.request_ids is not None:
+        rows += await connection.fetch(_SETTLED_NAMES, *terms, WAITING, room)
+    elif room and wanted.group_id is not None:
+        # The last request for a large group must not count those of the earlier requests again.
+        settled = await connection.fetch(_SETTLED_GROUP, *terms, WAITING, room + 1)
+        rows += settled if len(settled) <= room else []
+    unknown = []
+    if wanted.request_ids is not None:
+        met = {row["request_id"] for row in rows}
+        missing = await connection.fetch(_UNKNOWN, *terms)
+        unknown = [row["name"] for row in missing if row["name"] not in met]
+    return Selection([row["id"] for row in rows], left, unknown)
+
+
+def _terms(wanted: NewCancels, caller: Principal) -> tuple[str, tuple[object, bool, str | None]]:
+    """The SQL condition for a request, with its values and the caller's restrictions."""
+    if wanted.group_id is not None:
+        return _OF_GROUP, (wanted.group_id, caller.sandbox, None)
+    if wanted.schedule_id is not None:
+        return "schedule_id = $1", (wanted.schedule_id, caller.sandbox, None)
+    # Request ids belong to an API key, as idempotency keys do. Notification ids cannot be guessed, so they
+    # need no such condition.
+    return "request_id = any($1::text[])", (wanted.request_ids, caller.sandbox, owner_for(caller))
+
+
+async def count(connection: Connection, wanted: NewCancels, caller: Principal) -> int:
+    """Count the selected notifications that are waiting, up to 10,000."""
+    if wanted.filter is not None:
+        found = await _select_by(connection, wanted.filter, wanted.before, caller)
+        return min(len(found.ids) + found.left, MAX_LEFT)
+    condition, terms = _terms(wanted, caller)
+    await connection.execute("set local plan_cache_mode = force_custom_plan")
+    return await _count(connection, condition, terms, MAX_LEFT)
+
+
+async def _select_by(
+    connection: Connection, wanted: NotificationFilter, before: UUID | None, caller: Principal
+) -> Selection:
+    """Select the newest first, as the search does. Workers begin with the oldest, so the two seldom meet."""
+    statuses = [status for status in wanted.status or WAITING if not status.settled]
+    if not statuses:
+        return Selection([], 0, [])
+    most = MAX_CANCELS + MAX_LEFT
+    waiting = msgspec.structs.replace(wanted, status=statuses)
+    search = Search(waiting, before=before, only_tests=caller.sandbox, limit=most)
+    await connection.execute(search.settings)
+    statement = f"select id from {search.source} order by id desc limit {most:d}"  # noqa: S608 - our own text
+    ids = [row["id"] for row in await connection.fetch(statement, *search.values)]
+    return Selection(ids[:MAX_CANCELS], len(ids[MAX_CANCELS:]), [])
+
+
+async def _count(connection: Connection, condition: str, terms: Sequence[object], most: int) -> int:
+    statement = _COUNT.format(condition=condition)
+    counted: int = await connection.fetchval(statement, *terms, WAITING, most)
+    return counted
+
+
+_OF_GROUP = "(id = $1 or group_id = $1)"
+_REACHED = """
+    (not $2::boolean or (message ->> 'sandbox')::boolean) and ($3::text is null or owner = $3)
+"""
+_WAITING = f"""
+select id, request_id from notifications
+where {{condition}} and {_REACHED} and status = any($4::text[]) order by id limit $5
+"""  # noqa: S608 - constants of ours
+_COUNT = f"""
+select count(*) from (
+    select from notifications where {{condition}} and {_REACHED} and status = any($4::text[]) limit $5
+) as waiting
+"""  # noqa: S608 - the same
+_SETTLED_GROUP = f"""
+select id, request_id from notifications
+where {_OF_GROUP} and {_REACHED} and status <> all($4::text[]) order by id limit $5
+"""  # noqa: S608 - the same
+# For finished notifications, only the fact is reported. So this does not read all notifications of a name.
+_OF_NAME = """
+    select id, owner, request_id, status, message from notifications
+    where request_id = wanted.name limit 10000
+"""
+_SETTLED_NAMES = f"""
+select found.id, found.request_id from (select distinct unnest($1::text[]) as name) as wanted
+cross join lateral (
+    select id, request_id from ({_OF_NAME}) as of_name
+    where {_REACHED} and status <> all($4::text[]) limit $5
+) as found
+order by id limit $5
+"""  # noqa: S608 - the same
+_UNKNOWN = f"""
+select name from unnest($1::text[]) as wanted (name)
+left join lateral (select id from ({_OF_NAME}) as of_name where {_REACHED} limit 1) as found on true
+where found.id is null
+"""  # noqa: S608 - the same
+
+
+CANCEL_MANY_TIMEOUT = 5.0
+"""Time limit for a request that cancels many notifications."""
+
+
+@dataclass(frozen=True, slots=True)
+class CancelTerms:
+    """The reason for cancelling. For bulk requests also the caller and the selection.
+
+    `only_tests`: a test key has sent the request, so other notifications are not found. `replaceable`: after
+    a pause, a broadcast creates other notifications for the same recipients.
+    """
+
+    reason: str | None
+    only_tests: bool
+    actor: str | None = None
+    subject: str = ""
+    replaceable: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class CurrentState:
+    """A notification and its state."""
+
+    id: UUID
+    request_id: str
+    status: Status
+
+
+class CancelStore:
+    """Cancels notifications in PostgreSQL."""
+
+    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+        self._database = database
+        self._outbox = outbox
+
+    async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
+        """Select the notifications of a request: waiting ones first, then the oldest first."""
+        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+            return await select(connection, wanted, caller)
+
+    async def count(self, wanted: NewCancels, caller: Principal) -> int:
+        """Count the selected notifications that are waiting, up to 10,000."""
+        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+            return await count(connection, wanted, caller)
+
+    async def cancel(
+        self, ids: Sequence[UUID], barred: Collection[UUID], terms: CancelTerms
+    ) -> dict[UUID, CurrentState]:
+        """Cancel, in one transaction, what no worker can have taken; returns the states of all `ids`.
+
+        Those are the notifications that the sweeper has not taken yet, and those that are `barred` in the
+        ledger. Finished notifications do not change, and unknown ids are left out.
+        """
+        meant = set(ids)
+        async with self._database.transaction(
+            limit=DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
+        ) as connection:
+            locked = await connection.fetch(
+                _LOCK, *await with_fallbacks(connection, ids), WAITING, terms.only_tests
+            )
+            rows = [row for row in locked if row["id"] in meant]
+            sent_to_many = [row for row in rows if row["waiting"] and row["broadcast_id"]]
+            if sent_to_many and not terms.replaceable:
+                # Do this before the ledger bars them, because a worker or a pause may cancel them first.
+                await connection.execute("set local plan_cache_mode = force_custom_plan")
+                recipients = [(row["broadcast_id"], row["user_id"]) for row in sent_to_many]
+                await connection.execute(_NEVER_REPLACE, *map(list, zip(*recipients, strict=True)))
+            cancelled = [row for row in rows if row["status"] == Status.CANCELLED]
+            if cancelled and not terms.replaceable:
+                await connection.execute("set local plan_cache_mode = force_custom_plan")
+                await connection.execute(_REPLACE_NO_MORE, [row["id"] for row in cancelled])
+            moving = [row for row in rows if row["waiting"] and (row["untouched"] or row["id"] in barred)]
+            if moving:
+                await self._move(connection, moving, terms)
+            late = [row["id"] for row in rows if row["id"] in barred and not row["waiting"]]
+            if late and terms.reason:
+                await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
+        self._outbox.announce()
+        moved = {row["id"] for row in moving}
+        return {row["id"]: _standing(row, moved) for row in rows}
+
+    async def _move(self, connection: Connection, rows: Sequence[asyncpg.Record], terms: CancelTerms) -> None:
+        moment, span = now(), span_of(row["id"] for row in rows)
+        await connection.execute(_MOVE, *span, moment)
+        await connection.execute(_NOTE, span.ids, moment, terms.reason)
+        firsts = [
+            First.of(row["fallback_id"], Status.CANCELLED, None, ()) for row in rows if row["fallback_id"]
+        ]
+        followed = await follow(connection, firsts)
+        moves = [
+            StatusEvent(notification_id=one, status=Status.CANCELLED, at=moment, detail=terms.reason)
+            for one in span.ids
+        ]
+        await self._outbox.record(connection, moves=[*moves, *followed])
+        if terms.actor is not None:
+            # Without the reason: it may name a person, and the audit log is never erased.
+            detail = {"cancelled": len(rows)}
+            await audit(connection, terms.actor, "notifications.cancelled", terms.subject, detail)
+
+
+def _standing(row: asyncpg.Record, moved: Collection[UUID]) -> CurrentState:
+    status = Status.CANCELLED if row["id"] in moved else Status(row["status"])
+    return CurrentState(row["id"], row["request_id"], status)
+
+
+# The sweeper changes `dispatch_at` before it publishes a notification.
+_LOCK = """
+select id, request_id, status, fallback_id, broadcast_id, user_id, status = any($4::text[]) as waiting,
+    status = 'scheduled' and dispatch_at = send_at as untouched
+from notifications
+where id = any($1::uuid[]) and id between $2 and $3
+    and (not $5::boolean or (message ->> 'sandbox')::boolean)
+order by id for update
+"""
+_NEVER_REPLACE = """
+update broadcast_recipients r set round = null
+from unnest($1::uuid[], $2::uuid[]) as cancelled (broadcast_id, user_id)
+where r.broadcast_id = cancelled.broadcast_id and r.user_id = cancelled.user_id
+"""
+# A paused broadcast would otherwise create another notification for the same recipient.
+_REPLACE_NO_MORE = """
+with skipped as (
+    update broadcast_recipients
+    set due_at = null, details = null, skipped = 'cancelled', cancelled_by_pause = null
+    where cancelled_by_pause = any($1::uuid[]) and due_at is not null
+    returning broadcast_id
+)
+insert into broadcast_changes (broadcast_id, status, reason, change)
+select broadcast_id, moved.*
+from skipped cross join (values ('pending', '', -1), ('skipped', 'cancelled', 1)) as moved
+"""
+_MOVE = """
+update notifications set status = 'cancelled', reason = null, dispatch_at = null, updated_at = $4
+where id = any($1::uuid[]) and id between $2 and $3
+"""
+_NOTE = """
+insert into events (notification_id, attempt, status, at, detail)
+select id, 0, 'cancelled', $2, $3 from unnest($1::uuid[]) as cancelled (id)
+on conflict do nothing
+"""
+# A worker that met a barred notification may have reported it first, without the reason.
+_EXPLAIN = """
+update events set detail = $4
+where notification_id = any($1::uuid[]) and notification_id between $2 and $3
+    and attempt = 0 and status = 'cancelled' and detail is null
+"""

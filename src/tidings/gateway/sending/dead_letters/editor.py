@@ -1,0 +1,157 @@
+"""Edits of dead letters, which replace parts of the original message in a replay."""
+
+from dataclasses import replace
+from typing import Any
+from uuid import UUID
+
+import msgspec
+from msgspec import UNSET
+
+from tidings.contracts.dead_letters import DeadLetterEdits, DeadLetterPatch
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.secrets import (
+    HIDDEN,
+    is_confidential,
+    value_at,
+    variable_paths,
+    with_old_words,
+    with_value_at,
+)
+from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.accept.inline_content import edited_content
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
+from tidings.kit.auth import Principal
+from tidings.kit.datetimes import storable_time
+from tidings.kit.errors import Conflict, Unprocessable, invalid_field
+from tidings.kit.http.resources import Resource
+
+DEAD_LETTER = Resource("dead letter", code="unknown_dead_letter")
+NO_EDITS = DeadLetterEdits()
+
+_decode = msgspec.json.Decoder(DeliveryMessage).decode
+
+
+def original_of(letter: StoredDeadLetter) -> DeliveryMessage:
+    """The message as it failed.
+
+    Raises:
+        Unprocessable: `unreadable_dead_letter`.
+    """
+    try:
+        return _decode(letter.body)
+    except msgspec.DecodeError as error:
+        message = (
+            f"The dead letter {letter.summary.id} is not a Tidings message ({error}), so it cannot be sent"
+        )
+        raise Unprocessable(message, code="unreadable_dead_letter") from error
+
+
+def revised(letter: StoredDeadLetter) -> DeliveryMessage:
+    """The message as a replay would send it.
+
+    It has no template version unless an edit has chosen one: a replay uses the newest version, because fixing
+    a template creates one.
+
+    Raises:
+        Unprocessable: `unreadable_dead_letter` or `redacted_dead_letter`.
+    """
+    if letter.summary.redacted_at is not None:
+        message = (
+            f"The content of the dead letter {letter.summary.id} was deleted on "
+            f"{letter.summary.redacted_at:%Y-%m-%d}. Send a new notification"
+        )
+        raise Unprocessable(message, code="redacted_dead_letter")
+    edited = msgspec.structs.asdict(letter.edits or NO_EDITS)
+    changes = {name: value for name, value in edited.items() if value is not UNSET}
+    return msgspec.structs.replace(original_of(letter), **{"template_version": None, **changes})
+
+
+class DeadLetterEditor:
+    """Stores edits of dead letters that would be accepted."""
+
+    def __init__(self, store: DeadLetterStore, resolver: RequestResolver) -> None:
+        self._store = store
+        self._resolver = resolver
+
+    async def revise(self, letter_id: UUID, patch: DeadLetterPatch, caller: Principal) -> None:
+        """Add changes to a dead letter's edits.
+
+        Raises:
+            NotFound: there is no such dead letter.
+            Conflict: it was edited or replayed meanwhile.
+            Forbidden: the caller cannot use the sender.
+            Unprocessable: the edited message could not be delivered.
+        """
+        letter = await found(self._store, letter_id, only_tests=caller.sandbox)
+        if patch.revision not in {UNSET, letter.revision}:
+            raise _changed(letter_id)
+        edits = _patched(letter, patch)
+        message = revised(replace(letter, edits=edits))
+        # An old expiry that has passed only prevents a replay, not the edit of something else.
+        new_expiry = message.expires_at if patch.expires_at is not UNSET else None
+        message = msgspec.structs.replace(message, expires_at=new_expiry)
+        storable(message)
+        message = await resolve_again(
+            self._resolver, message, version=message.template_version, key_senders=caller.senders
+        )
+        if edits.variables is not UNSET:
+            edits = msgspec.structs.replace(edits, secrets=message.secrets or UNSET)
+        expires_at = letter.summary.expires_at if patch.expires_at is UNSET else new_expiry
+        if not await self._store.edit(letter, edits, expires_at, actor=caller.owner):
+            raise _changed(letter_id)
+
+
+def _changed(letter_id: UUID) -> Conflict:
+    message = f"Another request has edited or replayed the dead letter {letter_id}. Read it again"
+    return Conflict(message, code="dead_letter_changed")
+
+
+async def found(store: DeadLetterStore, letter_id: UUID, *, only_tests: bool) -> StoredDeadLetter:
+    """A dead letter.
+
+    Raises:
+        NotFound: `unknown_dead_letter`.
+    """
+    letters = await store.kept([letter_id], only_tests=only_tests)
+    return DEAD_LETTER.found(letters[0] if letters else None, letter_id)
+
+
+def _patched(letter: StoredDeadLetter, patch: DeadLetterPatch) -> DeadLetterEdits:
+    changes: dict[str, Any] = {
+        name: value
+        for name, value in msgspec.structs.asdict(patch).items()
+        if value is not UNSET and name != "revision"
+    }
+    if patch.variables is not UNSET:
+        changes["variables"] = _merged(revised(letter), patch.variables)
+    if patch.content is not UNSET or patch.template_version is not UNSET:
+        changes |= _content_change(revised(letter), patch)
+    if patch.expires_at is not UNSET and patch.expires_at is not None:
+        changes["expires_at"] = storable_time("expires_at", patch.expires_at)
+    return msgspec.structs.replace(letter.edits or NO_EDITS, **changes)
+
+
+def _content_change(message: DeliveryMessage, patch: DeadLetterPatch) -> dict[str, Any]:
+    """The change of `content`. Only a message without a template can have one."""
+    if message.content is None:
+        if patch.content is UNSET:
+            return {}
+        raise invalid_field(
+            "$.content", "This notification uses a template. Change the template or the `variables`"
+        )
+    if patch.content is UNSET:
+        raise invalid_field("$.template_version", "This notification has no template. Change its `content`")
+    content = edited_content(patch.content, message.content, message.channel)
+    return {"content": with_old_words(content, message.content) if is_confidential(message) else content}
+
+
+def _merged(message: DeliveryMessage, changes: dict[str, Any]) -> dict[str, Any]:
+    """The variables with changes. Dots for a secret value leave it unchanged."""
+    kept = {name: value for name, value in message.variables.items() if name not in changes}
+    merged = kept | {name: value for name, value in changes.items() if value is not None}
+    for path in variable_paths(message.secrets):
+        if value_at(merged, path) == HIDDEN:
+            merged = with_value_at(merged, path, value_at(message.variables, path))
+    return merged

@@ -1,0 +1,70 @@
+"""A dead letter with its message, its attempts, and the outcomes of its replays."""
+
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.dead_letters import DeadLetterDetail, ReplayedAs
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import TimelineEvent
+from tidings.contracts.secrets import changed_edits, hidden, hidden_address, hidden_body
+from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.sending.dead_letters.editor import found, original_of
+from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
+from tidings.kit.errors import Unprocessable
+
+SHOWN_CHARS = 10_000
+"""Shown of a body that is not a Tidings message."""
+
+
+class DeadLetterReader:
+    """Collects everything about a dead letter."""
+
+    def __init__(self, letters: DeadLetterStore, notifications: SearchStore) -> None:
+        self._letters = letters
+        self._notifications = notifications
+
+    async def read(self, letter_id: UUID, *, only_tests: bool) -> DeadLetterDetail:
+        """A whole dead letter. With `only_tests`, only if its notification was sent with a test key.
+
+        Raises:
+            NotFound: `unknown_dead_letter`.
+        """
+        letter = await found(self._letters, letter_id, only_tests=only_tests)
+        message = _message_in(letter)
+        return DeadLetterDetail(
+            **msgspec.structs.asdict(letter.summary),
+            message=None if message is None else _shown(message),
+            body=hidden_body(letter.body)[:SHOWN_CHARS] if message is None else None,
+            edits=changed_edits(letter.edits, message, hidden) if message and letter.edits else letter.edits,
+            revision=letter.revision,
+            attempts=await self._attempts(letter.summary.notification_id),
+            replays=[one for key in letter.summary.replayed_as for one in await self._replay(key)],
+        )
+
+    async def _attempts(self, notification_id: UUID | None) -> list[TimelineEvent]:
+        if notification_id is None:
+            return []
+        notification = await self._notifications.notification(notification_id)
+        return [] if notification is None else notification.timeline
+
+    async def _replay(self, notification_id: UUID) -> list[ReplayedAs]:
+        one = await self._notifications.notification(notification_id)
+        if one is None:
+            return []
+        made = ReplayedAs(
+            id=one.id, status=one.status, settled=one.settled, reason=one.reason, accepted_at=one.accepted_at
+        )
+        return [made]
+
+
+def _shown(message: DeliveryMessage) -> DeliveryMessage:
+    address = hidden_address(message.address) if message.secrets else message.address
+    return msgspec.structs.replace(hidden(message), address=address)
+
+
+def _message_in(letter: StoredDeadLetter) -> DeliveryMessage | None:
+    try:
+        return original_of(letter)
+    except Unprocessable:
+        return None

@@ -1,0 +1,157 @@
+"""The HTTP API for replay jobs."""
+
+from typing import Annotated
+
+from litestar import Response
+from litestar.di import NamedDependency
+from litestar.openapi import ResponseSpec
+from litestar.openapi.spec import Example
+from litestar.params import FromPath, JSONBody, QueryParameter
+
+from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob, ReplayJobs, ReplayPlan
+from tidings.gateway.sending.dead_letters import examples
+from tidings.gateway.sending.dead_letters.filters import INVALID
+from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
+from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
+from tidings.kit.errors import Conflict
+from tidings.kit.http.dry_runs import is_dry_run
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
+
+Replays = NamedDependency[ReplayStore]
+REPLAY = Resource("replay job", code="unknown_replay")
+UNKNOWN = "`unknown_replay`"
+Outcome = Annotated[
+    str | None,
+    QueryParameter(
+        pattern=r"^[a-z_]{1,100}(?!\n)$",
+        description="Only dead letters with this outcome: `replayed`, or "
+        "the code for which they were skipped",
+    ),
+]
+
+
+routes = Routes(
+    "/v1/dead-letters/replays",
+    guards=[requires("dead-letters:read")],
+    write_guards=[requires("dead-letters:write")],
+    tags=["dead letters"],
+    not_found=UNKNOWN,
+    errors={503: "`database_unavailable`"},
+)
+
+
+@routes.post(
+    status_code=202,
+    summary="Replay many dead letters",
+    operation_class=example_of(request=examples.NEW_JOB),
+    responses={
+        202: ResponseSpec(
+            ReplayJob,
+            description="The job has started",
+            examples=[Example(value=examples.JOB)],
+        ),
+    },
+    errors={422: INVALID},
+)
+async def start_replay_job(
+    data: JSONBody[NewReplayJob],
+    request: AuthenticatedRequest,
+    replays: Replays,
+    replay_worker: NamedDependency[ReplayWorker],
+) -> Response[ReplayJob | ReplayPlan]:
+    """Starts a job that replays the dead letters that match now, at the `rate` you choose.
+
+    A job replays each dead letter at most once, even if a gateway is killed. Dead letters that were replayed
+    earlier are skipped unless you set `again`.
+    """
+    if data.dry_run or is_dry_run(request):
+        return Response(await replays.plan(data, sandbox=request.user.sandbox), status_code=200)
+    job_id = await replays.start(data, actor=request.user.owner, sandbox=request.user.sandbox)
+    replay_worker.wake()
+    return Response(
+        await _job(replays, str(job_id), request.user),
+        status_code=202,
+        headers={"Location": f"/v1/dead-letters/replays/{job_id}"},
+    )
+
+
+routes.add_dry_run(
+    start_replay_job,
+    ResponseSpec(ReplayPlan, description="Nothing was replayed", examples=[Example(value=examples.PLAN)]),
+    name="dryRunReplayJob",
+    summary="Count what a replay would send",
+    text="Counts the dead letters that a job would replay now, and those that it would skip.",
+)
+
+
+@routes.get(
+    summary="List replay jobs, newest first",
+    operation_class=example_of(answer=examples.JOBS),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
+)
+async def list_replay_jobs(
+    request: AuthenticatedRequest, replays: Replays, cursor: Cursor = None, limit: PageSize = 50
+) -> ReplayJobs:
+    """Lists running and finished jobs with their counts."""
+    found = await replays.jobs(before=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox)
+    page, next_cursor = page_of(found, limit)
+    return ReplayJobs(replays=page, next_cursor=next_cursor)
+
+
+@routes.get("/{job_id:str}", summary="Read a replay job", operation_class=example_of(answer=examples.JOB))
+async def read_replay_job(
+    job_id: FromPath[str], request: AuthenticatedRequest, replays: Replays
+) -> ReplayJob:
+    """Counts the dead letters that were replayed, were skipped (by reason) or remain."""
+    return await _job(replays, job_id, request.user)
+
+
+@routes.get(
+    "/{job_id:str}/items",
+    summary="List the results of a replay job",
+    operation_class=example_of(answer=examples.ITEMS),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
+)
+async def list_replay_items(
+    *,
+    job_id: FromPath[str],
+    request: AuthenticatedRequest,
+    replays: Replays,
+    outcome: Outcome = None,
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> ReplayItems:
+    """Lists each dead letter with its new notification, or the reason why it was skipped."""
+    job = REPLAY.id_of(job_id)
+    found = await replays.items(
+        job, outcome=outcome, after=position_of(cursor), limit=limit + 1, only_tests=request.user.sandbox
+    )
+    if not found:
+        await _job(replays, job_id, request.user)
+    page, next_cursor = page_of(found, limit)
+    return ReplayItems(items=page, next_cursor=next_cursor)
+
+
+@routes.delete(
+    "/{job_id:str}",
+    status_code=200,
+    summary="Stop a replay job",
+    operation_class=example_of(answer=examples.CANCELLED),
+    errors={409: "`replay_over`"},
+)
+async def cancel_replay_job(
+    job_id: FromPath[str], request: AuthenticatedRequest, replays: Replays
+) -> ReplayJob:
+    """Stops a job permanently. It replays nothing more, but notifications already replayed are still sent."""
+    job = await _job(replays, job_id, request.user)
+    if not await replays.cancel(job.id, actor=request.user.owner):
+        raise Conflict(f"The replay job {job_id} has already finished", code="replay_over")
+    return await _job(replays, job_id, request.user)
+
+
+async def _job(replays: ReplayStore, text: str, caller: Principal) -> ReplayJob:
+    return REPLAY.found(await replays.job(REPLAY.id_of(text), only_tests=caller.sandbox), text)

@@ -1,0 +1,162 @@
+"""Replays dead letters as new notifications: one on request, or the next few of a job."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import dataclass
+from uuid import UUID
+
+import msgspec
+import structlog
+from prometheus_client import Counter
+
+from tidings.contracts.codes import Status
+from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.store import Dispatch
+from tidings.gateway.notifications.storage.attachments import with_own_files
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.dead_letters.editor import found, revised
+from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, Slice
+from tidings.gateway.sending.dead_letters.store import BATCH_TIMEOUT, DeadLetterStore, StoredDeadLetter
+from tidings.gateway.sending.resend.addresses import readdressed
+from tidings.kit.errors import Conflict, ProblemError, Unavailable
+from tidings.kit.ids import new_id, now
+from tidings.kit.telemetry import trace_headers
+
+DISCARDED = "unknown_dead_letter"
+BROKEN = "internal_error"
+
+REPLAYS = Counter(
+    "tidings_dead_letter_replays_total", "Dead letters replayed, or skipped and why", ["outcome"]
+)
+
+log = structlog.get_logger(__name__)
+
+
+@dataclass(frozen=True, slots=True)
+class ReplayTerms:
+    """How dead letters are replayed, and for whom. With `sandbox`, only those of test keys are found.
+
+    `senders` are the only ones that the caller can use; none means all.
+    """
+
+    actor: str
+    sandbox: bool
+    senders: Sequence[str]
+    again: bool = False
+    skip_expired: bool = True
+    to_current_address: bool = False
+
+
+class Replayer:
+    """Replays dead letters with the checks of new requests."""
+
+    def __init__(
+        self,
+        letters: DeadLetterStore,
+        replays: ReplayStore,
+        resolver: RequestResolver,
+        dispatcher: Dispatcher,
+    ) -> None:
+        self._letters = letters
+        self._replays = replays
+        self._resolver = resolver
+        self._dispatcher = dispatcher
+
+    async def replay(self, letter_id: UUID, terms: ReplayTerms) -> UUID:
+        """Replay one; returns the id of the new notification.
+
+        Raises:
+            NotFound: there is no such dead letter.
+            Conflict: it was replayed or has arrived before, or it changes at this moment.
+            Forbidden: the caller cannot use the sender.
+            Unprocessable: it has expired, or could not be delivered.
+        """
+        letter = await found(self._letters, letter_id, only_tests=terms.sandbox)
+        replay = await self._prepared(letter, terms)
+        if not await self._replays.commit(replay, actor=terms.actor):
+            raise Conflict(
+                f"Another request has edited or replayed the dead letter {letter_id}. Read it again",
+                code="dead_letter_changed",
+            )
+        self._hand_over([replay])
+        return replay.row.message.notification_id
+
+    async def replay_slice(self, claimed: Slice) -> None:
+        """Replay some of a job's dead letters, or note why they are skipped.
+
+        Raises:
+            Unavailable: the database or the template service is not responding. Claimed dead letters are
+                released when their lease expires.
+        """
+        terms = ReplayTerms(
+            claimed.actor, claimed.sandbox, claimed.senders, claimed.again, claimed.skip_expired
+        )
+        kept = await self._letters.kept(claimed.letter_ids, only_tests=claimed.sandbox, limit=BATCH_TIMEOUT)
+        letters = {letter.summary.id: letter for letter in kept}
+        outcomes = await asyncio.gather(*(self._outcome(one, terms) for one in letters.values()))
+        skipped = {letter_id: DISCARDED for letter_id in claimed.letter_ids if letter_id not in letters}
+        skipped |= {
+            letter_id: outcome
+            for letter_id, outcome in zip(letters, outcomes, strict=True)
+            if isinstance(outcome, str)
+        }
+        replays = [outcome for outcome in outcomes if isinstance(outcome, Replay)]
+        self._hand_over(await self._replays.commit_slice(claimed, replays, skipped))
+        for reason in skipped.values():
+            REPLAYS.labels(reason).inc()
+
+    async def _outcome(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay | str:
+        try:
+            return await self._prepared(letter, terms)
+        except Unavailable:
+            raise
+        except ProblemError as refusal:
+            return refusal.code
+        except Exception:
+            # An error in one dead letter must not block the others.
+            log.exception("replay_failed", dead_letter_id=str(letter.summary.id))
+            return BROKEN
+
+    async def _prepared(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay:
+        message = revised(letter)
+        if not terms.again:
+            _refuse_second(letter)
+        if not terms.skip_expired and message.expires_at is not None and message.expires_at <= now():
+            message = msgspec.structs.replace(message, expires_at=None)
+        # The template may just have been fixed, and an older version would fail the same way.
+        message = await resolve_again(
+            self._resolver, message, version=message.template_version, key_senders=terms.senders, fresh=True
+        )
+        message = readdressed(message, letter.address, to_current_address=terms.to_current_address)
+        message, copies = with_own_files(message)
+        renewed = msgspec.structs.replace(
+            message,
+            notification_id=new_id(),
+            accepted_at=now(),
+            sandbox=message.sandbox or terms.sandbox,
+        )
+        return Replay.of(
+            letter, renewed, owner=letter.owner or terms.actor, headers=trace_headers(), copies=copies
+        )
+
+    def _hand_over(self, replays: Sequence[Replay]) -> None:
+        for one in replays:
+            self._dispatcher.hand_over(Dispatch.of(one.row))
+        REPLAYS.labels("replayed").inc(len(replays))
+
+
+def _refuse_second(letter: StoredDeadLetter) -> None:
+    earlier = letter.summary.replayed_as
+    if earlier:
+        message = (
+            f"The dead letter was already replayed as notification {earlier[-1]}. To replay it again, "
+            "set `again`"
+        )
+        raise Conflict(message, code="already_replayed")
+    if letter.status in {Status.SENT, Status.DELIVERED}:
+        message = f"The notification was {letter.status} after all. To send it again, set `again`"
+        raise Conflict(message, code="already_sent")
+    if letter.status is Status.CANCELLED:
+        message = "The notification was cancelled. To send it anyway, set `again`"
+        raise Conflict(message, code="already_cancelled")

@@ -1,0 +1,358 @@
+"""SQL for replays, which turn dead letters into new notifications, and for jobs with many replays."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Self
+from uuid import UUID
+
+import asyncpg
+import msgspec
+from cachetools import LRUCache
+
+from tidings.contracts.codes import Status
+from tidings.contracts.dead_letters import NewReplayJob, ReplayItem, ReplayPlan, ReplayState
+from tidings.contracts.dead_letters import ReplayJob as Job
+from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.notifications.storage.attachments import copy_files
+from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.dead_letters.filters import LETTERS, conditions
+from tidings.gateway.sending.dead_letters.store import BATCH_TIMEOUT, StoredDeadLetter
+from tidings.kit.audit.store import record as audit
+from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.ids import new_id, now
+
+START_TIMEOUT = 25.0
+"""Time limit for selecting a million dead letters."""
+
+LEASE_SECONDS = 10.0
+"""After this time, another gateway takes over dead letters that were claimed but not finished."""
+
+SLICE_SECONDS = 0.2
+MAX_SLICE = 200
+KNOWN_JOBS = 1_000
+REPLAYED = "replayed"
+ARRIVED = [Status.SENT, Status.DELIVERED]
+
+Outcomes = dict[str | None, int]
+"""The number of a job's dead letters by outcome. Those that are waiting have none."""
+
+
+@dataclass(frozen=True, slots=True)
+class Replay:
+    """A dead letter that becomes the notification of `row`.
+
+    `copies` maps the old ids of its files to new ones.
+    """
+
+    letter_id: UUID
+    revision: int
+    row: NewRow
+    copies: Mapping[UUID, UUID]
+
+    @classmethod
+    def of(
+        cls,
+        letter: StoredDeadLetter,
+        message: DeliveryMessage,
+        *,
+        owner: str,
+        headers: dict[str, str],
+        copies: Mapping[UUID, UUID],
+    ) -> Self:
+        """The replay of a dead letter as `message`."""
+        row = NewRow(
+            message=message,
+            body=msgspec.json.encode(message),
+            owner=owner,
+            headers=headers,
+            replay_of=letter.summary.notification_id,
+        )
+        return cls(letter.summary.id, letter.revision, row, copies)
+
+
+@dataclass(frozen=True, slots=True)
+class Slice:
+    """Some dead letters of a job, claimed by this gateway for a while."""
+
+    job_id: UUID
+    actor: str
+    sandbox: bool
+    senders: list[str]
+    again: bool
+    skip_expired: bool
+    letter_ids: list[UUID]
+
+
+class ReplayStore:
+    """Replays and replay jobs."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+        self._finished: LRUCache[UUID, Outcomes] = LRUCache(KNOWN_JOBS)
+
+    async def plan(self, wanted: NewReplayJob, *, sandbox: bool) -> ReplayPlan:
+        """The result that a job would have now. With `sandbox`, only dead letters of test keys count."""
+        where, values = conditions(wanted.filter, only_tests=sandbox, first=4)
+        statement = _PLAN.format(letters=LETTERS, where=where)
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(_EACH_LIST_ONCE)
+            rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
+        counts = {row["verdict"]: row["count"] for row in rows}
+        return ReplayPlan(
+            matched=sum(counts.values()),
+            replayable=counts.pop(REPLAYED, 0),
+            skipped=dict(sorted(counts.items())),
+        )
+
+    async def start(self, wanted: NewReplayJob, *, actor: str, sandbox: bool) -> UUID:
+        """Create a job for the dead letters that match now; returns its id."""
+        job_id = new_id()
+        where, values = conditions(wanted.filter, only_tests=sandbox, first=2)
+        terms = msgspec.to_builtins(wanted)
+        async with self._database.transaction(limit=START_TIMEOUT) as connection:
+            await connection.execute(
+                _START,
+                *(job_id, actor, sandbox, ReplayState.RUNNING, terms["filter"]),
+                *(wanted.rate, wanted.again, wanted.skip_expired, now()),
+            )
+            await connection.execute(_MATCH.format(letters=LETTERS, where=where), job_id, *values)
+            await audit(connection, actor, "replay_job.started", str(job_id), terms)
+        return job_id
+
+    async def job(self, job_id: UUID, *, only_tests: bool) -> Job | None:
+        """A job with its progress. With `only_tests`, only if a test key has created it."""
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            row = await connection.fetchrow(_READ_JOB, job_id, only_tests)
+            return None if row is None else (await self._with_counts(connection, [row]))[0]
+
+    async def jobs(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[Job]:
+        """Jobs, newest first, from the one that follows `before`."""
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            rows = await connection.fetch(_JOBS, before, limit, only_tests)
+            return await self._with_counts(connection, rows)
+
+    async def _with_counts(self, connection: Connection, rows: Sequence[asyncpg.Record]) -> list[Job]:
+        """The jobs with their counts.
+
+        Counts of finished jobs never change, and counting a million dead letters takes a tenth of a second.
+        """
+        found: dict[UUID, Outcomes] = {row["id"]: self._finished.get(row["id"], {}) for row in rows}
+        unknown = [job_id for job_id in found if job_id not in self._finished]
+        for one in await connection.fetch(_COUNT, unknown) if unknown else ():
+            found[one["job_id"]][one["outcome"]] = one["count"]
+        self._finished.update(
+            {row["id"]: found[row["id"]] for row in rows if row["state"] != ReplayState.RUNNING}
+        )
+        return [_job(row, found[row["id"]]) for row in rows]
+
+    async def items(
+        self, job_id: UUID, *, outcome: str | None, after: UUID | None, limit: int, only_tests: bool
+    ) -> list[ReplayItem]:
+        """The outcomes of a job's dead letters, oldest first, from the one that follows `after`."""
+        rows = await self._database.fetch(
+            _ITEMS, job_id, only_tests, outcome, after, limit, limit=BATCH_TIMEOUT
+        )
+        return [msgspec.convert(dict(row), ReplayItem) for row in rows]
+
+    async def cancel(self, job_id: UUID, *, actor: str) -> bool:
+        """Stop a job permanently. After this returns, it replays nothing more. False if it was finished."""
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            done = await connection.fetchval(
+                _CANCEL, job_id, ReplayState.CANCELLED, now(), ReplayState.RUNNING
+            )
+            if done is not None:
+                await audit(connection, actor, "replay_job.cancelled", str(job_id))
+        return done is not None
+
+    async def claim(self) -> Slice | None:
+        """Claim the next dead letters of a job that is due. A job without any left is completed."""
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            job = await connection.fetchrow(_NEXT_JOB)
+            if job is None:
+                return None
+            size = min(MAX_SLICE, max(1, round(job["rate"] * SLICE_SECONDS)))
+            rows = await connection.fetch(_CLAIM_ITEMS, job["id"], size, LEASE_SECONDS)
+            if rows:
+                await connection.execute(_POSTPONE, job["id"], len(rows) / job["rate"])
+            else:
+                await connection.execute(_CLOSE, job["id"], ReplayState.COMPLETED, now(), SLICE_SECONDS)
+                return None
+        terms = {name: job[name] for name in ("actor", "sandbox", "senders", "again", "skip_expired")}
+        return Slice(job_id=job["id"], letter_ids=[row["dead_letter_id"] for row in rows], **terms)
+
+    async def commit(self, replay: Replay, *, actor: str) -> bool:
+        """Replay a dead letter; returns False if it was edited or replayed since it was read."""
+        async with self._database.transaction(limit=DATABASE_TIMEOUT) as connection:
+            committed = await _commit(connection, [replay])
+            if committed:
+                detail = {"notification_id": str(replay.row.message.notification_id)}
+                await audit(connection, actor, "dead_letter.replayed", str(replay.letter_id), detail)
+        return bool(committed)
+
+    async def commit_slice(
+        self, claimed: Slice, replays: Sequence[Replay], skipped: Mapping[UUID, str]
+    ) -> list[Replay]:
+        """Finish the claimed dead letters in one transaction; returns the replays that were committed.
+
+        A cancelled job replays nothing. Dead letters that another gateway has finished do not change. If one
+        was edited or replayed meanwhile, it is checked again.
+        """
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            if await connection.fetchval(_LOCK_JOB, claimed.job_id) != ReplayState.RUNNING:
+                return []
+            rows = await connection.fetch(_LOCK_ITEMS, claimed.job_id, claimed.letter_ids)
+            ours = {row["dead_letter_id"] for row in rows}
+            committed = await _commit(connection, [one for one in replays if one.letter_id in ours])
+            settled: list[tuple[UUID, str, UUID | None]] = [
+                (one.letter_id, REPLAYED, one.row.message.notification_id) for one in committed
+            ]
+            settled += [(one, reason, None) for one, reason in skipped.items() if one in ours]
+            if settled:
+                await connection.execute(_SETTLE, claimed.job_id, *map(list, zip(*settled, strict=True)))
+        return committed
+
+
+def _job(row: asyncpg.Record, outcomes: Outcomes) -> Job:
+    counts = dict(outcomes)
+    return msgspec.convert(
+        {
+            **row,
+            "matched": sum(counts.values()),
+            "remaining": counts.pop(None, 0),
+            "replayed": counts.pop(REPLAYED, 0),
+            "skipped": dict(sorted(counts.items())),
+        },
+        Job,
+    )
+
+
+async def _commit(connection: Connection, replays: Sequence[Replay]) -> list[Replay]:
+    """Commit the replays whose dead letters have not changed since they were read."""
+    locked = await connection.fetch(_LOCK_LETTERS, [one.letter_id for one in replays])
+    revisions = {row["id"]: row["revision"] for row in locked}
+    fresh = [one for one in replays if revisions.get(one.letter_id) == one.revision]
+    await add_notifications(connection, [one.row for one in fresh])
+    files = [(old, new, one.row.message.notification_id) for one in fresh for old, new in one.copies.items()]
+    await copy_files(connection, files)
+    await connection.execute(
+        _LINK, [one.letter_id for one in fresh], [one.row.message.notification_id for one in fresh]
+    )
+    return fresh
+
+
+# Without a nested loop, PostgreSQL reads each list only once.
+_EACH_LIST_ONCE = f"set local enable_nestloop = off; {PLAN_ONCE}"
+# Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one by
+# one. If the filter matches few dead letters, only a part of that list is read.
+_PLAN = """
+with chosen as materialized (
+    select notification_id,
+        case
+            when redacted_at is not null then 'redacted_dead_letter'
+            when notification_id is null then 'unreadable_dead_letter'
+            when not $1 and cardinality(replayed_as) > 0 then 'already_replayed'
+        end as verdict,
+        case when $2 and expires_at <= now() then 'already_expired' else 'replayed' end as otherwise
+    from {letters} where {where}
+), dead as materialized (
+    select id from notifications where status = 'dead_lettered' and not $1
+    order by id desc limit (select 3 * count(*) from chosen)
+), judged as (
+    select coalesce(
+        verdict,
+        case when dead.id is null and not $1 then (
+            select case when status = any($3::text[]) then 'already_sent'
+                when status = 'cancelled' then 'already_cancelled' end
+            from notifications where id = notification_id
+        ) end,
+        otherwise
+    ) as verdict
+    from chosen left join dead on dead.id = notification_id
+)
+select verdict, count(*) as count from judged group by verdict
+"""
+_START = """
+insert into replay_jobs (id, actor, sandbox, state, filter, rate, again, skip_expired, created_at, due_at)
+values ($1, $2, $3, $4, $5, $6, $7, $8, $9, clock_timestamp())
+"""
+_MATCH = """
+insert into replay_items (job_id, dead_letter_id) select $1, id from {letters} where {where}
+"""
+_READ_JOB = """
+select id, state, filter, rate, again, skip_expired, created_at, finished_at from replay_jobs
+where id = $1 and (sandbox or not $2::boolean)
+"""
+_JOBS = """
+select id, state, filter, rate, again, skip_expired, created_at, finished_at from replay_jobs
+where ($1::uuid is null or id < $1) and (sandbox or not $3::boolean)
+order by id desc limit $2
+"""
+_COUNT = """
+select job_id, outcome, count(*) as count from replay_items
+where job_id = any($1::uuid[]) group by job_id, outcome
+"""
+_ITEMS = """
+with chosen as materialized (
+    select i.dead_letter_id, i.outcome, i.notification_id
+    from replay_items i join replay_jobs j on j.id = i.job_id
+    where i.job_id = $1 and (j.sandbox or not $2::boolean)
+        and ($3::text is null or i.outcome = $3) and ($4::uuid is null or i.dead_letter_id > $4)
+    order by i.dead_letter_id limit $5
+)
+select c.dead_letter_id as id, c.outcome, c.notification_id, d.user_id, d.template_id, n.status, n.reason
+from chosen c
+left join dead_letters d on d.id = c.dead_letter_id
+left join notifications n on n.id = c.notification_id
+order by c.dead_letter_id
+"""
+_CANCEL = "update replay_jobs set state = $2, finished_at = $3 where id = $1 and state = $4 returning id"
+# The database's clock is used, so that all gateways keep the same rate and leases.
+_NEXT_JOB = """
+select id, actor, sandbox, senders_of(actor) as senders, rate, again, skip_expired from replay_jobs
+where state = 'running' and due_at <= clock_timestamp()
+order by due_at limit 1 for update skip locked
+"""
+_CLAIM_ITEMS = """
+update replay_items set leased_until = clock_timestamp() + make_interval(secs => $3)
+where job_id = $1 and dead_letter_id = any(array(
+    select dead_letter_id from replay_items
+    where job_id = $1 and outcome is null and (leased_until is null or leased_until < clock_timestamp())
+    order by dead_letter_id limit $2 for update skip locked
+))
+returning dead_letter_id
+"""
+_POSTPONE = """
+update replay_jobs set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1
+"""
+# Dead letters that others have claimed are not finished yet, so the job is checked again soon.
+_CLOSE = """
+with open as (select exists (select from replay_items where job_id = $1 and outcome is null) as items)
+update replay_jobs
+set state = case when open.items then state else $2 end,
+    finished_at = case when open.items then null else $3::timestamptz end,
+    due_at = clock_timestamp() + make_interval(secs => $4)
+from open where id = $1
+"""
+NEXT_REPLAY = "select min(due_at) from replay_jobs where state = 'running'"
+_LOCK_JOB = "select state from replay_jobs where id = $1 for share"
+_LOCK_ITEMS = """
+select dead_letter_id from replay_items
+where job_id = $1 and dead_letter_id = any($2::uuid[]) and outcome is null
+order by dead_letter_id for update
+"""
+_SETTLE = """
+update replay_items i set outcome = s.outcome, notification_id = s.notification_id, leased_until = null
+from unnest($2::uuid[], $3::text[], $4::uuid[]) as s (dead_letter_id, outcome, notification_id)
+where i.job_id = $1 and i.dead_letter_id = s.dead_letter_id
+"""
+# The same order everywhere, so that two jobs with common dead letters cannot deadlock.
+_LOCK_LETTERS = "select id, revision from dead_letters where id = any($1::uuid[]) order by id for update"
+# From now on, the replay contains the secrets.
+_LINK = """
+update dead_letters d
+set replayed_as = replayed_as || made.notification_id, revision = revision + 1,
+    secrets_until = case when secrets_until is not null then now() end
+from unnest($1::uuid[], $2::uuid[]) as made (id, notification_id) where d.id = made.id
+"""

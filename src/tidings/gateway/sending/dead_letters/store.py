@@ -1,0 +1,318 @@
+"""SQL for dead letters: recording, searching, editing and deleting."""
+
+import re
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.codes import Channel, Status
+from tidings.contracts.dead_letters import DeadLetter, DeadLetterEdits, DeadLetterFilter, DeadLetterGroup
+from tidings.contracts.decoding import known
+from tidings.contracts.messages import DeliveryMessage, StatusEvent
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.fallbacks import First
+from tidings.gateway.notifications.states import follow, with_fallbacks
+from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
+from tidings.gateway.notifications.storage.recipients import RECIPIENT
+from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, conditions
+from tidings.kit.audit.store import record as audit
+from tidings.kit.database import DATABASE_TIMEOUT, Database
+
+BATCH_TIMEOUT = 10.0
+"""Also for requests of operators that affect all dead letters."""
+
+_UNSETTLED = [status for status in Status if not status.settled]
+
+
+@dataclass(frozen=True, slots=True)
+class FailedMessage:
+    """A message that could not be delivered. `unreported`: no worker reported it to the gateway.
+
+    `secrets_until`: when its secret values are deleted, if it has any.
+    """
+
+    id: UUID
+    fingerprint: bytes
+    message: DeliveryMessage | None
+    queue: str
+    reason: str
+    detail: str
+    cause: str
+    body: bytes
+    headers: dict[str, str]
+    recorded_at: datetime
+    unreported: bool
+    secrets_until: datetime | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class StoredDeadLetter:
+    """A dead letter as it was read. Its `revision` grows with each edit and each replay.
+
+    `owner`, `status` and `address` belong to its notification; None if there is none.
+    """
+
+    summary: DeadLetter
+    body: bytes
+    edits: DeadLetterEdits | None
+    revision: int
+    owner: str | None
+    status: Status | None
+    address: str | None
+
+
+class DeadLetterStore:
+    """Dead letters with their notifications. `only_tests`: include only those sent with test keys."""
+
+    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+        self._database = database
+        self._outbox = outbox
+
+    async def record(self, letters: Sequence[FailedMessage]) -> None:
+        """Store dead letters, and mark notifications of unreported ones as failed.
+
+        Repeating it is harmless. Letters are left out if the retry of a broadcast has replaced their
+        notification, because a replay would be a duplicate.
+        """
+        settling = [(one.message.notification_id, one) for one in letters if one.unreported and one.message]
+        # If a dead letter arrives twice, the second insert waits for the first. The same order everywhere
+        # prevents deadlocks.
+        ordered = sorted(letters, key=lambda one: one.fingerprint)
+        span = span_of(one.message.notification_id for one in letters if one.message)
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            retried = {row["id"] for row in await connection.fetch(_RETRIED, *span)}
+            kept = [one for one in ordered if not one.message or one.message.notification_id not in retried]
+            await connection.execute(_INSERT, *_columns(kept))
+            await connection.fetch(_LOCK, *await with_fallbacks(connection, (one for one, _ in settling)))
+            settled = await connection.fetch(
+                _SETTLE,
+                [notification_id for notification_id, _ in settling],
+                [letter.reason for _, letter in settling],
+                [letter.detail for _, letter in settling],
+                [letter.recorded_at for _, letter in settling],
+                Status.DEAD_LETTERED,
+                _UNSETTLED,
+            )
+            moves = [msgspec.convert(dict(row), StatusEvent) for row in settled]
+            firsts = [
+                First.of(row["fallback_id"], move.status, move.reason, ())
+                for row, move in zip(settled, moves, strict=True)
+                if row["fallback_id"]
+            ]
+            moves += await follow(connection, firsts)
+            await self._outbox.record(connection, moves=moves)
+        self._outbox.announce()
+
+    async def note_providers(self, *, before: datetime, limit: int) -> int:
+        """Store the last provider of dead letters from before a time, so that searches need not look it up.
+
+        Returns how many. Later ones are left out, because a report may still arrive.
+        """
+        return len(await self._database.fetch(_NOTE_PROVIDERS, before, limit, limit=BATCH_TIMEOUT))
+
+    async def page(
+        self, wanted: DeadLetterFilter, *, before: UUID | None, limit: int, only_tests: bool
+    ) -> list[DeadLetter]:
+        """Matching dead letters, newest first, from the one that follows `before`."""
+        where, values = conditions(wanted, only_tests=only_tests)
+        statement = _PAGE.format(
+            summary=_SUMMARY,
+            letters=LETTERS,
+            where=where,
+            before=len(values) + 1,
+            limit=len(values) + 2,
+        )
+        rows = await self._database.fetch(statement, *values, before, limit, limit=BATCH_TIMEOUT)
+        return [_summary(row) for row in rows]
+
+    async def groups(
+        self, wanted: DeadLetterFilter, *, limit: int, only_tests: bool
+    ) -> list[DeadLetterGroup]:
+        """Matching dead letters grouped by cause, the largest groups first."""
+        where, values = conditions(wanted, only_tests=only_tests)
+        statement = _GROUPS.format(letters=LETTERS, where=where, limit=len(values) + 1)
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            await connection.execute(_WITHOUT_SORTING)
+            rows = await connection.fetch(statement, *values, limit)
+        return [msgspec.convert(dict(row), DeadLetterGroup) for row in rows]
+
+    async def kept(
+        self, ids: Sequence[UUID], *, only_tests: bool, limit: float = DATABASE_TIMEOUT
+    ) -> list[StoredDeadLetter]:
+        """The existing dead letters with these ids."""
+        statement = _READ.format(summary=_SUMMARY, letters=LETTERS)
+        async with self._database.transaction(limit=limit) as connection:
+            await connection.execute(PLAN_ONCE)
+            rows = await connection.fetch(statement, list(ids), only_tests)
+        return [_kept(row) for row in rows]
+
+    async def edit(
+        self, letter: StoredDeadLetter, edits: DeadLetterEdits, expires_at: datetime | None, *, actor: str
+    ) -> bool:
+        """Store edits beside the original.
+
+        False if the dead letter was edited or replayed since it was read.
+        """
+        async with self._database.transaction() as connection:
+            fields = (msgspec.to_builtins(edits), expires_at)
+            done = await connection.fetchval(_EDIT, letter.summary.id, letter.revision, *fields)
+            if done is None:
+                return False
+            # Only the names of the fields: the values are personal data, and the audit log is never erased.
+            edited = sorted(msgspec.to_builtins(edits).keys() - {"secrets"})
+            await audit(
+                connection, actor, "dead_letter.edited", str(letter.summary.id), {"edited_fields": edited}
+            )
+        return True
+
+    async def discard(self, wanted: DeadLetterFilter, *, actor: str, only_tests: bool) -> int:
+        """Delete matching dead letters permanently; returns how many."""
+        where, values = conditions(wanted, only_tests=only_tests)
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            count: int = await connection.fetchval(_DISCARD.format(letters=LETTERS, where=where), *values)
+            detail = {"filter": msgspec.to_builtins(wanted), "discarded": count}
+            await audit(connection, actor, "dead_letters.discarded", "dead_letters", detail)
+        return count
+
+
+def _columns(letters: Sequence[FailedMessage]) -> list[list[Any]]:
+    own = [[getattr(letter, name) for letter in letters] for name in _FIELDS]
+    of_message = [[getattr(letter.message, name, None) for letter in letters] for name in _MESSAGE_FIELDS]
+    return own + of_message
+
+
+def _summary(row: asyncpg.Record) -> DeadLetter:
+    # A message on a channel of a newer release cannot be read, so the dead letter has no channel.
+    return msgspec.convert({**row, "channel": known(row["channel"], Channel)}, DeadLetter)
+
+
+def _kept(row: asyncpg.Record) -> StoredDeadLetter:
+    edits = None if row["edits"] is None else msgspec.convert(row["edits"], DeadLetterEdits)
+    status = None if row["status"] is None else Status(row["status"])
+    return StoredDeadLetter(
+        _summary(row), row["body"], edits, row["revision"], row["owner"], status, row["address"]
+    )
+
+
+_FIELDS = (
+    "id",
+    "fingerprint",
+    "queue",
+    "reason",
+    "detail",
+    "cause",
+    "body",
+    "headers",
+    "recorded_at",
+    "secrets_until",
+)
+_MESSAGE_FIELDS = ("notification_id", "channel", "user_id", "template_id", "expires_at")
+_INSERT = """
+insert into dead_letters
+    (id, fingerprint, queue, reason, detail, cause, body, headers, recorded_at, secrets_until,
+     notification_id, channel, user_id, template_id, expires_at)
+select * from unnest($1::uuid[], $2::bytea[], $3::text[], $4::text[], $5::text[], $6::text[], $7::bytea[],
+                     $8::jsonb[], $9::timestamptz[], $10::timestamptz[], $11::uuid[], $12::text[],
+                     $13::text[], $14::text[], $15::timestamptz[])
+on conflict (fingerprint) do nothing
+"""
+_RETRIED = """
+select id from notifications where id = any($1::uuid[]) and id between $2 and $3 and retried_in is not null
+"""
+_LOCK = """
+select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
+"""
+_SETTLE = """
+with settled as (
+    update notifications n
+    set status = $5, reason = l.reason, updated_at = l.at, dispatch_at = null,
+        queued_at = coalesce(n.queued_at, greatest(n.accepted_at, l.at))
+    from unnest($1::uuid[], $2::text[], $3::text[], $4::timestamptz[]) as l (id, reason, detail, at)
+    where n.id = l.id and n.status = any($6::text[])
+    returning n.id as notification_id, n.status, n.fallback_id, l.at, l.reason, l.detail,
+        coalesce((select max(attempt) from events e where e.notification_id = n.id), 0)::smallint as attempt
+), noted as (
+    insert into events (notification_id, status, at, reason, detail, attempt)
+    select notification_id, status, at, reason, detail, attempt from settled
+    on conflict do nothing
+)
+select * from settled
+"""
+# Without the bodies, which can have megabytes each.
+_SUMMARY = """
+    id, notification_id, "group", reason, cause, detail, queue, channel, user_id, template_id, provider,
+    recorded_at, expires_at, edits is not null as edited, replayed_as, redacted_at
+"""
+_PAGE = """
+select {summary} from {letters} where {where} and (${before}::uuid is null or id < ${before})
+order by id desc limit ${limit}
+"""
+# PostgreSQL expects as many groups as dead letters, so it would sort all of them first, which takes longer.
+_WITHOUT_SORTING = "set local enable_sort = off; set local enable_incremental_sort = off"
+# The details of a group are looked up once for each group, not for each dead letter. PostgreSQL before 18 has
+# no max() for uuids, and an ordered aggregate would sort all dead letters.
+_GROUPS = f"""
+select {GROUP} as "group", reason, provider, template_id, cause, count(*) as count,
+       count(*) filter (where cardinality(replayed_as) > 0) as replayed,
+       min(recorded_at) as first_at, max(recorded_at) as last_at,
+       max(id::text collate "C")::uuid as example_id
+from {{letters}} where {{where}}
+group by reason, provider, template_id, cause
+order by count desc, last_at desc limit ${{limit}}
+"""  # noqa: S608 - a text of ours
+_READ = f"""
+select {{summary}}, body, edits, revision, owner, status, address from {{letters}}
+left join lateral (
+    select owner, status, (message ->> 'sandbox')::boolean as is_test,
+        {RECIPIENT.format(row="notifications")} ->> 'address' as address
+    from notifications where notifications.id = notification_id
+) as its_notification on true
+where id = any($1::uuid[]) and (coalesce(is_test, false) or not $2::boolean)
+"""  # noqa: S608 - a text of ours
+_NOTE_PROVIDERS = f"""
+with chosen as materialized (
+    select id from dead_letters where last_provider is null and recorded_at < $1
+    order by id limit $2 for update skip locked
+)
+update dead_letters d set last_provider = coalesce({LAST_PROVIDER}, '')
+where id = any(array(select id from chosen)) returning 1
+"""  # noqa: S608 - a text of ours
+_EDIT = """
+update dead_letters set edits = $3, expires_at = $4, revision = revision + 1
+where id = $1 and revision = $2 returning id
+"""
+# Lock in the same order as replays, so that the two cannot deadlock.
+_DISCARD = """
+with meant as (select id from {letters} where {where}),
+    locked as (select d.id from dead_letters d join meant on meant.id = d.id order by d.id for update of d),
+    gone as (delete from dead_letters where id = any(array(select id from locked)) returning id)
+select count(*) from gone
+"""
+
+
+CAUSE_CHARS = 300
+
+# Status codes such as 550 and 5.1.1 and the names of variables stay, because they distinguish causes.
+_VARYING: list[tuple[re.Pattern[str], str | Callable[[re.Match[str]], str]]] = [
+    (re.compile(r"[0-9a-fA-F]{8}-(?:[0-9a-fA-F]{4}-){3}[0-9a-fA-F]{12}"), "(id)"),
+    # Also match text that is not an address, so that each character is read only once, however long the text
+    # is.
+    (re.compile(r"[\w.+%-]++(@[\w-]+(?:\.[\w-]+)+)?"), lambda found: "(address)" if found[1] else found[0]),
+    (re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)?"), "(time)"),
+    (re.compile(r"\b\d{1,3}(?:\.\d{1,3}){3}\b(?::\d+)?"), "(ip)"),
+    (re.compile(r"\b(?=(?:[A-Za-z]*\d){3})[0-9A-Za-z]{8,}\b"), "(id)"),
+    (re.compile(r"\b\d{4,}\b"), "(number)"),
+    (re.compile(r"\s+"), " "),
+]
+
+
+def cause_of(detail: str) -> str:
+    """The cause of a failure: its detail without ids, addresses, times and long numbers."""
+    for pattern, word in _VARYING:
+        detail = pattern.sub(word, detail)
+    return detail.strip()[:CAUSE_CHARS]

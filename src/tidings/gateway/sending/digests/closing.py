@@ -1,0 +1,181 @@
+"""Closes digests that are due. One transaction stores each digest and ends its events."""
+
+from collections import defaultdict
+from collections.abc import Container, Mapping, Sequence
+from dataclasses import dataclass, field
+from datetime import datetime
+from uuid import UUID
+
+import asyncpg
+import structlog
+from prometheus_client import Counter
+
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.messages import StatusEvent
+from tidings.contracts.users import Category, Contact
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.store import Dispatch
+from tidings.gateway.notifications.fallbacks import First
+from tidings.gateway.notifications.states import follow
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.digests import store
+from tidings.gateway.sending.digests.contents import digests_of
+from tidings.gateway.sending.digests.holding import category_of, needs_fallback
+from tidings.gateway.sending.digests.store import Held
+from tidings.gateway.sending.digests.timing import open_until
+from tidings.kit.database import Connection, Database
+from tidings.kit.ids import now
+
+CLOSING_TIMEOUT = 60.0
+"""No caller waits for it, and a digest that took too long would never be closed."""
+
+EVENTS = Counter("tidings_digest_events_total", "Events of due digests, by outcome", ["outcome"])
+
+log = structlog.get_logger(__name__)
+
+_LEFT_OUT = {
+    Reason.USER_ERASED: (Status.CANCELLED, "The user was erased, or has never existed"),
+    Reason.NOT_NEEDED: (Status.CANCELLED, "The user has seen it on another channel"),
+    Reason.TOPIC_MUTED: (Status.SUPPRESSED, "The user has muted the topic"),
+}
+
+
+@dataclass(slots=True)
+class _Plan:
+    """The decisions about due events. `digests` has the id of each digest's template, and its events."""
+
+    left_out: dict[Held, Reason] = field(default_factory=dict)
+    postponed: dict[Held, datetime] = field(default_factory=dict)
+    alone: list[Held] = field(default_factory=list)
+    digests: list[tuple[str, list[Held]]] = field(default_factory=list)
+
+    def add(
+        self,
+        events: Sequence[Held],
+        category: Category | None,
+        contact: Contact | None,
+        read: Container[UUID],
+    ) -> None:
+        """Decide about the events with one key and one address."""
+        channel, rest = Channel(events[0].channel), []
+        for event in events:
+            if contact is None:
+                self.left_out[event] = Reason.USER_ERASED
+            elif event.id in read:
+                self.left_out[event] = Reason.NOT_NEEDED
+            elif category and contact.has_muted(event.topic, category, channel):
+                self.left_out[event] = Reason.TOPIC_MUTED
+            elif category and event.fallback_id and needs_fallback(category, contact, channel):
+                self.alone.append(event)
+            else:
+                rest.append(event)
+        if end := open_until(category, contact, channel, now()):
+            self.postponed |= {one: end for one in rest if one.send_at < end}
+        elif len(rest) > 1 and category and category.digest and not category.required:
+            self.digests.append((category.digest.template_id, rest))
+        else:
+            self.alone += rest
+
+
+class DigestCloser:
+    """Closes digests. While the user service is down, they wait, because only it knows what was muted."""
+
+    def __init__(
+        self, database: Database, users: UsersClient, outbox: CallbackOutbox, dispatcher: Dispatcher
+    ) -> None:
+        self._database = database
+        self._users = users
+        self._outbox = outbox
+        self._dispatcher = dispatcher
+
+    async def close_due(self) -> bool:
+        """Close some digests that are due; returns whether there were any."""
+        async with self._database.transaction(limit=CLOSING_TIMEOUT) as connection:
+            due = await store.due_keys(connection)
+        if not due:
+            return False
+        contacts = dict(zip(due, await self._users.contacts(list(due.values())), strict=True))
+        categories = {one: await self._users.category(one) for one in set(map(category_of, due))}
+        async with self._database.transaction(limit=CLOSING_TIMEOUT) as connection:
+            locked = await store.lock_due(connection, due)
+            read = await store.already_seen(connection, [one for events in locked for one in events])
+            plan = _Plan()
+            for events in locked:
+                category, contact = categories[category_of(events[0].key)], contacts[events[0].key]
+                for together in _due_by_address(events, contact):
+                    plan.add(together, category, contact, read)
+            dispatches = await self._apply(connection, plan)
+        self._outbox.announce()
+        for dispatch in dispatches:
+            self._dispatcher.hand_over(dispatch)
+        EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
+        EVENTS.labels("alone").inc(len(plan.alone))
+        EVENTS.labels("left_out").inc(len(plan.left_out))
+        return plan != _Plan()
+
+    async def _apply(self, connection: Connection, plan: _Plan) -> list[Dispatch]:
+        if plan.postponed:
+            await store.reschedule(connection, plan.postponed)
+        rows = await _add_digests(connection, plan.digests) if plan.digests else []
+        dispatches = [Dispatch.of(row) for row in rows if row]
+        digest_ids: dict[Held, UUID] = {}
+        for row, (_, events) in zip(rows, plan.digests, strict=True):
+            if row:
+                digest_ids |= dict.fromkeys(events, row.message.notification_id)
+            else:
+                plan.alone += events
+        plan.digests = [digest for row, digest in zip(rows, plan.digests, strict=True) if row]
+        if plan.alone:
+            dispatches += await store.release(connection, plan.alone)
+        if endings := _endings(plan.left_out, digest_ids):
+            moves = list(endings.values())
+            await store.end(connection, moves, {one.id: digest_id for one, digest_id in digest_ids.items()})
+            firsts = [
+                First.of(event.fallback_id, ending.status, ending.reason, ())
+                for event, ending in endings.items()
+                if event.fallback_id
+            ]
+            await self._outbox.record(connection, moves=[*moves, *await follow(connection, firsts)])
+        return dispatches
+
+
+def _due_by_address(events: Sequence[Held], contact: Contact | None) -> list[list[Held]]:
+    """The events of a key for each address that has a due one. Those that name none go to the user's own."""
+    kind, moment = CHANNELS[Channel(events[0].channel)].single_kind, now()
+    own = (getattr(contact, kind.name) or "") if kind and contact else ""
+    by_address = defaultdict(list)
+    for event in events:
+        by_address[kind.key(event.address or own) if kind else own].append(event)
+    return [same for same in by_address.values() if any(one.send_at <= moment for one in same)]
+
+
+async def _add_digests(
+    connection: Connection, digests: Sequence[tuple[str, list[Held]]]
+) -> Sequence[NewRow | None]:
+    """Store digests. None stands for one that its events make impossible. It must not stop all others."""
+    wanted = [(template_id, [one.id for one in events]) for template_id, events in digests]
+    try:
+        async with connection.transaction():
+            rows = await digests_of(connection, wanted)
+            await add_notifications(connection, rows)
+    except (ValueError, RecursionError, asyncpg.DataError, asyncpg.ProgramLimitExceededError) as error:
+        if len(digests) > 1:
+            return [row for one in digests for row in await _add_digests(connection, [one])]
+        log.warning("digest_not_built", notification_id=str(wanted[0][1][0]), error=type(error).__name__)
+        return [None]
+    return rows
+
+
+def _endings(left_out: Mapping[Held, Reason], digest_ids: Mapping[Held, UUID]) -> dict[Held, StatusEvent]:
+    moment = now()
+
+    def ending(event: Held, reason: Reason, status: Status, detail: str | None = None) -> StatusEvent:
+        return StatusEvent(notification_id=event.id, status=status, at=moment, reason=reason, detail=detail)
+
+    return {one: ending(one, reason, *_LEFT_OUT[reason]) for one, reason in left_out.items()} | {
+        one: ending(one, Reason.DIGESTED, Status.SUPPRESSED) for one in digest_ids
+    }

@@ -1,0 +1,160 @@
+"""Decides which new notifications wait for a digest, and until when."""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from hashlib import blake2b
+from time import monotonic
+from typing import Final
+
+import msgspec
+import structlog
+from msgspec.structs import replace
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import SHARED_SECONDS, UsersClient
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel, Priority
+from tidings.contracts.digests import BRAND, Digest, Frequency
+from tidings.contracts.email import EmailParts
+from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.contracts.users import Category, Contact
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.sending.accept.templates import TemplateChecks
+from tidings.gateway.sending.digests.timing import due_time, period_of
+
+REFRESH_LIMIT: Final = 0.25
+"""How long requests wait for changes of the categories, before the known ones count."""
+REST_SECONDS: Final = 5.0
+"""How long the known categories count after that."""
+_NO_PARTS: Final = EmailParts()
+
+log = structlog.get_logger(__name__)
+
+
+class DigestHolds:
+    """Holds notifications. If the user service is down, the last known default of their category counts."""
+
+    def __init__(self, users: UsersClient, templates: TemplateChecks) -> None:
+        self._users = users
+        self._templates = templates
+        self._fresh_until = 0.0
+        self._refreshing = asyncio.Lock()
+
+    async def hold(
+        self, rows: Sequence[NewRow], category_id: str | None, contacts: Mapping[str, Contact]
+    ) -> Sequence[NewRow]:
+        """The rows of one request, with a `digest_key` and a `send_at` on those that wait for a digest.
+
+        `contacts` are those of the recipients that are known already.
+        """
+        if category_id is None or not rows or not _may_wait(rows[0]):
+            return rows
+        if monotonic() >= self._fresh_until:
+            await self._refresh()
+        category = self._users.categories.get(category_id) or await self._new_category(category_id)
+        if category is None or category.digest is None or category.required:
+            return rows
+        # If the template is missing, the digest becomes a dead letter, which can be replayed.
+        template = await self._templates.newest(category.digest.template_id)
+        channels = {one for one in (template.variables if template else Channel) if CHANNELS[one].address}
+        known = await self._contacts(rows, contacts)
+        held = {row.message.notification_id: row for row in rows}
+        for row in rows:
+            message, contact = row.message, known.get(row.message.user_id)
+            first = held[row.fallback_of] if row.fallback_of else None
+            period = period_of(category, contact)
+            if first and first.digest_key and first.send_at and row.send_at:
+                # The first notification may be sent as itself, and its time only begins then.
+                later = first.send_at + (row.send_at - message.accepted_at)
+                held[message.notification_id] = replace(row, send_at=later)
+            elif (
+                period is not Frequency.NOW
+                and message.channel in channels
+                and _has_only_sender(message.email)
+                and not (row.fallback_id and contact and needs_fallback(category, contact, message.channel))
+            ):
+                if row.send_at:
+                    message = replace(message, due_at=row.send_at)
+                    row = replace(row, message=message, body=msgspec.json.encode(message))  # noqa: PLW2901 - the same row
+                held[message.notification_id] = replace(
+                    row,
+                    send_at=due_time(period, contact, message.accepted_at, message.due_at),
+                    digest_key=_key(row, category.id, category.digest),
+                )
+        return list(held.values())
+
+    async def _refresh(self) -> None:
+        async with self._refreshing:
+            if monotonic() < self._fresh_until:
+                return
+            try:
+                async with asyncio.timeout(REFRESH_LIMIT):
+                    await self._users.contacts([])  # each response has the categories
+            except (RemoteUnavailable, RemoteProblem, TimeoutError):
+                self._fresh_until = monotonic() + REST_SECONDS
+            else:
+                self._fresh_until = monotonic() + SHARED_SECONDS
+
+    async def _new_category(self, category_id: str) -> Category | None:
+        if category_id != DEFAULT_CATEGORY:
+            with suppress(RemoteUnavailable, RemoteProblem):
+                return await self._users.category(category_id)
+        return None
+
+    async def _contacts(self, rows: Sequence[NewRow], known: Mapping[str, Contact]) -> Mapping[str, Contact]:
+        missing = list({row.message.user_id for row in rows} - known.keys())
+        try:
+            found = await self._users.contacts(missing) if missing else []
+        except (RemoteUnavailable, RemoteProblem) as error:
+            log.warning("accepted_unchecked", what="frequency", error=str(error))
+            return known
+        return {**known, **{user_id: one for user_id, one in zip(missing, found, strict=True) if one}}
+
+
+def needs_fallback(category: Category, contact: Contact, channel: Channel) -> bool:
+    """Whether a digest could not reach a user. Its events are then sent singly, so fallbacks follow."""
+    return not (CHANNELS[channel].reaches(contact) and category.wanted(contact.preferences, channel))
+
+
+def key_prefix(category_id: str) -> bytes:
+    """The beginning of all digest keys of a category."""
+    return f"{category_id}/".encode()
+
+
+def category_of(key: bytes) -> str:
+    """The id of the category of a digest key."""
+    return key.partition(b"/")[0].decode()
+
+
+def _may_wait(first: NewRow) -> bool:
+    """Whether a request leaves the time to Tidings, and has nothing that a digest must not contain."""
+    message = first.message
+    return not (
+        message.priority is Priority.CRITICAL
+        or message.secrets
+        or message.expires_at
+        or message.content
+        or first.send_at
+        or first.schedule_id
+    )
+
+
+def _has_only_sender(parts: EmailParts | None) -> bool:
+    return (
+        parts is None
+        or replace(parts, sender=None, key_senders=[], from_name=None, from_name_for=None) == _NO_PARTS
+    )
+
+
+def _key(row: NewRow, category_id: str, digest: Digest) -> bytes:
+    """The address is not part of a key, because the user's own can change while events wait."""
+    message, parts = row.message, row.message.email or _NO_PARTS
+    shared = (
+        (row.owner, message.sandbox, parts.sender, parts.key_senders),
+        (message.user_id, message.channel),
+        [message.variables[BRAND]] if BRAND in message.variables else [],
+        message.topic if digest.per_topic else None,
+    )
+    text = msgspec.json.encode(shared, order="sorted")
+    return key_prefix(category_id) + blake2b(text, digest_size=16).digest()

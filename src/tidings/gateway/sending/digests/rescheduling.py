@@ -1,0 +1,86 @@
+"""Gives held notifications their new time after their user or their category has changed."""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Final
+from uuid import UUID
+
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
+from tidings.contracts.users import Category, Contact
+from tidings.gateway.notifications.store import BATCH_TIMEOUT
+from tidings.gateway.sending.digests import store
+from tidings.gateway.sending.digests.holding import category_of, key_prefix
+from tidings.gateway.sending.digests.store import Held
+from tidings.gateway.sending.digests.timing import due_time, open_until, period_of
+from tidings.kit.database import Database
+from tidings.kit.ids import now
+
+PAGE: Final = 1_000
+SPREADING: Final = timedelta(seconds=10)
+"""How long other gateways may still hold notifications by the earlier settings of a category."""
+
+
+class DigestRescheduler:
+    """Follows changes. If this fails, a digest comes at its earlier time. Repeating it changes nothing."""
+
+    def __init__(self, database: Database, users: UsersClient) -> None:
+        self._database = database
+        self._users = users
+
+    async def follow_users(self, user_ids: Sequence[UUID]) -> None:
+        """Reschedule the digests of users who have another time zone or frequency."""
+        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+            keys = await store.keys_of(connection, [str(one) for one in user_ids])
+        for key in keys:
+            await self._reschedule(key)
+
+    async def follow_categories(self) -> None:
+        """Reschedule the digests of categories that have another period, or none."""
+        await self._users.contacts([])  # each response has the categories
+        periods = {name: str(period_of(one, None)) for name, one in self._users.categories.items()}
+        noted = {row["category"]: row for row in await self._database.fetch(_NOTED, limit=BATCH_TIMEOUT)}
+        for name in periods.keys() | noted.keys():
+            period, row, begun = periods.get(name, ""), noted.get(name), now()
+            if row is None or row["period"] != period or row["followed_at"] < row["noted_at"] + SPREADING:
+                await self._reschedule(key_prefix(name))
+                await self._database.execute(_NOTE, name, period, begun, limit=BATCH_TIMEOUT)
+
+    async def _reschedule(self, prefix: bytes) -> None:
+        last = None
+        while True:
+            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+                rows = await store.page_of(connection, prefix, last, PAGE)
+            if not rows:
+                return
+            user_ids, last = list({row["user_id"] for row in rows}), rows[-1]
+            contacts = dict(zip(user_ids, await self._users.contacts(user_ids), strict=True))
+            category = await self._users.category(category_of(prefix))
+            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+                events, moment = await store.lock(connection, rows), now()
+                times = {one: _new_time(one, category, contacts[one.user_id], moment) for one in events}
+                if changed := {one: at for one, at in times.items() if at != one.send_at}:
+                    await store.reschedule(connection, changed)
+            if len(rows) < PAGE:
+                return
+
+
+def _new_time(event: Held, category: Category | None, contact: Contact | None, moment: datetime) -> datetime:
+    if event.send_at <= moment:
+        return event.send_at
+    period = period_of(category, contact)
+    is_overdue = due_time(period, contact, event.accepted_at, event.earliest) <= moment
+    if is_overdue and event.send_at == open_until(category, contact, Channel(event.channel), moment):
+        return event.send_at
+    # A window begins with the event. An hour or a morning that has passed does not count.
+    start = moment if isinstance(period, Frequency) else event.accepted_at
+    return max(moment, due_time(period, contact, start, max(start, event.earliest or start)))
+
+
+_NOTED = "select * from digest_periods"
+_NOTE = """
+insert into digest_periods as p values ($1, $2, $3, $3)
+on conflict (category) do update
+set period = $2, noted_at = case when p.period = $2 then p.noted_at else $3 end, followed_at = $3
+"""

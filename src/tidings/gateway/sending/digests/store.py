@@ -1,0 +1,200 @@
+"""SQL for held notifications: finds and locks them, and ends, releases or reschedules them."""
+
+from collections import defaultdict
+from collections.abc import Collection, Mapping, Sequence
+from datetime import datetime
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel, Reason
+from tidings.contracts.messages import StatusEvent
+from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, HELD, Dispatch
+from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
+from tidings.gateway.notifications.store import DISPATCH_GRACE
+from tidings.kit.database import Connection
+from tidings.kit.ids import now
+
+MOST_EVENTS: Final = 10_000
+"""How many events one digest takes, and one transaction."""
+MOST_KEYS: Final = 250
+"""How many digests one transaction closes."""
+# Those on channels of a newer release are left to its gateways.
+_OURS: Final = f"{HELD} and channel = any('{{{','.join(Channel)}}}'::text[])"
+NEXT_DIGEST: Final = f"select send_at from notifications where {_OURS} order by send_at limit 1"  # noqa: S608 - constants of ours
+WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"  # noqa: S608 - the same
+
+_WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].address is None]
+
+
+class Held(msgspec.Struct, frozen=True, gc=False):
+    """A notification that waits for a digest. Only a fallback has an `earliest` time."""
+
+    id: UUID
+    key: bytes
+    user_id: str
+    channel: str
+    address: str | None
+    topic: str | None
+    accepted_at: datetime
+    send_at: datetime
+    earliest: datetime | None
+    fallback_id: UUID | None
+    has_siblings: bool
+
+
+async def due_keys(connection: Connection) -> dict[bytes, str]:
+    """The keys of the next digests that are due, each with the id of its user."""
+    await connection.execute(ONLY_BY_INDEX)
+    return {row["digest_key"]: row["user_id"] for row in await connection.fetch(_DUE, now(), MOST_KEYS)}
+
+
+async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list[Held]]:
+    """Lock the events of some of these keys. Keys that another gateway has taken are left out."""
+    # This is a statement of its own, so that the next one sees what the last holder of a key has done.
+    mine = await connection.fetchval(_LOCK_KEYS, list(keys))
+    rows = await connection.fetch(_OF_KEYS, mine, MOST_EVENTS)
+    if len(rows) == MOST_EVENTS and rows[0]["digest_key"] != (cut := rows[-1]["digest_key"]):
+        rows = [row for row in rows if row["digest_key"] != cut]
+    by_key: defaultdict[bytes, list[Held]] = defaultdict(list)
+    for event in await lock(connection, rows):
+        by_key[event.key].append(event)
+    return list(by_key.values())
+
+
+async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[Held]:
+    """Lock notifications with their fallbacks, in the order of ids; returns those that are still held."""
+    span = span_of(one for row in rows for one in (row["id"], row["fallback_id"]) if one)
+    return [Held(*row[1:]) for row in await connection.fetch(_LOCK, *span) if row[0]]
+
+
+async def already_seen(connection: Connection, events: Sequence[Held]) -> set[UUID]:
+    """The events that their user has seen on a channel without an address, such as the inbox."""
+    span = span_of(one.id for one in events if one.has_siblings)
+    seen = [Reason.DISPLAYED, Reason.CLICKED]
+    rows = await connection.fetch(_READ, *span, _WITHOUT_ADDRESS, seen) if span.ids else []
+    return {row["id"] for row in rows}
+
+
+async def end(connection: Connection, endings: Sequence[StatusEvent], digests: Mapping[UUID, UUID]) -> None:
+    """Give locked events their last state. `digests` has the digest of each event that went into one."""
+    ids = [one.notification_id for one in endings]
+    _, first, last = span_of(ids)
+    columns = ([getattr(one, name) for one in endings] for name in ("status", "reason", "detail"))
+    await connection.execute(_END, ids, first, last, *columns, [digests.get(one) for one in ids], now())
+
+
+async def release(connection: Connection, events: Sequence[Held]) -> list[Dispatch]:
+    """Have locked events sent as themselves; returns those to publish after the commit.
+
+    A fallback whose own time has not come waits for that time.
+    """
+    moment = now()
+    early = {one.id: at for one in events if (at := one.earliest) and min(at, one.send_at) > moment}
+    await reschedule(connection, {one: early.get(one.id, moment) for one in events})
+    if early:
+        await connection.execute(_FORGET_KEYS, *span_of(early))
+    until = moment + DISPATCH_GRACE
+    rows = await connection.fetch(_RELEASE, *span_of(one.id for one in events if one.id not in early), until)
+    return [Dispatch.leased(row, until) for row in rows]
+
+
+async def reschedule(connection: Connection, times: Mapping[Held, datetime]) -> None:
+    """Give locked events other times. Their fallbacks keep their distance."""
+    shifts = {one: at - event.send_at for event, at in times.items() for one in (event.id, event.fallback_id)}
+    span = span_of(one for one in shifts if one)
+    await connection.execute(_SHIFT, *span, [shifts[one] for one in span.ids], now())
+
+
+async def keys_of(connection: Connection, user_ids: Sequence[str]) -> list[bytes]:
+    """The keys of the digests that wait for these users."""
+    return [row["digest_key"] for row in await connection.fetch(_OF_USERS, user_ids, list(Channel))]
+
+
+async def page_of(
+    connection: Connection, prefix: bytes, after: asyncpg.Record | None, limit: int
+) -> list[asyncpg.Record]:
+    """The next held notifications whose keys begin with `prefix`, without a lock."""
+    await connection.execute(ONLY_BY_INDEX)
+    cursor = (after["digest_key"], after["send_at"], after["id"]) if after else (prefix, now(), UUID(int=0))
+    return await connection.fetch(_PAGE, *cursor, prefix + b"\xff" * 16, limit)
+
+
+_DUE = f"""
+select digest_key, min(user_id) as user_id from (
+    select digest_key, user_id, send_at from notifications where {_OURS} and send_at <= $1
+    order by send_at, digest_key limit 20 * $2
+) as due
+group by digest_key limit $2
+"""  # noqa: S608 - constants of ours
+_LOCK_KEYS = """
+select array(
+    select key from unnest($1::bytea[]) as key
+    where pg_try_advisory_xact_lock(hashtextextended(current_schema || '.digest.' || key::text, 0))
+)
+"""
+_OF_KEYS = f"""
+select held.* from unnest($1::bytea[]) as key cross join lateral (
+    select id, fallback_id, digest_key from notifications where {HELD} and digest_key = key
+    order by digest_key, send_at, id limit $2
+) as held limit $2
+"""  # noqa: S608 - the same
+_LOCK = f"""
+select {HELD}, id, digest_key, user_id, channel, message ->> 'address', topic, accepted_at, send_at,
+    case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
+    fallback_id, group_id is not null
+from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
+"""  # noqa: S608 - the same
+# The ids of one user's notifications of a request differ only in the last digit. For the fallback of an inbox
+# message, its `unless` decides.
+_READ = """
+select n.id from notifications n
+where n.id = any($1::uuid[]) and n.id between $2 and $3 and (
+    select true from notifications beside
+    where beside.id between (left(n.id::text, 35) || '0')::uuid and (left(n.id::text, 35) || 'f')::uuid
+        and (beside.group_id, beside.user_id) is not distinct from (n.group_id, n.user_id)
+        and beside.channel || '' = any($4::text[]) and beside.id is distinct from n.fallback_of
+        and (select true from events where notification_id = beside.id and reason = any($5::text[]) limit 1)
+    limit 1
+)
+"""
+_END = """
+with endings as (
+    select * from unnest($1::uuid[], $4::text[], $5::text[], $6::text[], $7::uuid[])
+        as endings (id, status, reason, detail, digest_id)
+), ended as (
+    update notifications n
+    set status = e.status, reason = e.reason, digest_id = e.digest_id, dispatch_at = null, updated_at = $8
+    from endings e where n.id = e.id and n.id between $2 and $3
+)
+insert into events (notification_id, attempt, status, at, reason, detail)
+select id, 0, status, $8, reason, detail from endings
+on conflict do nothing
+"""
+_SHIFT = """
+update notifications n set send_at = send_at + shift, dispatch_at = send_at + shift, updated_at = $5
+from unnest($1::uuid[], $4::interval[]) as moved (id, shift)
+where n.id = moved.id and n.id between $2 and $3 and status = 'scheduled' and dispatch_at = send_at
+"""
+_FORGET_KEYS = (
+    "update notifications set digest_key = null where id = any($1::uuid[]) and id between $2 and $3"
+)
+_RELEASE = f"""
+update notifications set dispatch_at = $4 where id = any($1::uuid[]) and id between $2 and $3
+returning {DISPATCHED_COLUMNS}
+"""  # noqa: S608 - the same
+_OF_USERS = f"""
+select distinct digest_key from unnest($1::text[]) as its (user_id) cross join lateral (
+    select digest_key from notifications n
+    where n.user_id = its.user_id and channel = any($2::text[]) and ({HELD}) is true and status = 'scheduled'
+    offset 0
+) as held
+"""  # noqa: S608 - the same
+_PAGE = f"""
+select id, fallback_id, digest_key, send_at, user_id from notifications
+where {HELD} and (digest_key, send_at, id) > ($1, $2, $3) and digest_key <= $4
+order by digest_key, send_at, id limit $5
+"""  # noqa: S608 - the same

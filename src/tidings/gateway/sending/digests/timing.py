@@ -1,0 +1,55 @@
+"""When the digest of a held notification is due."""
+
+from datetime import UTC, datetime, time, timedelta, tzinfo
+from typing import Final
+
+from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
+from tidings.contracts.quiet_hours import end_of_quiet
+from tidings.contracts.users import Category, Contact
+from tidings.gateway.sending.accept.recipients import DEFAULT_ZONE, zone_in
+from tidings.kit.wall_clock import moment_of
+
+MORNING: Final = time(8)
+
+
+def period_of(category: Category | None, contact: Contact | None) -> timedelta | Frequency:
+    """The user's choice for a category, or its default. Without a digest, it is `now`."""
+    if category is None or category.digest is None or category.required:
+        return Frequency.NOW
+    choice = contact.preferences.categories.get(category.id) if contact else None
+    return choice.every if choice and choice.every else category.digest.period
+
+
+def due_time(
+    period: timedelta | Frequency, contact: Contact | None, start: datetime, earliest: datetime | None
+) -> datetime:
+    """When a notification that has waited since `start` is due. A fallback has an `earliest` time."""
+    earliest = earliest or start
+    if isinstance(period, timedelta):
+        return max(start + period, earliest)
+    if period is Frequency.NOW:
+        return earliest
+    return _next(period, zone_in(contact) if contact else DEFAULT_ZONE, earliest)
+
+
+def open_until(
+    category: Category | None, contact: Contact | None, channel: Channel, at: datetime
+) -> datetime | None:
+    """The end of the quiet hours that keep a digest open. If they never end, the worker suppresses it."""
+    if contact is None or (category and category.required):
+        return None
+    end = end_of_quiet(contact, channel, at)
+    return end if isinstance(end, datetime) else None
+
+
+def _next(frequency: Frequency, zone: tzinfo, after: datetime) -> datetime:
+    local = after.astimezone(zone)
+    if frequency is Frequency.HOUR:
+        return local.replace(minute=0, second=0, microsecond=0).astimezone(UTC) + timedelta(hours=1)
+    day, days = local.date(), 1
+    if frequency is Frequency.WEEK:
+        day, days = day - timedelta(days=day.weekday()), 7
+    while (moment := moment_of(datetime.combine(day, MORNING), zone)) <= after:
+        day += timedelta(days=days)
+    return moment

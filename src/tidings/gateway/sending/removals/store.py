@@ -1,0 +1,162 @@
+"""SQL for removed followers, and for the notifications and digests that wait for them."""
+
+from collections.abc import Collection
+from dataclasses import astuple, dataclass
+from datetime import datetime, timedelta
+from typing import Final
+from uuid import UUID
+
+from tidings.contracts.codes import Channel, Status
+from tidings.gateway.notifications.redaction import redact
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
+from tidings.gateway.sending.digests.contents import digests_of
+from tidings.kit.database import Connection, Database
+from tidings.kit.ids import now
+
+NEXT_REMOVAL: Final = "select min(look_again_at) from removals"
+REASON: Final = "The user was removed from the topic"
+FIRST_PAUSE: Final = timedelta(seconds=1)
+LONGEST_PAUSE: Final = timedelta(minutes=1)
+MOST_SELECTED: Final = 10_000
+
+
+@dataclass(frozen=True, slots=True)
+class FollowerRemoval:
+    """Users who no longer follow a topic or prefix. `only_tests`: the `actor` is a test key."""
+
+    id: UUID
+    user_ids: list[str]
+    topic: str
+    only_tests: bool
+    actor: str
+    removed_at: datetime
+
+
+class RemovalStore:
+    """Keeps removals, so that any gateway can finish them."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def add(self, removal: FollowerRemoval) -> None:
+        await self._database.execute(_ADD, *astuple(removal), removal.removed_at + FIRST_PAUSE)
+
+    async def take_due(self) -> FollowerRemoval | None:
+        """The next removal to look at again. Its pauses double."""
+        row = await self._database.fetchrow(_TAKE, now(), FIRST_PAUSE, LONGEST_PAUSE)
+        return FollowerRemoval(**row) if row else None
+
+    async def since(self, moment: datetime) -> list[FollowerRemoval]:
+        return [FollowerRemoval(**row) for row in await self._database.fetch(_SINCE, moment)]
+
+    async def delete(self, removal: FollowerRemoval) -> None:
+        await self._database.execute("delete from removals where id = $1", removal.id)
+
+    async def waiting(self, removal: FollowerRemoval, *, without: Collection[UUID]) -> list[UUID]:
+        """Some of the notifications to cancel. The digests among them are noted as withdrawn."""
+        async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+            # A user's history or the backlog can be long, and a cached plan does not know which.
+            await connection.execute("set local plan_cache_mode = force_custom_plan")
+            terms = (removal.user_ids, removal.topic, removal.removed_at, removal.only_tests)
+            rows = await connection.fetch(_WAITING, *terms, list(Channel), list(without), MOST_SELECTED)
+        return [row["id"] for row in rows]
+
+    async def replace_digests(self, removal: FollowerRemoval) -> list[NewRow]:
+        """Store a new digest for the other events of each cancelled one; returns the new digests."""
+        made = []
+        for found in await self._database.fetch(_WITHDRAWN, removal.user_ids):
+            async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
+                made += await _replace(connection, found["id"])
+        return made
+
+
+async def _replace(connection: Connection, digest_id: UUID) -> list[NewRow]:
+    old = await connection.fetchrow(_DIGEST, digest_id)
+    if old and not Status(old["status"]).settled:
+        return []
+    is_first = await connection.fetchval(
+        "delete from withdrawn_digests where id = $1 returning true", digest_id
+    )
+    if not is_first or not old or old["status"] != Status.CANCELLED or old["redacted_at"]:
+        return []
+    made = []
+    if others := [row["id"] for row in await connection.fetch(_OTHER_EVENTS, digest_id)]:
+        made = await digests_of(connection, [(old["template_id"], others)])
+        await add_notifications(connection, made)
+        await connection.execute(_MOVE_EVENTS, *span_of(others), made[0].message.notification_id)
+    # Otherwise it could be sent again, with the text that the user must not read.
+    await redact(connection, [digest_id], erased=False)
+    await connection.execute(_EXPLAIN, digest_id, REASON)
+    return made
+
+
+def _covers(name: str, topic: str) -> str:
+    """SQL for `contracts.topics.covers`."""
+    return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
+
+
+_COLUMNS = "id, user_ids, topic, only_tests, actor, removed_at"
+_ADD = f"insert into removals ({_COLUMNS}, look_again_at) values ($1, $2, $3, $4, $5, $6, $7)"  # noqa: S608 - ours
+_TAKE = f"""
+update removals set look_again_at = $1 + least(greatest($1 - removed_at, $2::interval), $3::interval)
+where id = (
+    select id from removals where look_again_at <= $1 order by look_again_at limit 1 for update skip locked
+)
+returning {_COLUMNS}
+"""  # noqa: S608 - constants of ours
+_SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"  # noqa: S608 - ours
+# Each part of the union fits an index (migrations/indexes.sql).
+_WAITING = f"""
+with of_users as (
+    select id, user_id, topic, accepted_at, message from notifications
+    where user_id = any($1::text[]) and channel = any($5::text[])
+        and status in ('scheduled', 'parked', 'retrying')
+    union all
+    select id, user_id, topic, accepted_at, message from notifications
+    where user_id = any($1::text[]) and status in ('accepted', 'queued')
+), found as (
+    select id, user_id, message @> '{{"is_digest": true}}' as is_digest from of_users n
+    where id <> all($6::uuid[]) and (not $4::boolean or (message ->> 'sandbox')::boolean) and case
+        when message @> '{{"is_digest": true}}' then exists (
+            with recursive originals (id) as (
+                select n.id union
+                select (select replay_of from notifications where id = originals.id) from originals
+            )
+            select from notifications e
+            where e.digest_id = any(array(table originals)) and e.accepted_at <= $3
+                and {_covers("$2::text", "e.topic")}
+        )
+        else accepted_at <= $3 and {_covers("$2::text", "topic")}
+    end
+    limit $7
+), noted as (
+    insert into withdrawn_digests select id, user_id from found where is_digest order by id
+    on conflict do nothing
+)
+select id from found
+"""  # noqa: S608 - the same
+_WITHDRAWN = "select id from withdrawn_digests where user_id = any($1::text[])"
+_DIGEST = "select status, redacted_at, template_id from notifications where id = $1"
+# All removals count, because the same user may be removed from several topics at once. The events of a replay
+# name the digest that failed. Those of a digest that was sent and then repeated need no new one.
+_OTHER_EVENTS = f"""
+with recursive unsent (id) as (
+    select $1::uuid union
+    select (
+        select id from notifications
+        where id = (select replay_of from notifications where id = unsent.id)
+            and status in ('failed', 'dead_lettered')
+    ) from unsent
+)
+select id from notifications e
+where digest_id = any(array(table unsent)) and redacted_at is null and not exists (
+    select from removals r
+    where e.user_id = any(r.user_ids) and e.accepted_at <= r.removed_at and {_covers("r.topic", "e.topic")}
+)
+order by id for update
+"""  # noqa: S608 - the same
+_MOVE_EVENTS = "update notifications set digest_id = $4 where id = any($1::uuid[]) and id between $2 and $3"
+_EXPLAIN = "update events set detail = $2 where notification_id = $1 and status = 'cancelled'"

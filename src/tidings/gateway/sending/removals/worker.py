@@ -1,0 +1,87 @@
+"""Cancels the notifications that wait for users who were removed from a topic.
+
+An event may read the followers before a removal, and be committed after it. Each side therefore commits first
+and then looks for the other, so at least one of them finds it. If that gateway dies, a job looks again.
+"""
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from datetime import timedelta
+from typing import Final
+from uuid import UUID
+
+from tidings.contracts.cancels import MAX_CANCELS, CancelItem
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.topics import covers
+from tidings.gateway.notifications.dispatch.store import Dispatch
+from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.cancel.store import CancelTerms
+from tidings.gateway.sending.removals.store import REASON, FollowerRemoval, RemovalStore
+from tidings.kit.auth import Principal
+from tidings.kit.errors import Unavailable
+from tidings.kit.ids import new_id, now
+
+WATCHED: Final = timedelta(minutes=1)
+"""Longer than an event can take from reading the followers to its commit."""
+
+
+class Removals:
+    """Applies removals. Every step can be repeated, by several gateways at once."""
+
+    def __init__(
+        self, store: RemovalStore, canceller: Canceller, hand_over: Callable[[Dispatch], None]
+    ) -> None:
+        self._store = store
+        self._canceller = canceller
+        self._hand_over = hand_over
+
+    async def apply(self, user_ids: Sequence[UUID], topic: str, caller: Principal) -> int:
+        """Cancel the notifications about a topic or prefix that wait for these users; returns how many.
+
+        Raises:
+            Unavailable: PostgreSQL or Redis is not responding, so some may still be sent.
+        """
+        removal = FollowerRemoval(
+            new_id(), list(map(str, user_ids)), topic, caller.sandbox, caller.owner, now()
+        )
+        await self._store.add(removal)
+        return sum(item.problem is None for item in await self._cancel(removal))
+
+    async def catch_up(self, events: Sequence[DeliveryMessage]) -> None:
+        """Apply the removals that events have missed. Call it between their commit and their publishing.
+
+        It raises nothing during an outage, because the events are accepted. The job then applies them.
+        """
+        with suppress(Unavailable):
+            for removal in await self._store.since(min(event.accepted_at for event in events)):
+                if any(covers(removal.topic, event.topic or "") for event in events):
+                    await self._cancel(removal)
+
+    async def look_again(self) -> bool:
+        """Apply the next removal that is due; returns whether there was one."""
+        removal = await self._store.take_due()
+        if removal is not None:
+            is_last = now() > removal.removed_at + WATCHED
+            items = await self._cancel(removal)
+            # If a worker is sending one, that attempt may fail, and then the next look cancels it.
+            if is_last and not any(item.problem for item in items):
+                await self._store.delete(removal)
+        return removal is not None
+
+    async def _cancel(self, removal: FollowerRemoval) -> list[CancelItem]:
+        terms = CancelTerms(REASON, removal.only_tests, removal.actor, "followers")
+        items: list[CancelItem] = []
+        # Until nothing is found, because an event may go into a digest just before it is cancelled. Replacing
+        # comes first: it waits for another gateway that is replacing a digest and does not know this removal.
+        while True:
+            for digest in await self._store.replace_digests(removal):
+                self._hand_over(Dispatch.of(digest))
+            waiting = await self._store.waiting(removal, without=[one.id for one in items if one.problem])
+            if not waiting:
+                break
+            for start in range(0, len(waiting), MAX_CANCELS):
+                items += await self._canceller.cancel_each(waiting[start : start + MAX_CANCELS], terms)
+        for problem in (item.problem for item in items):
+            if problem and problem.status == Unavailable.status:
+                raise Unavailable(f"The user was removed. {problem.detail}", code=problem.code)
+        return items

@@ -1,0 +1,77 @@
+"""The HTTP API for reading the content of a notification, and sending it again."""
+
+from litestar import Response
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody
+
+from tidings.contracts.contents import NotificationContent
+from tidings.contracts.notifications import NewRepeat, Repeated
+from tidings.gateway.access.limits.middleware import usage_of
+from tidings.gateway.history.search.store import NOTIFICATION
+from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
+from tidings.gateway.sending.resend import examples
+from tidings.gateway.sending.resend.resender import Resender
+from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.routes import Routes
+
+GONE = "`redacted_notification`: The content was deleted"
+
+
+routes = Routes(
+    "/v1/notifications/{notification_id:str}",
+    guards=[requires("notifications:read")],
+    write_guards=[requires("notifications:write")],
+    tags=["notifications"],
+    not_found="`unknown_notification`",
+    errors={410: GONE},
+)
+
+
+@routes.get(
+    "/content",
+    summary="Read the content of a notification",
+    operation_class=example_of(answer=examples.CONTENT),
+    errors={
+        409: "`content_lost`: The template, the user or a file was deleted",
+        503: "`database_unavailable` or `channel_unavailable`",
+    },
+)
+async def read_notification_content(
+    notification_id: FromPath[str], request: AuthenticatedRequest, resender: NamedDependency[Resender]
+) -> NotificationContent:
+    """Renders the content again from the variables and the template version, as the worker does."""
+    return await resender.content(notification_id, request.user)
+
+
+@routes.post(
+    "/repeat",
+    status_code=202,
+    summary="Send a notification again",
+    operation_class=example_of(request=examples.NEW_REPEAT, answer=examples.REPEATED),
+    errors={
+        409: "`content_lost`: An attachment was deleted. `already_sent`: A broadcast's retry has replaced it",
+        403: SENDER_NOT_ALLOWED,
+        422: "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
+        " `template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`"
+        ", `deleted_secret`, `secret_address` or `invalid_request`",
+        503: "`database_unavailable`",
+    },
+)
+async def repeat_notification(
+    notification_id: FromPath[str],
+    request: AuthenticatedRequest,
+    resender: NamedDependency[Resender],
+    data: JSONBody[NewRepeat | None] = None,
+) -> Response[Repeated]:
+    """Creates a new notification, which is checked and counted as such.
+
+    With an `Idempotency-Key`, it is safe to send the request again.
+    """
+    wanted = data or NewRepeat()
+    made = await resender.repeat(notification_id, wanted, request.user, usage_of(request))
+    return Response(
+        Repeated(id=made, replay_of=NOTIFICATION.id_of(notification_id)),
+        status_code=202,
+        headers={"Location": f"/v1/notifications/{made}"},
+    )

@@ -1,0 +1,174 @@
+"""Sends a notification again, with the checks and limits of a new one."""
+
+import re
+from collections.abc import Mapping
+from typing import Any
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.codes import Status
+from tidings.contracts.contents import InlineContent, NotificationContent
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.notifications import NewRepeat
+from tidings.contracts.secrets import (
+    HIDDEN,
+    hidden,
+    is_confidential,
+    value_at,
+    variable_paths,
+    with_value_at,
+)
+from tidings.gateway.access.limits.usage import RateLimitUsage
+from tidings.gateway.history.search.store import NOTIFICATION
+from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.store import Dispatch
+from tidings.gateway.notifications.storage.attachments import with_own_files
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.sending.accept.client import ChannelServices
+from tidings.gateway.sending.accept.inline_content import edited_content
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.resend.addresses import readdressed
+from tidings.gateway.sending.resend.store import ResendStore, StoredNotification
+from tidings.kit.auth import Principal
+from tidings.kit.errors import Conflict, Gone, invalid_field
+from tidings.kit.ids import new_id, now
+from tidings.kit.telemetry import trace_headers
+
+_LOCAL_PART = re.compile(r"[^\s<>@]{1,64}(?=@)")
+FAILED = {Status.FAILED, Status.DEAD_LETTERED}
+
+
+class Resender:
+    """Rebuilds notifications, to show their content or to send them again."""
+
+    def __init__(
+        self, store: ResendStore, resolver: RequestResolver, dispatcher: Dispatcher, channels: ChannelServices
+    ) -> None:
+        self._store = store
+        self._resolver = resolver
+        self._dispatcher = dispatcher
+        self._channels = channels
+
+    async def content(self, notification_id: str, caller: Principal) -> NotificationContent:
+        """The content of a notification, with dots for its secrets.
+
+        Raises:
+            NotFound: the notification does not exist, or a test key cannot see it.
+            Gone: the notification was redacted.
+            Conflict: its template or user no longer exists.
+            Unavailable: the database or the channel's service is not responding.
+        """
+        stored = await self._read(notification_id, caller)
+        message = msgspec.structs.replace(hidden(stored.message, deleted=HIDDEN), address=stored.address)
+        content = await self._channels.content(message)
+        if stored.address is None:  # The user's address of today may not be the one that was used.
+            content = msgspec.structs.replace(content, headers=[h for h in content.headers if h.name != "To"])
+        return _without_address(content) if stored.message.secrets else content
+
+    async def repeat(
+        self, notification_id: str, options: NewRepeat, caller: Principal, usage: RateLimitUsage
+    ) -> UUID:
+        """Send a notification again; returns the id of the new one.
+
+        Raises:
+            NotFound: the notification does not exist, or a test key cannot see it.
+            Gone: the notification was redacted.
+            Conflict: one of its files was deleted, or a retry of its broadcast has replaced it.
+            Forbidden: the caller cannot use the sender.
+            Unprocessable: it has expired, could not be delivered, or secret values were deleted.
+            TooManyRequests: one of the caller's limits is used up.
+        """
+        stored = await self._read(notification_id, caller)
+        if stored.retried_in and not options.again:
+            raise _already_retried(
+                stored.retried_in, await self._store.retry_of(stored.message.notification_id)
+            )
+        message, copies = with_own_files(_with_secrets(stored.message, options.variables, options.content))
+        if options.ignore_expiry:
+            message = msgspec.structs.replace(message, expires_at=None)
+        counted = await usage.count_notifications(message.user_id, [message.channel])
+        done = False
+        try:
+            # A notification that has arrived is sent unchanged. One that failed may need the fixed template.
+            version = None if stored.status in FAILED else message.template_version
+            message = await resolve_again(
+                self._resolver, message, version=version, key_senders=caller.senders
+            )
+            fresh = msgspec.structs.replace(
+                readdressed(message, stored.address, to_current_address=options.to_current_address),
+                notification_id=new_id(),
+                accepted_at=now(),
+                due_at=None,
+                sandbox=message.sandbox or caller.sandbox,
+                note=options.reason,
+            )
+            row = NewRow(
+                message=fresh,
+                body=msgspec.json.encode(fresh),
+                owner=stored.owner,
+                headers=trace_headers(),
+                replay_of=stored.message.notification_id,
+            )
+            done = await self._store.repeat(row, copies, actor=caller.owner)
+        finally:
+            if not done:
+                counted.refund()
+        if not done:
+            text = "An attachment of this notification was deleted. Send a new notification"
+            raise Conflict(text, code="content_lost")
+        self._dispatcher.hand_over(Dispatch.of(row))
+        return fresh.notification_id
+
+    async def _read(self, notification_id: str, caller: Principal) -> StoredNotification:
+        stored = await self._store.read(NOTIFICATION.id_of(notification_id), only_tests=caller.sandbox)
+        found = NOTIFICATION.found(stored, notification_id)
+        if found.redacted_at is not None:
+            raise Gone(
+                f"The content of the notification {notification_id} was deleted on "
+                f"{found.redacted_at:%Y-%m-%d}",
+                code="redacted_notification",
+            )
+        return found
+
+
+def _already_retried(broadcast_id: UUID, retry: tuple[UUID, Status] | None) -> Conflict:
+    other = f" with notification {retry[0]} ({retry[1]})" if retry else ""
+    text = f"A retry of the broadcast {broadcast_id} has replaced this notification{other}"
+    return Conflict(f"{text}. To send it anyway, set `again`", code="already_sent")
+
+
+def _without_address(content: NotificationContent) -> NotificationContent:
+    """The content without the recipient's address, which would tell whose account its secrets open."""
+    headers = [
+        msgspec.structs.replace(one, value=_LOCAL_PART.sub(HIDDEN, one.value)) if one.name == "To" else one
+        for one in content.headers
+    ]
+    return msgspec.structs.replace(content, headers=headers)
+
+
+def _with_secrets(
+    message: DeliveryMessage, variables: Mapping[str, Any], content: InlineContent | None
+) -> DeliveryMessage:
+    """The message with the secret values that the request contains.
+
+    Raises:
+        Unprocessable: a given value is not secret, or the resulting content could not be sent.
+    """
+    paths = variable_paths(message.secrets)
+    for name in variables:
+        if name not in {path[0] for path in paths}:
+            text = "This value is not secret, so you cannot change it here. Remove it"
+            raise invalid_field(f"$.variables.{name}", text)
+    filled: dict[str, Any] = message.variables
+    for path in paths:
+        value = value_at(variables, path)
+        filled = filled if value is None else with_value_at(filled, path, value)
+    message = msgspec.structs.replace(message, variables=filled)
+    if content is None:
+        return message
+    if message.content is None or not is_confidential(message):
+        text = "The content is not confidential, so you cannot change it here. Remove it"
+        raise invalid_field("$.content", text)
+    return msgspec.structs.replace(message, content=edited_content(content, message.content, message.channel))

@@ -1,0 +1,99 @@
+"""SQL for notifications that are shown with their content or sent again."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.codes import Status
+from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.notifications.secrets import end_secrets
+from tidings.gateway.notifications.storage.attachments import copy_files
+from tidings.gateway.notifications.storage.recipients import RECIPIENT
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
+from tidings.gateway.notifications.store import ATTACHMENTS_TIMEOUT, add_notifications
+from tidings.kit.audit.store import record as audit
+from tidings.kit.database import Database
+
+
+@dataclass(frozen=True, slots=True)
+class StoredNotification:
+    """A stored notification with its variables. `owner` is the API key that has sent it.
+
+    `address` is the one that its last attempt used, or that its request named. `retried_in` is the
+    broadcast whose retry has replaced it.
+    """
+
+    message: DeliveryMessage
+    owner: str
+    status: Status
+    redacted_at: datetime | None
+    address: str | None
+    retried_in: UUID | None
+
+
+class ResendStore:
+    """Reads whole notifications, and stores those that are sent again."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def read(self, notification_id: UUID, *, only_tests: bool) -> StoredNotification | None:
+        """A whole notification; None if it does not exist, or if `only_tests` excludes it."""
+        row = await self._database.fetchrow(_READ, notification_id, only_tests)
+        if row is None:
+            return None
+        message = msgspec.convert(row["message"], DeliveryMessage)
+        return StoredNotification(
+            message,
+            row["owner"],
+            Status(row["status"]),
+            row["redacted_at"],
+            row["address"],
+            row["retried_in"],
+        )
+
+    async def retry_of(self, notification_id: UUID) -> tuple[UUID, Status] | None:
+        """The notification that a retry of its broadcast has created instead; None if there is none now."""
+        row = await self._database.fetchrow(_RETRY, notification_id)
+        return None if row is None else (row["id"], Status(row["status"]))
+
+    async def repeat(self, row: NewRow, copies: Mapping[UUID, UUID], *, actor: str) -> bool:
+        """Commit a repeat of `row.replay_of` with copies of its files; False if a file was deleted."""
+        made = row.message.notification_id
+        async with self._database.transaction(limit=ATTACHMENTS_TIMEOUT) as connection:
+            if await copy_files(connection, [(old, new, made) for old, new in copies.items()]) < len(copies):
+                return False
+            await add_notifications(connection, [row])
+            # The dead letter, if there is one, shows that the notification was sent again.
+            await connection.execute(_LINK, row.replay_of, made)
+            if row.replay_of is not None:
+                await end_secrets(connection, row.replay_of)
+            detail = {"notification_id": str(made)}
+            await audit(connection, actor, "notification.repeated", str(row.replay_of), detail)
+        return True
+
+
+_READ = f"""
+select {WHOLE_MESSAGE.format(row="n")} as message, owner, status, redacted_at, retried_in,
+    {RECIPIENT.format(row="n")} ->> 'address' as address
+from notifications n where id = $1 and (not $2::boolean or (message ->> 'sandbox')::boolean)
+"""  # noqa: S608 - a constant of ours
+# `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast.
+_RETRY = """
+select retry.id, retry.status from notifications n cross join lateral (
+    select id, status from notifications
+    where user_id = n.user_id and id > n.id and broadcast_id is not distinct from n.retried_in
+    order by id desc limit 1
+) as retry
+where n.id = $1 and n.user_id <> 'erased'
+"""
+_LINK = """
+update dead_letters
+set replayed_as = replayed_as || $2::uuid, revision = revision + 1,
+    secrets_until = case when secrets_until is not null then now() end
+where notification_id = $1
+"""

@@ -1,0 +1,217 @@
+"""The HTTP API for schedules."""
+
+import asyncio
+from http import HTTPStatus
+from typing import Annotated
+
+import msgspec
+from litestar import Response
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody, QueryParameter
+from msgspec import structs
+
+from tidings.contracts.schedules import (
+    NewSchedule,
+    RecurringNotification,
+    Schedule,
+    Schedules,
+    ScheduleStatus,
+)
+from tidings.contracts.scopes import Scope
+from tidings.gateway.access.credentials.reach import owner_for
+from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
+from tidings.gateway.sending.schedules import examples
+from tidings.gateway.sending.schedules.planner import Planner
+from tidings.gateway.sending.schedules.spellings import respelled_schedule
+from tidings.gateway.sending.schedules.store import MOST_SCHEDULES, ScheduleStore, StoredSchedule
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
+from tidings.kit.errors import Conflict
+from tidings.kit.http.examples import example_of
+from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.resources import Resource
+from tidings.kit.http.routes import Routes
+
+SCHEDULE = Resource("schedule", code="unknown_schedule")
+UNKNOWN = "`unknown_schedule`: The schedule does not exist or belongs to another API key"
+DOWN = "`database_unavailable`"
+AWAY = (
+    "`database_unavailable` or `users_unavailable`: The recipient or their time zone cannot be looked "
+    "up. Retry after `Retry-After`"
+)
+INVALID = (
+    "`invalid_request`, `invalid_rule`, `no_occurrence`, `too_far_ahead`, `unknown_user`, `unknown_sender`, "
+    "`unknown_template`, `template_lacks_channel`, `archived_template`, `missing_variable`, "
+    "`invalid_variables` or `repeated_channel`: `errors` lists each invalid field"
+)
+
+Store = NamedDependency[ScheduleStore]
+OfTemplate = Annotated[
+    str | None,
+    QueryParameter(pattern=r"^[^\x00]{1,100}(?!\n)$", description="Only schedules with this template"),
+]
+InState = Annotated[ScheduleStatus | None, QueryParameter(description="Only schedules in this state")]
+
+
+routes = Routes(
+    "/v1/schedules",
+    guards=[requires("notifications:read")],
+    write_guards=[requires("notifications:write")],
+    tags=["schedules"],
+    not_found=UNKNOWN,
+    errors={503: DOWN},
+)
+
+
+@routes.post(
+    summary="Create a schedule",
+    operation_class=example_of(request=examples.NEW, answer=examples.SCHEDULE),
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        409: "`too_many_schedules`",
+        413: "`body_too_large`",
+        422: INVALID,
+        503: AWAY,
+    },
+)
+async def add_schedule(
+    data: JSONBody[NewSchedule],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
+) -> Response[Schedule]:
+    """Sends a notification at each occurrence of a rule, in the schedule's time zone."""
+    new, zone, first, warnings = await planner.begin(respelled_schedule(data), request.user)
+    added = await schedules.add(request.user, new, zone.key, first)
+    if added is None:
+        message = f"This API key has {MOST_SCHEDULES:,} schedules, which is the limit. End one first"
+        raise Conflict(message, code="too_many_schedules")
+    schedule = msgspec.structs.replace(await planner.shown(added), warnings=warnings)
+    return Response(schedule, headers={"Location": f"{routes.path}/{schedule.id}"})
+
+
+@routes.get(
+    summary="List schedules, newest first",
+    operation_class=example_of(answer=examples.SCHEDULES),
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
+)
+async def list_schedules(
+    *,
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
+    status: InState = None,
+    template_id: OfTemplate = None,
+    cursor: Cursor = None,
+    limit: PageSize = 50,
+) -> Schedules:
+    """Lists the schedules of your API key with their next times. The scope `*` lists all schedules."""
+    found = await schedules.page(
+        owner_for(request.user),
+        status=status,
+        template_id=template_id,
+        before=position_of(cursor),
+        limit=limit + 1,
+    )
+    page, next_cursor = page_of(found, limit)
+    shown = await asyncio.gather(*map(planner.without_secrets, page))
+    return Schedules(schedules=shown, next_cursor=next_cursor)
+
+
+@routes.get(
+    "/{schedule_id:str}", summary="Read a schedule", operation_class=example_of(answer=examples.SCHEDULE)
+)
+async def read_schedule(
+    schedule_id: FromPath[str],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
+) -> Schedule:
+    """Shows a schedule with its next five times. Dots stand for secret values."""
+    return await planner.shown(await _found_for(request.user, schedules, schedule_id))
+
+
+@routes.post(
+    "/{schedule_id:str}/pause",
+    status_code=HTTPStatus.OK,
+    summary="Pause a schedule",
+    operation_class=example_of(answer=examples.SCHEDULE),
+    errors={409: "`schedule_ended`"},
+)
+async def pause_schedule(
+    schedule_id: FromPath[str],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
+) -> Schedule:
+    """Nothing is sent until you resume the schedule. Pausing it twice is not an error."""
+    found = await _found_for(request.user, schedules, schedule_id)
+    await schedules.pause(found.schedule.id, actor=request.user.owner)
+    return await _going_on(schedule_id, request.user, schedules, planner)
+
+
+@routes.post(
+    "/{schedule_id:str}/resume",
+    status_code=HTTPStatus.OK,
+    summary="Resume a schedule",
+    operation_class=example_of(answer=examples.SCHEDULE),
+    errors={
+        403: SENDER_NOT_ALLOWED,
+        409: "`schedule_ended`",
+        422: "`no_occurrence` or `unknown_user`",
+        503: AWAY,
+    },
+)
+async def resume_schedule(
+    schedule_id: FromPath[str],
+    request: AuthenticatedRequest,
+    schedules: Store,
+    planner: NamedDependency[Planner],
+) -> Schedule:
+    """Continues with the next occurrence. Occurrences during the pause are not sent."""
+    found = await _found_for(request.user, schedules, schedule_id)
+    if found.schedule.status is ScheduleStatus.PAUSED:
+        await planner.check_sender(found, request.user)
+        zone, first = await planner.next_of(found)
+        await schedules.resume(found.schedule.id, zone.key, first, actor=request.user.owner)
+    return await _going_on(schedule_id, request.user, schedules, planner)
+
+
+@routes.delete("/{schedule_id:str}", summary="End a schedule")
+async def end_schedule(schedule_id: FromPath[str], request: AuthenticatedRequest, schedules: Store) -> None:
+    """Ends a schedule permanently. Notifications that it has created do not change."""
+    found = await _found_for(request.user, schedules, schedule_id)
+    await schedules.end(found.schedule.id, actor=request.user.owner)
+
+
+async def _going_on(
+    schedule_id: str, principal: Principal, schedules: ScheduleStore, planner: Planner
+) -> Schedule:
+    """The schedule after a change.
+
+    Raises:
+        Conflict: the schedule has ended.
+    """
+    schedule = await planner.shown(await _found_for(principal, schedules, schedule_id))
+    if schedule.status is ScheduleStatus.ENDED:
+        message = f"The schedule {schedule_id} has ended. Create another one"
+        raise Conflict(message, code="schedule_ended")
+    if principal.may(Scope.NOTIFICATIONS_READ):
+        return schedule
+    kept = schedule.notification
+    # A caller who can only send does not see the content that others have written.
+    return structs.replace(
+        schedule,
+        notification=RecurringNotification(
+            channel=kept.channel, user_id=kept.user_id, template_id=kept.template_id
+        ),
+    )
+
+
+async def _found_for(principal: Principal, store: ScheduleStore, schedule_id: str) -> StoredSchedule:
+    """The schedule that a path names.
+
+    Raises:
+        NotFound: it does not exist, or belongs to another API key.
+    """
+    found = await store.find(SCHEDULE.id_of(schedule_id), owner_for(principal))
+    return SCHEDULE.found(found, schedule_id)

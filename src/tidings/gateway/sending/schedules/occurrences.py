@@ -1,0 +1,287 @@
+"""Finds the occurrences of a rule in a limited number of steps (RFC 5545).
+
+Rules are evaluated in local time, so that nine in the morning stays nine in the morning. Each result is then
+converted to UTC. The exception are hourly rules that name no hours of the day. They count elapsed hours,
+because that is what durations in hours mean in the standard (section 3.3.6).
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
+from functools import lru_cache
+from itertools import product
+from typing import NamedTuple
+
+from tidings.gateway.sending.schedules.rule import Frequency, Rule
+from tidings.kit.wall_clock import moment_of
+
+HORIZON = timedelta(days=5 * 366)
+"""How far to search. A rule without an occurrence in this time counts as ended."""
+
+_DAY = timedelta(days=1)
+_WEEK = timedelta(days=7)
+_HOUR = timedelta(hours=1)
+
+
+class Occurrence(NamedTuple):
+    """An occurrence: its local time and the same time in UTC."""
+
+    wall: datetime
+    at: datetime
+
+
+class Recurrence:
+    """A rule with its start, which is a local time without a time zone.
+
+    The start is only an occurrence if the rule matches it. `began_at` is the start in UTC, which does not
+    change with a later time zone. Without it, the start is in the requested time zone.
+    """
+
+    def __init__(self, rule: Rule, start: datetime, *, began_at: datetime | None = None) -> None:
+        self._minutes = sorted(rule.minutes)
+        self._counts_hours = rule.frequency is Frequency.HOURLY and not rule.hours
+        self._rule = _completed(rule, start)
+        self._start = start.replace(microsecond=0)
+        self._began_at = began_at
+        # The hours of a day come one after another and have the same result.
+        self._includes = lru_cache(maxsize=2)(self._chooses)
+
+    def occurrences(self, zone: tzinfo, *, since: Occurrence) -> Iterator[Occurrence]:
+        """The occurrences from `since` on in the local time of `zone`, up to five years later.
+
+        `since` itself may not be one. All times that the clock skips occur once, when it jumps.
+        """
+        if self._counts_hours:
+            return self._hours_passing(zone, since.at)
+        return self._on_the_wall(zone, since.wall)
+
+    def _on_the_wall(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
+        until, last = self._rule.until, None
+        for wall in self.walls(since=since):
+            at = moment_of(wall, zone)
+            if until is not None and (at if until.tzinfo else wall) > until:
+                return
+            if at != last:
+                yield Occurrence(wall, at)
+            last = at
+
+    def walls(self, *, since: datetime) -> Iterator[datetime]:
+        """Local times of the rule from `since` on, up to five years later, ignoring clock changes."""
+        rule, start = self._rule, self._start
+        # Earlier occurrences are only needed for counting.
+        begin = max(since, start) if rule.count is None else start
+        end = max(since, start) + HORIZON
+        periods = self._periods(begin, end)
+        found = (wall for period in periods for wall in self._in_period(period, begin.date()))
+        return _counted(found, rule.count, begin=begin, end=end, since=since)
+
+    def _hours_passing(self, zone: tzinfo, since: datetime) -> Iterator[Occurrence]:
+        rule, start = self._rule, self._began_at or beginning(self._start, zone)
+        begin = max(since, start) if rule.count is None else start
+        end = max(since, start) + HORIZON
+        until = rule.until
+        if until is not None and until.tzinfo is None:
+            until = moment_of(until, zone, fold=1)
+        found = self._in_hours(zone, start, begin=begin, end=end)
+        for at in _counted(found, rule.count, begin=begin, end=end, since=since):
+            if until is not None and at > until:
+                return
+            yield Occurrence(at.astimezone(zone).replace(tzinfo=None, fold=0), at)
+
+    def _in_hours(
+        self, zone: tzinfo, start: datetime, *, begin: datetime, end: datetime
+    ) -> Iterator[datetime]:
+        """Occurrences of an hourly rule, from the hour of `begin` to the hour of `end`."""
+        if not self._positions(len(self._minutes) or 1):
+            return
+        # With its own minutes, the rule searches whole hours of the clock. Otherwise each hour has one time.
+        first = start - timedelta(minutes=start.astimezone(zone).minute if self._minutes else 0)
+        step = self._rule.interval * _HOUR
+        number = (begin - first) // step
+        while (hour := first + number * step) <= end:
+            number += 1
+            shown = hour.astimezone(zone)
+            minutes = sorted((minute - shown.minute) % 60 for minute in self._minutes) or [0]
+            today, last = shown.toordinal(), _day(hour, minutes[-1], zone)
+            if today != last:
+                minutes = [minute for minute in minutes if self._includes(_day(hour, minute, zone))]
+            if self._includes(today) or self._includes(last):
+                positions = self._positions(len(minutes))
+                yield from (hour + timedelta(minutes=minutes[position]) for position in positions)
+            else:
+                midnight = moment_of(self._next_day(last, end), zone)
+                number = max(number, (midnight - first) // step)
+
+    def _next_day(self, number: int, end: datetime) -> datetime:
+        """Midnight of the next day that the rule includes, or of a day after `end`."""
+        last = end.toordinal() + 1
+        found = next((day for day in range(number + 1, last) if self._includes(day)), max(number, last) + 1)
+        return datetime.combine(date.fromordinal(found), time())
+
+    def _periods(self, begin: datetime, end: datetime) -> Iterator[int]:
+        """The numbers of the periods to search, from that of `begin` to that of `end`."""
+        first, interval = self._period(self._start), self._rule.interval
+        skipped = (self._period(begin) - first) // interval
+        numbers = range(first + skipped * interval, self._period(end) + 1, interval)
+        return self._hours(numbers) if self._rule.frequency is Frequency.HOURLY else iter(numbers)
+
+    def _hours(self, numbers: range) -> Iterator[int]:
+        """The hours that may have an occurrence. Days without one are skipped as a whole."""
+        hours = self._rule.hours
+        if not self._positions(len(self._rule.minutes)):
+            return  # no hour has so many
+        for day in range(numbers.start // 24, numbers.stop // 24 + 1):
+            if self._includes(day):
+                midnight = day * 24
+                offset = (numbers.start - midnight) % numbers.step
+                for number in range(midnight + offset, midnight + 24, numbers.step):
+                    if not hours or number - midnight in hours:
+                        yield number
+
+    def _period(self, wall: datetime) -> int:
+        """The number of the period that a time falls into, counted from the year 0."""
+        days = wall.toordinal()
+        match self._rule.frequency:
+            case Frequency.YEARLY:
+                return wall.year
+            case Frequency.MONTHLY:
+                return wall.year * 12 + wall.month - 1
+            case Frequency.WEEKLY:
+                return (days - 1 - self._rule.week_start) // 7
+            case Frequency.DAILY:
+                return days
+        return days * 24 + wall.hour
+
+    def _days(self, period: int) -> range:
+        """The days of a period, as ordinals."""
+        match self._rule.frequency:
+            case Frequency.YEARLY:
+                return range(date(period, 1, 1).toordinal(), date(period + 1, 1, 1).toordinal())
+            case Frequency.MONTHLY:
+                return range(_first_of_month(period).toordinal(), _first_of_month(period + 1).toordinal())
+            case Frequency.WEEKLY:
+                monday = period * 7 + 1
+                return range(monday + self._rule.week_start, monday + self._rule.week_start + 7)
+            case Frequency.DAILY:
+                return range(period, period + 1)
+        return range(period // 24, period // 24 + 1)
+
+    def _in_period(self, period: int, since: date) -> Iterator[datetime]:
+        days = [date.fromordinal(number) for number in self._days(period) if self._includes(number)]
+        times = self._times(period) if days else []
+        if not self._rule.positions:
+            yield from (datetime.combine(*one) for one in product((d for d in days if d >= since), times))
+            return
+        for position in self._positions(len(days) * len(times)):
+            yield datetime.combine(days[position // len(times)], times[position % len(times)])
+
+    def _positions(self, count: int) -> Sequence[int]:
+        """The positions that the rule selects from so many candidates."""
+        if not self._rule.positions:
+            return range(count)
+        positions = {position - 1 if position > 0 else count + position for position in self._rule.positions}
+        return sorted(position for position in positions if 0 <= position < count)
+
+    def _times(self, period: int) -> list[time]:
+        hours = {period % 24} if self._rule.frequency is Frequency.HOURLY else self._rule.hours
+        second = self._start.second
+        return [
+            time(hour, minute, second) for hour, minute in product(sorted(hours), sorted(self._rule.minutes))
+        ]
+
+    def _chooses(self, number: int) -> bool:
+        rule, day = self._rule, date.fromordinal(number)
+        return (
+            (not rule.months or day.month in rule.months)
+            and (not rule.week_numbers or _week_number_in(rule, day))
+            and (not rule.year_days or _among(rule.year_days, _position_in_year(day), _days_in_year(day)))
+            and (not rule.month_days or _among(rule.month_days, day.day, _days_in_month(day)))
+            and (not rule.weekdays or _weekday_in(rule, day))
+        )
+
+
+def beginning(start: datetime, zone: tzinfo) -> datetime:
+    """The time from which elapsed hours are counted.
+
+    If the clock skips the start, it is read with the offset before the jump (RFC 5545, section 3.3.5), so
+    that the minute stays the same.
+    """
+    return start.replace(tzinfo=zone, microsecond=0).astimezone(UTC)
+
+
+def _day(hour: datetime, minute: int, zone: tzinfo) -> int:
+    return (hour + timedelta(minutes=minute)).astimezone(zone).toordinal()
+
+
+def _counted(
+    found: Iterator[datetime], count: int | None, *, begin: datetime, end: datetime, since: datetime
+) -> Iterator[datetime]:
+    """The occurrences from `since` to `end`. Counting starts at `begin` or later."""
+    number = 0
+    for one in found:
+        if one < begin:
+            continue
+        if number == count or one > end:
+            return
+        number += 1
+        if one >= since:
+            yield one
+
+
+def _completed(rule: Rule, start: datetime) -> Rule:
+    """The rule, with missing parts taken from its start."""
+    if not (rule.week_numbers or rule.year_days or rule.month_days or rule.weekdays):
+        if rule.frequency is Frequency.YEARLY:
+            rule = replace(rule, months=rule.months or frozenset({start.month}))
+        if rule.frequency <= Frequency.MONTHLY:
+            rule = replace(rule, month_days=frozenset({start.day}))
+        elif rule.frequency is Frequency.WEEKLY:
+            rule = replace(rule, weekdays=frozenset({(0, start.weekday())}))
+    elif rule.week_numbers and not (rule.year_days or rule.month_days or rule.weekdays):
+        rule = replace(rule, weekdays=frozenset({(0, start.weekday())}))
+    if rule.frequency is not Frequency.HOURLY:
+        rule = replace(rule, hours=rule.hours or frozenset({start.hour}))
+    return replace(rule, minutes=rule.minutes or frozenset({start.minute}))
+
+
+def _first_of_month(period: int) -> date:
+    return date(period // 12, period % 12 + 1, 1)
+
+
+def _among(positions: frozenset[int], position: int, count: int) -> bool:
+    """Whether `place` of `count` is one of the places. Negative places count from the end."""
+    return position in positions or position - count - 1 in positions
+
+
+def _position_in_year(day: date) -> int:
+    return day.timetuple().tm_yday
+
+
+def _days_in_year(day: date) -> int:
+    return _position_in_year(date(day.year, 12, 31))
+
+
+def _days_in_month(day: date) -> int:
+    period = day.year * 12 + day.month
+    return (_first_of_month(period) - _DAY).day
+
+
+def _week_number_in(rule: Rule, day: date) -> bool:
+    # A week belongs to the year that contains its fourth day (RFC 5545, and ISO 8601 for weeks from Monday).
+    fourth = day + timedelta(days=3 - (day.weekday() - rule.week_start) % 7)
+    number = (_position_in_year(fourth) - 1) // 7 + 1
+    longest = fourth + (53 - number) * _WEEK
+    return _among(rule.week_numbers, number, 53 if longest.year == fourth.year else 52)
+
+
+def _weekday_in(rule: Rule, day: date) -> bool:
+    weekday = day.weekday()
+    if (0, weekday) in rule.weekdays:
+        return True
+    # The position counts within the year, unless the rule names months.
+    in_year = rule.frequency is Frequency.YEARLY and not rule.months
+    position, count = (
+        (_position_in_year(day), _days_in_year(day)) if in_year else (day.day, _days_in_month(day))
+    )
+    from_start, from_end = (position - 1) // 7 + 1, -((count - position) // 7 + 1)
+    return (from_start, weekday) in rule.weekdays or (from_end, weekday) in rule.weekdays

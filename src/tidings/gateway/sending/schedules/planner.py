@@ -1,0 +1,176 @@
+"""Validates new schedules, and finds their next occurrences."""
+
+from itertools import islice
+from zoneinfo import ZoneInfo
+
+import msgspec
+
+from tidings.contracts.contents import INLINE, InlineContent
+from tidings.contracts.notifications import NewNotification
+from tidings.contracts.schedules import NewSchedule, Schedule
+from tidings.contracts.secrets import HIDDEN, hidden_variables
+from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.notifications.storage.resolved import ResolvedRequest
+from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.accept.timing import LONGEST_AHEAD, too_far_ahead
+from tidings.gateway.sending.schedules.due import first_after
+from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence
+from tidings.gateway.sending.schedules.rule import Rule, parse_rule
+from tidings.gateway.sending.schedules.store import StoredSchedule
+from tidings.gateway.sending.schedules.worker import as_request
+from tidings.kit.auth import Principal
+from tidings.kit.errors import FieldFault, Unprocessable, invalid_field
+from tidings.kit.ids import new_id, now
+from tidings.kit.wall_clock import zone_named
+
+SHOWN_MOMENTS = 5
+_BY_URL = "A schedule cannot store files. Give attachments by `url`; they are fetched again each time"
+
+
+class Planner:
+    """Finds the first and the next occurrences of schedules."""
+
+    def __init__(self, resolver: RequestResolver) -> None:
+        self._resolver = resolver
+
+    async def begin(
+        self, new: NewSchedule, caller: Principal
+    ) -> tuple[NewSchedule, ZoneInfo, Occurrence, list[RequestWarning]]:
+        """A new schedule with the `user_id` of its recipient, its time zone, first occurrence and warnings.
+
+        Raises:
+            Unprocessable: the rule is not valid or has no occurrence, or its notifications could never be
+                delivered.
+            ContentTooLarge: the notification is too large.
+            Forbidden: the caller may not store the recipient.
+            Unavailable: only the user service can answer, and it is not responding.
+        """
+        rule = _rule(new)
+        _refuse_odd_start(new)
+        _refuse_files(new)
+        notification = new.notification
+        try:
+            request = as_request(notification)
+            storable(request)
+            resolved = await self._resolve(request, caller)
+        except Unprocessable as error:
+            error.errors = [_within(fault) for fault in error.errors]
+            raise
+        user_id = notification.user_id or resolved.first.user_id
+        # A default channel is stored, because gateways of earlier releases need one to run the schedule.
+        channel = None if resolved.first.template_channels else resolved.first.channel
+        new = msgspec.structs.replace(
+            new, notification=msgspec.structs.replace(notification, user_id=user_id, to=None, channel=channel)
+        )
+        zone = await self._zone(new.time_zone, user_id)
+        warnings = [
+            msgspec.structs.replace(one, field=one.field.replace("$", "$.notification", 1))
+            for one in resolved.warnings
+        ]
+        return new, zone, _first(Recurrence(rule, new.start_at_local), zone), warnings
+
+    async def next_of(self, stored: StoredSchedule) -> tuple[ZoneInfo, Occurrence]:
+        """The time zone of a stored schedule, and its next occurrence.
+
+        Raises:
+            Unprocessable: the schedule has no more occurrences, or its recipient does not exist any more.
+            Unavailable: the user service has to be asked for the time zone, and is not responding.
+        """
+        zone = await self._zone(stored.schedule.time_zone, stored.user_id)
+        return zone, _first(stored.recurrence, zone)
+
+    async def check_sender(self, stored: StoredSchedule, caller: Principal) -> None:
+        """Check that a caller who resumes a schedule could send its notifications.
+
+        Raises:
+            Forbidden: `sender_not_allowed`.
+            Unprocessable: the caller is limited to senders, and the notification could not be delivered.
+        """
+        if caller.senders:
+            owner = msgspec.structs.replace(caller, senders=tuple(stored.senders))
+            resolved = await self._resolve(as_request(stored.schedule.notification), owner)
+            await resolve_again(self._resolver, resolved.first, version=None, key_senders=caller.senders)
+
+    async def shown(self, stored: StoredSchedule) -> Schedule:
+        """The schedule with its next five times, and dots for its secrets."""
+        return await self.without_secrets(_with_next_times(stored))
+
+    async def without_secrets(self, schedule: Schedule) -> Schedule:
+        """The schedule with dots for the values that the newest version of its template marks as secret."""
+        notification = schedule.notification
+        if notification.content is not None and notification.confidential:
+            notification = msgspec.structs.replace(notification, content=_hidden(notification.content))
+        if notification.template_id is not None and notification.variables:
+            paths = await self._resolver.templates.secrets_now(
+                notification.template_id, notification.variables
+            )
+            variables = hidden_variables(notification.variables, paths)
+            notification = msgspec.structs.replace(notification, variables=variables)
+        return msgspec.structs.replace(schedule, notification=notification)
+
+    async def _resolve(self, request: NewNotification, caller: Principal) -> ResolvedRequest:
+        """Check a request as an occurrence is checked."""
+        if request.is_for_several:
+            message = "A schedule has one recipient, and cannot send to followers. Give `to` or `user_id`"
+            raise invalid_field("$.to", message)
+        return await self._resolver.resolve(request, "", b"", caller, schedule_id=new_id())
+
+    async def _zone(self, time_zone: str | None, user_id: str) -> ZoneInfo:
+        if time_zone is None:
+            return await self._resolver.recipients.zone_of(user_id)
+        try:
+            return zone_named(time_zone)
+        except ValueError as error:
+            raise invalid_field("$.time_zone", str(error)) from error
+
+
+def _with_next_times(stored: StoredSchedule) -> Schedule:
+    if stored.planned is None:
+        return stored.schedule
+    found = stored.recurrence.occurrences(ZoneInfo(stored.zone), since=stored.planned)
+    return msgspec.structs.replace(stored.schedule, next_at=[one.at for one in islice(found, SHOWN_MOMENTS)])
+
+
+def _hidden(content: InlineContent) -> InlineContent:
+    dots = {channel: kind.saying(HIDDEN) for channel, kind in INLINE.items() if content.on(channel)}
+    return msgspec.structs.replace(content, **dots)
+
+
+def _first(recurrence: Recurrence, zone: ZoneInfo) -> Occurrence:
+    first = first_after(recurrence, zone, now())
+    if first is None:
+        raise invalid_field(
+            "$.rrule", "The rule has no occurrence in the next five years", code="no_occurrence"
+        )
+    return first
+
+
+def _rule(new: NewSchedule) -> Rule:
+    try:
+        return parse_rule(new.rrule)
+    except ValueError as error:
+        raise invalid_field("$.rrule", str(error), code="invalid_rule") from error
+
+
+def _refuse_odd_start(new: NewSchedule) -> None:
+    # UTC is exact enough for a limit of a year.
+    ahead = new.start_at_local - now().replace(tzinfo=None)
+    if ahead > LONGEST_AHEAD:
+        raise too_far_ahead("$.start_at_local")
+    if ahead < -LONGEST_AHEAD:
+        message = f"This time is more than {LONGEST_AHEAD.days} days ago. Start with a later occurrence"
+        raise invalid_field("$.start_at_local", message)
+
+
+def _refuse_files(new: NewSchedule) -> None:
+    attachments = new.notification.email.attachments if new.notification.email else []
+    for number, one in enumerate(attachments):
+        if one.content is not None:
+            field = f"$.notification.email.attachments[{number}].content"
+            raise invalid_field(field, _BY_URL)
+
+
+def _within(fault: FieldFault) -> FieldFault:
+    return FieldFault(field=f"$.notification{fault.field.removeprefix('$')}", message=fault.message)

@@ -1,0 +1,208 @@
+"""SQL for schedules that their owners create, read and change."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+from uuid import UUID
+from zoneinfo import ZoneInfo
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.base import given
+from tidings.contracts.contents import INLINE_ID
+from tidings.contracts.schedules import NewSchedule, Schedule, ScheduleStatus
+from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, beginning
+from tidings.gateway.sending.schedules.rule import parse_rule
+from tidings.kit.audit.entries import AuditedAction
+from tidings.kit.audit.store import record as record_audit
+from tidings.kit.audit.store import record_all
+from tidings.kit.auth import Principal
+from tidings.kit.database import Connection, Database
+from tidings.kit.ids import new_id, now, spellings_of
+
+MOST_SCHEDULES = 10_000
+BY_REQUEST = "It was paused by request"
+
+
+@dataclass(frozen=True, slots=True)
+class StoredSchedule:
+    """A schedule, its recipient, and what its next occurrences are calculated from.
+
+    A schedule without a `planned` occurrence is paused or has ended. Schedules of earlier releases can lack
+    `began_at`. `senders` are those to which its API key is limited.
+    """
+
+    schedule: Schedule
+    user_id: str
+    zone: str
+    planned: Occurrence | None
+    began_at: datetime | None
+    senders: Sequence[str] = ()
+
+    @property
+    def recurrence(self) -> Recurrence:
+        """The occurrences of its rule."""
+        start = self.schedule.start_at_local
+        began_at = self.began_at or beginning(start, ZoneInfo(self.zone))
+        return Recurrence(parse_rule(self.schedule.rrule), start, began_at=began_at)
+
+
+class ScheduleStore:
+    """Schedules by owner. If `owner` is None, methods include the schedules of all owners."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def add(
+        self, caller: Principal, new: NewSchedule, zone: str, first: Occurrence
+    ) -> StoredSchedule | None:
+        """Store a new schedule; None if its owner has reached the limit."""
+        fields = (caller.owner, caller.sandbox, new.name, new.rrule, new.start_at_local, new.time_zone)
+        began_at = beginning(new.start_at_local, ZoneInfo(zone))
+        # Fields that were not given are left out, because older gateways reject fields that they do not know.
+        notification = msgspec.to_builtins(given(new.notification))
+        async with self._database.transaction() as connection:
+            row = await connection.fetchrow(
+                _INSERT, new_id(), *fields, notification, zone, *first, now(), MOST_SCHEDULES, began_at
+            )
+            if row is None:
+                return None
+            detail = {"name": new.name, "rrule": new.rrule}
+            await record_audit(connection, caller.owner, "schedule.created", str(row["id"]), detail)
+        return _kept(row)
+
+    async def page(
+        self,
+        owner: str | None,
+        *,
+        status: ScheduleStatus | None,
+        template_id: str | None,
+        before: UUID | None,
+        limit: int,
+    ) -> list[Schedule]:
+        """A page of schedules, newest first, starting after `before`."""
+        rows = await self._database.fetch(_PAGE, owner, status, before, limit, template_id)
+        return [_kept(row).schedule for row in rows]
+
+    async def of_user(self, user_id: UUID, *, only_tests: bool) -> list[Schedule]:
+        """The schedules of all owners for one recipient, oldest first."""
+        rows = await self._database.fetch(_READ_OF_USER, list(spellings_of(user_id)), only_tests)
+        return [_kept(row).schedule for row in rows]
+
+    async def find(self, schedule_id: UUID, owner: str | None) -> StoredSchedule | None:
+        """A schedule, if it exists."""
+        row = await self._database.fetchrow(_READ, schedule_id, owner)
+        return None if row is None else _kept(row)
+
+    async def pause(self, schedule_id: UUID, *, actor: str) -> bool:
+        """Pause a schedule; returns whether it was active."""
+        async with self._database.transaction() as connection:
+            return await _pause(connection, "id = $1", schedule_id, BY_REQUEST, actor) > 0
+
+    async def resume(self, schedule_id: UUID, zone: str, first: Occurrence, *, actor: str) -> bool:
+        """Continue a schedule with its `first` occurrence from now on; returns whether it was paused."""
+        async with self._database.transaction() as connection:
+            row = await connection.fetchrow(_RESUME, schedule_id, zone, *first, now())
+            if row is not None:
+                await record_audit(connection, actor, "schedule.resumed", str(schedule_id))
+        return row is not None
+
+    async def end(self, schedule_id: UUID, *, actor: str) -> None:
+        """End a schedule permanently. Ending it twice is not an error."""
+        async with self._database.transaction() as connection:
+            rows = await connection.fetch(_END + "and id = $2" + _ENDED, now(), schedule_id)
+            await _record_ends(connection, rows, actor)
+
+
+async def pause_overdue(connection: Connection, because: str, *, actor: str) -> None:
+    """Pause all schedules whose next occurrence has passed, in the transaction of `connection`."""
+    await _pause(connection, "next_at <= $1", now(), because, actor)
+
+
+async def _pause(connection: Connection, condition: str, value: object, because: str, actor: str) -> int:
+    rows = await connection.fetch(_PAUSE.format(condition), value, because, now())
+    detail = {"because": because}
+    deeds = [AuditedAction(action="schedule.paused", subject=str(row["id"]), detail=detail) for row in rows]
+    await record_all(connection, actor, deeds)
+    return len(rows)
+
+
+async def end_for_erased(connection: Connection, names: Sequence[str], *, actor: str) -> None:
+    """End the schedules of an erased user and delete their content, in the transaction of `connection`.
+
+    `names` are all that notifications may have as the person's `user_id`.
+    """
+    await connection.execute(_LOCK_OF_USER, list(names))
+    rows = await connection.fetch(_END + _OF_USER + _ENDED, now(), list(names))
+    await connection.execute(_FORGET + _OF_USER, now(), list(names))
+    await _record_ends(connection, rows, actor)
+
+
+async def _record_ends(connection: Connection, rows: Sequence[asyncpg.Record], actor: str) -> None:
+    for row in rows:
+        await record_audit(connection, actor, "schedule.ended", str(row["id"]), {"name": row["name"]})
+
+
+def _kept(row: asyncpg.Record) -> StoredSchedule:
+    fields: dict[str, Any] = dict(row)
+    zone, next_local, next_at, began_at = (fields.pop(name) for name in _PLANNED)
+    fields["next_at"] = [] if next_at is None else [next_at]
+    planned = None if next_at is None else Occurrence(next_local, next_at)
+    user_id = str(fields["notification"]["user_id"])
+    return StoredSchedule(msgspec.convert(fields, Schedule), user_id, zone, planned, began_at, row["senders"])
+
+
+_PLANNED = ("zone", "next_local", "next_at", "began_at")
+_SHOWN = """
+id, name, rrule, start_at_local, time_zone, notification, status, paused_because, zone, next_local, next_at,
+began_at, made, skipped, last_problem, sandbox, created_at, updated_at, senders_of(owner) as senders
+"""
+_INSERT = f"""
+insert into schedules
+    (id, owner, sandbox, name, rrule, start_at_local, time_zone, notification, zone,
+     next_local, next_at, due_at, status, created_at, updated_at, began_at)
+select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $11, 'active', $12, $12, $14
+where (select count(*) from schedules where owner = $2 and status <> 'ended') < $13
+returning {_SHOWN}
+"""  # noqa: S608 - constants of ours
+_PAGE = f"""
+select {_SHOWN} from schedules
+where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
+  and ($5::text is null or coalesce(notification ->> 'template_id', '{INLINE_ID}') = $5)
+order by id desc limit $4
+"""  # noqa: S608 - the same
+_READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"  # noqa: S608 - the same
+_READ_OF_USER = f"""
+select {_SHOWN} from schedules
+where notification ->> 'user_id' = any($1::text[]) and (sandbox or not $2) order by id
+"""  # noqa: S608 - the same
+_PAUSE = """
+update schedules
+set status = 'paused', paused_because = $2, next_local = null, next_at = null, due_at = null, updated_at = $3
+where {} and status = 'active' returning id
+"""
+_RESUME = """
+update schedules
+set status = 'active', paused_because = null, zone = $2, next_local = $3, next_at = $4, due_at = $4,
+    refusals = 0, updated_at = $5
+where id = $1 and status = 'paused' returning id
+"""
+_END = """
+update schedules
+set status = 'ended', paused_because = null, next_local = null, next_at = null, due_at = null, updated_at = $1
+where status <> 'ended'
+"""
+_ENDED = " returning id, name"
+# The same order as for due schedules, so that the two cannot deadlock.
+_LOCK_OF_USER = """
+select from schedules where notification ->> 'user_id' = any($1::text[]) order by id for update
+"""
+_OF_USER = "and notification ->> 'user_id' = any($2::text[])"
+_FORGOTTEN = """(notification - 'content') || '{"variables": {}, "metadata": {}, "email": null}'"""
+# Only once: erasures are repeated for days, and an ended schedule is kept for a time after its last change.
+_FORGET = f"""
+update schedules set name = null, notification = {_FORGOTTEN}, last_problem = null, updated_at = $1
+where (name is not null or last_problem is not null or notification <> {_FORGOTTEN})
+"""  # noqa: S608 - a constant of ours

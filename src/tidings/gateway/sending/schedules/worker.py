@@ -1,0 +1,166 @@
+"""Creates the notifications of due schedules. Every gateway leases some of these."""
+
+import asyncio
+from collections.abc import Sequence
+from dataclasses import replace
+from datetime import timedelta
+from zoneinfo import ZoneInfo
+
+import msgspec
+import structlog
+from prometheus_client import Counter
+
+from tidings.contracts.notifications import NewNotification
+from tidings.contracts.schedules import RecurringNotification, ScheduleProblem
+from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
+from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.accept.fingerprints import fingerprint_of
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.schedules.due import due_occurrence
+from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, beginning
+from tidings.gateway.sending.schedules.rule import parse_rule
+from tidings.gateway.sending.schedules.worker_store import DueSchedule, DueScheduleStore, ScheduleStep
+from tidings.kit.auth import Principal
+from tidings.kit.errors import (
+    ContentTooLarge,
+    Forbidden,
+    ProblemError,
+    TooManyRequests,
+    Unavailable,
+    Unprocessable,
+)
+from tidings.kit.ids import in_one_form, now
+from tidings.kit.wall_clock import moment_of, zone_named
+
+
+class OccurrenceBuilder:
+    """Resolves the due occurrences of schedules. `grace` is how late a notification can be sent."""
+
+    def __init__(self, resolver: RequestResolver, limits: CallerLimits, *, grace: timedelta) -> None:
+        self._resolver = resolver
+        self._limits = limits
+        self._grace = grace
+
+    async def step(self, schedule: DueSchedule) -> ScheduleStep:
+        """The notifications that are due, or the reason why there are none, and the next occurrence.
+
+        Nothing is stored. The notifications are counted against the limits of the schedule's API key. The
+        caller refunds them if they are not stored.
+        """
+        zone = await self._zone(schedule)
+        began_at = schedule.began_at or beginning(schedule.start_at_local, zone_named(schedule.zone))
+        recurrence = Recurrence(parse_rule(schedule.rrule), schedule.start_at_local, began_at=began_at)
+        found = due_occurrence(recurrence, zone, planned=_planned(schedule), at=now(), grace=self._grace)
+        step = ScheduleStep(schedule, zone.key, began_at, found.following, skipped=found.skipped)
+        if found.due is None:
+            return step
+        try:
+            return await self._with_rows(step, found.due)
+        except TooManyRequests as refusal:
+            return replace(step, problem=_problem(refusal), limited=True)
+        except (Forbidden, Unprocessable, ContentTooLarge) as refusal:
+            return replace(step, problem=_problem(refusal))
+
+    async def _zone(self, schedule: DueSchedule) -> ZoneInfo:
+        if schedule.time_zone is not None:
+            return zone_named(schedule.time_zone)
+        try:
+            return await self._resolver.recipients.zone_of(schedule.user_id)
+        except (Unavailable, Unprocessable):
+            # The last known time zone will do. Whether the user still exists is checked next.
+            return zone_named(schedule.zone)
+
+    async def _with_rows(self, step: ScheduleStep, due: Occurrence) -> ScheduleStep:
+        schedule = step.schedule
+        key = f"{schedule.id}/{due.at:%Y-%m-%dT%H:%M:%SZ}"
+        notification = msgspec.convert(schedule.notification, RecurringNotification)
+        request = as_request(notification, request_id=key)
+        # The notifications belong to the schedule's API key, whatever permissions the key has by now.
+        caller = Principal(
+            owner=schedule.owner,
+            kind="api_key",
+            scopes=frozenset(),
+            sandbox=schedule.sandbox,
+            senders=tuple(schedule.senders),
+        )
+        fingerprint = fingerprint_of(request, key)
+        resolved = await self._resolver.resolve(request, key, fingerprint, caller, schedule_id=schedule.id)
+        # The limits come last, so that an occurrence that could not be sent is not counted.
+        usage = RateLimitUsage(self._limits, caller, request_counted=True)
+        counted = await usage.count_notifications(resolved.first.user_id, resolved.channels)
+        return replace(step, rows=resolved.rows, counted=counted)
+
+
+def _planned(schedule: DueSchedule) -> Occurrence:
+    """The occurrence that was planned. If a local time occurs twice, `next_at` tells which one it is."""
+    wall, zone = schedule.next_local, zone_named(schedule.zone)
+    second = moment_of(wall, zone, fold=1)
+    return Occurrence(wall, second if second == schedule.next_at else moment_of(wall, zone))
+
+
+def as_request(notification: RecurringNotification, *, request_id: str | None = None) -> NewNotification:
+    """The request that an occurrence of a schedule sends."""
+    asked = msgspec.structs.asdict(notification)
+    if notification.user_id is not None:
+        asked["user_id"] = in_one_form(notification.user_id)
+    return NewNotification(request_id=request_id, **asked)
+
+
+def _problem(refusal: ProblemError) -> ScheduleProblem:
+    return ScheduleProblem(at=now(), code=refusal.code, detail=refusal.detail)
+
+
+BURST = 100
+LEASE = timedelta(seconds=30)
+"""How long a gateway has for a schedule before another gateway takes over."""
+
+OCCURRENCES = Counter(
+    "tidings_schedule_occurrences_total", "Occurrences of schedules by outcome", ["outcome"]
+)
+
+log = structlog.get_logger(__name__)
+
+
+class ScheduleWorker:
+    """Creates the notifications of due schedules. If a worker is killed, another one continues its work."""
+
+    def __init__(self, store: DueScheduleStore, builder: OccurrenceBuilder, acceptance: Acceptance) -> None:
+        self._store = store
+        self._builder = builder
+        self._acceptance = acceptance
+
+    async def work(self) -> bool:
+        """Process some due schedules; returns whether there may be more."""
+        leased = await self._store.lease_due(limit=BURST, lease=LEASE)
+        if leased:
+            steps = await asyncio.gather(*(self._step(one) for one in leased))
+            await self._commit([one for one in steps if one is not None])
+        return len(leased) == BURST
+
+    async def _commit(self, steps: Sequence[ScheduleStep]) -> None:
+        committed: Sequence[ScheduleStep] = ()
+        try:
+            committed = await self._store.commit(steps)
+        finally:
+            made = {one.schedule.id for one in committed}
+            for step in steps:
+                if step.counted is not None and step.schedule.id not in made:
+                    step.counted.refund()
+        for step in committed:
+            self._note(step)
+
+    async def _step(self, schedule: DueSchedule) -> ScheduleStep | None:
+        try:
+            return await self._builder.step(schedule)
+        except Exception:
+            # An error in one schedule must not delay the others.
+            log.exception("schedule_failed", schedule_id=str(schedule.id))
+            return None
+
+    def _note(self, step: ScheduleStep) -> None:
+        self._acceptance.hand_over(step.rows)
+        if step.problem is not None:
+            log.warning("occurrence_refused", schedule_id=str(step.schedule.id), code=step.problem.code)
+        OCCURRENCES.labels("made").inc(bool(step.rows))
+        OCCURRENCES.labels("refused").inc(step.problem is not None)
+        OCCURRENCES.labels("missed").inc(step.skipped)

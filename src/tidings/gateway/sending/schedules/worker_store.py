@@ -1,0 +1,179 @@
+"""SQL for due schedules. One transaction stores an occurrence and moves the schedule on to the next."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Any
+from uuid import UUID
+
+import asyncpg
+import msgspec
+
+from tidings.contracts.schedules import ScheduleProblem, ScheduleStatus
+from tidings.gateway.access.limits.usage import CountedNotifications
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import BATCH_TIMEOUT, add_notifications
+from tidings.gateway.sending.schedules.occurrences import Occurrence
+from tidings.kit.audit.store import record as record_audit
+from tidings.kit.database import Connection, Database
+from tidings.kit.ids import now
+
+MOST_REFUSALS = 3
+"""After so many refused occurrences in a row a schedule is paused, until its owner resumes it."""
+NEXT_SCHEDULE = "select min(due_at) from schedules"
+
+
+@dataclass(frozen=True, slots=True)
+class DueSchedule:
+    """A schedule that is due.
+
+    `next_local` is the local time of its occurrence in `zone`, and `next_at` the same time in UTC. `due_at`
+    is the end of the lease. Schedules of earlier releases can lack `began_at`. `notification` is the stored
+    JSON, and `refusals` counts the latest occurrences that were refused in a row. `senders` are the only ones
+    that the schedule's API key can use; none means all.
+    """
+
+    id: UUID
+    owner: str
+    sandbox: bool
+    rrule: str
+    start_at_local: datetime
+    time_zone: str | None
+    notification: dict[str, Any]
+    zone: str
+    next_local: datetime
+    next_at: datetime
+    due_at: datetime
+    began_at: datetime | None
+    refusals: int
+    senders: list[str]
+
+    @property
+    def user_id(self) -> str:
+        """The recipient."""
+        return str(self.notification["user_id"])
+
+
+@dataclass(frozen=True, slots=True)
+class ScheduleStep:
+    """The result of processing a schedule: `rows` to send, or a `problem`, or neither if nothing is due.
+
+    Without a `following` occurrence the schedule ends. `skipped` counts missed occurrences. `counted` is what
+    the rows use up of the limits of the schedule's API key. `limited` means that the problem is a used-up
+    limit.
+    """
+
+    schedule: DueSchedule
+    zone: str
+    began_at: datetime
+    following: Occurrence | None
+    rows: tuple[NewRow, ...] = ()
+    skipped: int = 0
+    problem: ScheduleProblem | None = None
+    limited: bool = False
+    counted: CountedNotifications | None = None
+
+    @property
+    def refusals(self) -> int:
+        """How many occurrences in a row were refused, including this one.
+
+        Used-up limits do not count: they are not a fault of the schedule, and reset automatically.
+        """
+        if self.problem is not None and not self.limited:
+            return self.schedule.refusals + 1
+        return 0 if self.rows else self.schedule.refusals
+
+    @property
+    def status(self) -> ScheduleStatus:
+        """The new status of the schedule."""
+        if self.following is None:
+            return ScheduleStatus.ENDED
+        return ScheduleStatus.PAUSED if self.refusals >= MOST_REFUSALS else ScheduleStatus.ACTIVE
+
+
+class DueScheduleStore:
+    """Due schedules, and their notifications."""
+
+    def __init__(self, database: Database) -> None:
+        self._database = database
+
+    async def lease_due(self, *, limit: int, lease: timedelta) -> list[DueSchedule]:
+        """Schedules that are due. No other gateway gets them for the time of the `lease`."""
+        rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, limit=BATCH_TIMEOUT)
+        return [DueSchedule(**row) for row in rows]
+
+    async def commit(self, steps: Sequence[ScheduleStep]) -> list[ScheduleStep]:
+        """Store the notifications and move the schedules on; returns the steps that were committed.
+
+        The others are outdated: the schedule was paused or ended, its recipient has moved, or another gateway
+        was faster.
+        """
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            rows = await connection.fetch(_LOCK, [one.schedule.id for one in steps])
+            present = {row["id"]: row for row in rows}
+            fitting = [one for one in steps if _fits(one.schedule, present.get(one.schedule.id))]
+            await add_notifications(connection, [row for one in fitting for row in one.rows])
+            await connection.executemany(_MOVE_ON, [_columns(one) for one in fitting])
+            for one in fitting:
+                await _record_pause(connection, one)
+        return fitting
+
+
+def _fits(leased: DueSchedule, row: asyncpg.Record | None) -> bool:
+    if row is None or (row["next_local"], row["next_at"]) != (leased.next_local, leased.next_at):
+        return False
+    # A later time means another lease. An earlier time asks for another check, and does not matter here.
+    return bool(row["due_at"] >= leased.due_at)
+
+
+def _columns(step: ScheduleStep) -> list[Any]:
+    active = step.status is ScheduleStatus.ACTIVE
+    local, at = step.following if step.following is not None and active else (None, None)
+    because = _because(step.problem) if step.status is ScheduleStatus.PAUSED and step.problem else None
+    return [
+        step.schedule.id,
+        step.zone,
+        local,
+        at,
+        step.status,
+        because,
+        int(bool(step.rows)),
+        step.skipped + int(step.problem is not None),
+        step.refusals,
+        msgspec.to_builtins(step.problem),
+        now(),
+        step.began_at,
+    ]
+
+
+def _because(problem: ScheduleProblem) -> str:
+    return (
+        f"{MOST_REFUSALS} occurrences in a row were refused, the last with {problem.code}: {problem.detail}"
+    )
+
+
+async def _record_pause(connection: Connection, step: ScheduleStep) -> None:
+    if step.status is ScheduleStatus.PAUSED and step.problem is not None:
+        detail = {"because": _because(step.problem)}
+        await record_audit(connection, "gateway", "schedule.paused", str(step.schedule.id), detail)
+
+
+_LEASE_DUE = """
+update schedules set due_at = $2
+where id = any(array(
+    select id from schedules where due_at <= $1 order by due_at limit $3 for update skip locked
+))
+returning id, owner, sandbox, rrule, start_at_local, time_zone, notification, zone, next_local, next_at,
+    due_at, began_at, refusals, senders_of(owner) as senders
+"""
+_LOCK = """
+select id, next_local, next_at, due_at from schedules where id = any($1::uuid[]) and status = 'active'
+order by id for update
+"""
+_MOVE_ON = """
+update schedules
+set zone = $2, next_local = $3, next_at = $4, due_at = $4, status = $5, paused_because = $6,
+    made = made + $7, skipped = skipped + $8, refusals = $9, last_problem = coalesce($10, last_problem),
+    updated_at = $11, began_at = $12
+where id = $1
+"""

@@ -1,0 +1,1 @@
+"""Upkeep: deletes old data, prepares restored backups, and measures what waits."""

@@ -1,0 +1,1 @@
+"""Prometheus metrics of queues and of waiting notifications."""

@@ -1,0 +1,124 @@
+"""SQL that holds back the work in a restored database, which may have been done or stopped since."""
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Final
+
+from tidings.contracts.broadcasts import Broadcast, BroadcastStatus
+from tidings.contracts.cancels import MAX_CANCELS
+from tidings.contracts.schedules import Schedule, ScheduleStatus
+from tidings.gateway.history.events.store import EventStore
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.store import EndpointStore
+from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.sending.broadcasts.store import BroadcastStore, pause
+from tidings.gateway.sending.cancel.store import WAITING, CancelStore, CancelTerms
+from tidings.gateway.sending.schedules.store import ScheduleStore, pause_overdue
+from tidings.kit.audit.store import ACTOR
+from tidings.kit.database import Database
+
+BECAUSE: Final = "A backup was restored. Check what was sent or stopped after the backup before you resume it"
+CANCELLING: Final = CancelTerms(
+    "A backup was restored, and the broadcast was paused or stopped. If it continues, it creates another "
+    "notification",
+    only_tests=False,
+    replaceable=True,
+)
+PAGE: Final = 1_000
+STEPS_AT_ONCE: Final = 5_000
+
+
+@dataclass(frozen=True, slots=True)
+class HeldWork:
+    """The work that waits for an operator's decision.
+
+    `broadcasts` include those that were paused before the backup, because they may have been resumed since.
+    `overdue` counts single scheduled notifications whose time has passed; these cannot be paused.
+    """
+
+    broadcasts: list[Broadcast]
+    schedules: list[Schedule]
+    overdue: int
+    gateway_runs: bool
+    newest_accepted_at: datetime | None
+
+
+async def hold_work(database: Database) -> HeldWork:
+    """Pause all broadcasts that have not ended, and overdue schedules. Repeating this changes nothing."""
+    subscriptions = Subscriptions(EndpointStore(database))
+    await subscriptions.refresh()
+    outbox = CallbackOutbox(subscriptions, lambda: None)
+    async with database.transaction() as connection:
+        for row in await connection.fetch(_ACTIVE):
+            await pause(connection, outbox, row["id"], BECAUSE, actor=ACTOR)
+        await pause_overdue(connection, BECAUSE, actor=ACTOR)
+        gateway_runs = await connection.fetchval(_GATEWAY_RUNS)
+    # Workers may be sending them if a gateway runs. It cancels them itself, through the delivery ledger.
+    if not gateway_runs:
+        await _cancel_unsent(database, outbox)
+    await leave_out_restored_steps(database)
+    async with database.connection() as connection:
+        overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
+    return HeldWork(
+        broadcasts=await _paused_broadcasts(BroadcastStore(database, outbox)),
+        schedules=await _held_schedules(ScheduleStore(database)),
+        overdue=overdue,
+        gateway_runs=gateway_runs,
+        newest_accepted_at=newest,
+    )
+
+
+async def leave_out_restored_steps(database: Database) -> None:
+    """Make sure that event streams do not repeat the steps that a backup brought from another server."""
+    steps = EventStore(database)
+    while await steps.leave_out_restored(limit=STEPS_AT_ONCE):
+        pass
+
+
+async def _cancel_unsent(database: Database, outbox: CallbackOutbox) -> None:
+    """Cancel the notifications of halted broadcasts, which a starting gateway would publish first."""
+    ids = [row["id"] for row in await database.fetch(_UNSENT, WAITING)]
+    store = CancelStore(database, outbox)
+    for start in range(0, len(ids), MAX_CANCELS):
+        some = ids[start : start + MAX_CANCELS]
+        await store.cancel(some, set(some), CANCELLING)
+
+
+async def _paused_broadcasts(store: BroadcastStore) -> list[Broadcast]:
+    found: list[Broadcast] = []
+    while page := await store.page(
+        None, status=BroadcastStatus.PAUSED, before=found[-1].id if found else None, limit=PAGE
+    ):
+        found += page
+    return found
+
+
+async def _held_schedules(store: ScheduleStore) -> list[Schedule]:
+    found: list[Schedule] = []
+    while page := await store.page(
+        None,
+        status=ScheduleStatus.PAUSED,
+        template_id=None,
+        before=found[-1].id if found else None,
+        limit=PAGE,
+    ):
+        found += page
+    return [one for one in found if one.paused_because == BECAUSE]
+
+
+_ACTIVE = "select id from broadcasts where status in ('scheduled', 'running') order by id"
+_GATEWAY_RUNS = """
+select exists (
+    select from pg_stat_activity
+    where datname = current_database() and application_name = 'tidings-gateway' and pid <> pg_backend_pid()
+)
+"""
+_UNSENT = """
+select id from notifications
+where broadcast_id = any(array(
+    select id from broadcasts where status in ('paused', 'stopped') and finished_at is null
+)) and status = any($1::text[])
+order by id
+"""
+_OVERDUE = "select count(*) from notifications where status = 'scheduled' and dispatch_at <= now()"
+_NEWEST = "select accepted_at from notifications order by id desc limit 1"

@@ -1,0 +1,302 @@
+"""Polls the user service for erased users and redacts their notifications."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+import structlog
+from prometheus_client import Counter
+
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.codes import Channel, Reason, Status
+from tidings.contracts.messages import StatusEvent
+from tidings.contracts.users import Erasure
+from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.redaction import ERASED, redact, redact_destinations, redact_letters
+from tidings.gateway.notifications.states import SETTLED
+from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
+from tidings.gateway.sending.broadcasts.recipients import forget_recipient
+from tidings.gateway.sending.schedules.store import end_for_erased
+from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
+from tidings.gateway.upkeep.retention.partitions import ACTOR
+from tidings.kit.audit.store import record as audit
+from tidings.kit.database import Connection, Database
+from tidings.kit.ids import now, spellings_of
+from tidings.kit.jobs import Wakeup
+
+NEXT_ERASURE: Final = "select min(look_again_at) from erasures"
+
+DONE = Counter("tidings_erased_total", "Redactions because of erased users, by kind", ["what"])
+log = structlog.get_logger(__name__)
+
+BATCH_TIMEOUT: Final = 30.0
+BATCH: Final = 500
+"""Number of a user's notifications in one transaction."""
+STRAGGLERS: Final = timedelta(days=7)
+"""Data of an erased user may still arrive for this long, such as a dead letter or an unchecked request."""
+LOOK_AGAIN: Final = timedelta(hours=1)
+
+
+@dataclass(frozen=True, slots=True)
+class Applied:
+    """The changes that one step of an erasure made.
+
+    `whole`: nothing is left to do for now. `first`: this is true for the first time.
+    """
+
+    user_id: UUID
+    cancelled: int
+    redacted: int
+    whole: bool
+    first: bool
+
+
+class HistoryErasures:
+    """SQL that erases the history of users."""
+
+    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+        self._database = database
+        self._outbox = outbox
+
+    async def last_received(self) -> int:
+        """The number of the last erasure that was received."""
+        number: int = await self._database.fetchval("select heard_up_to from data_life", limit=BATCH_TIMEOUT)
+        return number
+
+    async def add(self, erasures: Sequence[Erasure]) -> None:
+        """Store erasures until they are applied. Storing one twice changes nothing."""
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            ids, moments = [one.user_id for one in erasures], [one.erased_at for one in erasures]
+            await connection.execute(_ADD_ERASURES, ids, moments, now())
+            await connection.execute(_NOTE_RECEIVED, erasures[-1].number)
+
+    async def apply_next(self, *, unsettled_after: timedelta) -> Applied | None:
+        """Do the next step of an erasure; None if there is nothing to do now.
+
+        The user's schedules end, scheduled notifications are cancelled, and finished ones are redacted,
+        including the user's id. Other people's notifications lose the user as their actor. Unfinished
+        notifications are checked again after `unsettled_after`.
+        """
+        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            row = await connection.fetchrow(_NEXT, now())
+            if row is None:
+                return None
+            await connection.execute(ONLY_BY_INDEX)
+            names = await _stored_forms(connection, row["user_id"])
+            written = [*spellings_of(row["user_id"]), *names]
+            await end_for_erased(connection, written, actor=ACTOR)
+            await connection.execute(_REPLAY_JOBS, written, ERASED)
+            # Read the time before the selection. Notifications that finish in between are then selected now,
+            # or checked again soon.
+            unsettled = await connection.fetchval(_UNSETTLED, names, SETTLED)
+            chosen = await _choose(connection, row["user_id"], names)
+            scheduled, settled = await _lock(connection, chosen)
+            await self._cancel(connection, scheduled)
+            await forget_recipient(connection, row["user_id"])
+            redacted = [*settled, *scheduled]
+            await redact(connection, redacted, erased=True)
+            # Including notifications that arrived after the others were redacted.
+            letters = await connection.fetch(_LETTERS, chosen.letters, names)
+            await redact_letters(connection, letters, erased=True)
+            await forget_actor(connection, row["user_id"], chosen.caused)
+            await redact_destinations(connection, row["user_id"])
+            await connection.execute(_BROADCASTS, row["user_id"])
+            first = chosen.whole and row["applied_at"] is None
+            applied = Applied(row["user_id"], len(scheduled), len(redacted), chosen.whole, first)
+            again = _next_look(row["erased_at"], applied, unsettled_after if unsettled else None)
+            await _note(connection, row, applied, again)
+        self._outbox.announce()
+        return applied
+
+    async def _cancel(self, connection: Connection, ids: Sequence[UUID]) -> None:
+        if not ids:
+            return
+        moment = now()
+        await connection.execute(_CANCEL, *span_of(ids), moment, Reason.USER_ERASED)
+        moves = [
+            StatusEvent(notification_id=one, status=Status.CANCELLED, at=moment, reason=Reason.USER_ERASED)
+            for one in ids
+        ]
+        await self._outbox.record(connection, moves=moves)
+
+
+@dataclass(frozen=True, slots=True)
+class _Chosen:
+    """The rows of a user for one step, selected without a lock."""
+
+    scheduled: list[UUID]
+    settled: list[UUID]
+    letters: list[UUID]
+    caused: list[UUID]
+
+    @property
+    def whole(self) -> bool:
+        return all(len(ids) < BATCH for ids in (self.scheduled, self.settled, self.letters, self.caused))
+
+
+async def _choose(connection: Connection, user_id: UUID, names: Sequence[str]) -> _Chosen:
+    scheduled = await connection.fetch(_SCHEDULED, names, list(Channel), [Status.SCHEDULED], BATCH)
+    settled = await connection.fetch(_SETTLED_ONES, names, list(Channel), SETTLED, BATCH)
+    letters = await connection.fetch(_LETTER_IDS, names, BATCH)
+    own = [[row["id"] for row in rows] for rows in (scheduled, settled, letters)]
+    return _Chosen(*[*own, await caused_by(connection, user_id, limit=BATCH)])
+
+
+async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], list[UUID]]:
+    """Lock each table's rows in the order of ids; returns the scheduled and the finished ones."""
+    own = {*chosen.scheduled, *chosen.settled}
+    span = span_of([*own, *chosen.caused])
+    rows = [row for row in await connection.fetch(_LOCK, *span, SETTLED) if row["id"] in own]
+    await connection.execute(_LOCK_LETTERS, chosen.letters, span.ids)
+    scheduled = [row["id"] for row in rows if row["untouched"]]
+    return scheduled, [row["id"] for row in rows if row["settled"]]
+
+
+def _next_look(erased_at: datetime, applied: Applied, unsettled_after: timedelta | None) -> datetime | None:
+    moment = now()
+    if not applied.whole:
+        return moment
+    if unsettled_after is not None:
+        return moment + unsettled_after
+    return moment + LOOK_AGAIN if moment < erased_at + STRAGGLERS else None
+
+
+async def _note(
+    connection: Connection, row: asyncpg.Record, applied: Applied, again: datetime | None
+) -> None:
+    cancelled, redacted = row["cancelled"] + applied.cancelled, row["redacted"] + applied.redacted
+    applied_at = now() if applied.first else row["applied_at"]
+    await connection.execute(_NOTE, row["user_id"], cancelled, redacted, applied_at, again)
+    if applied.first:
+        detail = {"cancelled": cancelled, "redacted": redacted}
+        await audit(connection, ACTOR, "user_history.erased", str(row["user_id"]), detail)
+
+
+async def _stored_forms(connection: Connection, user_id: UUID) -> list[str]:
+    """All stored forms of a user's id, because earlier releases stored it as callers wrote it."""
+    rows = await connection.fetch(_ODD_FORMS, user_id.hex)
+    return [str(user_id), *(row["name"] for row in rows)]
+
+
+_ADD_ERASURES = """
+insert into erasures (user_id, erased_at, look_again_at)
+select user_id, erased_at, $3 from unnest($1::uuid[], $2::timestamptz[]) as heard (user_id, erased_at)
+on conflict do nothing
+"""
+_NOTE_RECEIVED = "update data_life set heard_up_to = greatest(heard_up_to, $1)"
+_NEXT = """
+select user_id, erased_at, applied_at, cancelled, redacted from erasures where look_again_at <= $1
+order by look_again_at limit 1 for update skip locked
+"""
+# The same expression as in the index of such ids (migrations/indexes.sql).
+_ODD_FORM = """
+select distinct {name} as name from {table}
+where right(regexp_replace(lower({name}), '[^0-9a-f]', '', 'g'), 32) = $1
+    and ({name} <> lower({name}) or {name} not like '________-____-____-____-____________')
+    and {name} <> 'erased'
+"""
+_ODD_FORMS = " union ".join(
+    _ODD_FORM.format(table=table, name=name)
+    for table, name in (
+        ("notifications", "user_id"),
+        ("dead_letters", "user_id"),
+        ("schedules", "(notification ->> 'user_id')"),
+    )
+)
+# In the order of the index. Otherwise PostgreSQL would search the oldest notifications.
+_OF_PERSON = """
+select found.id from unnest($1::text[]) as its_user (user_id)
+cross join unnest($2::text[]) as its_channel (channel) cross join unnest($3::text[]) as its_status (status)
+cross join lateral (
+    select id from notifications
+    where (user_id, channel, status) >= (its_user.user_id, its_channel.channel, its_status.status)
+        and (user_id, channel, status) <= (its_user.user_id, its_channel.channel, its_status.status)
+        and status not in ('accepted', 'queued') {and_more}
+    order by user_id, channel, status, id limit $4
+) as found limit $4
+"""
+_SETTLED_ONES = _OF_PERSON.format(and_more="")
+# The sweeper changes `dispatch_at` of notifications that it takes. For those, a worker finds that the user
+# was erased.
+_SCHEDULED = _OF_PERSON.format(and_more="and dispatch_at = send_at")
+_CANCEL = """
+with cancelled as (
+    update notifications set status = 'cancelled', reason = $5, dispatch_at = null, updated_at = $4
+    where id = any($1::uuid[]) and id between $2 and $3
+    returning id
+)
+insert into events (notification_id, attempt, status, at, reason)
+select id, 0, 'cancelled', $4, $5 from cancelled
+on conflict do nothing
+"""
+_LETTER_IDS = """
+select found.id from unnest($1::text[]) as name cross join lateral (
+    select id from dead_letters where user_id >= name and user_id <= name order by user_id, id limit $2
+) as found limit $2
+"""
+# All code locks in this order, which prevents deadlocks: replay jobs, notifications, dead letters, and in
+# each table by id.
+_LOCK = """
+select id, status = 'scheduled' and dispatch_at = send_at as untouched, status = any($4::text[]) as settled
+from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
+"""
+_LOCK_LETTERS = """
+select from dead_letters where id = any($1::uuid[]) or notification_id = any($2::uuid[])
+order by id for update
+"""
+_LETTERS = "select id, body from dead_letters where id = any($1::uuid[]) and user_id = any($2::text[])"
+_REPLAY_JOBS = """
+update replay_jobs set filter = jsonb_set(filter, '{user_id}', to_jsonb($2::text))
+where filter ->> 'user_id' = any($1::text[])
+"""
+# Until a broadcast has ended, it needs these ids as places in its audience.
+_BROADCASTS = """
+update broadcasts set listed_after = null, listed_up_to = null
+where id = any(array(
+    select id from broadcasts where finished_at is not null and $1 in (listed_after, listed_up_to)
+    for update skip locked
+))
+"""
+_UNSETTLED = """
+select exists (select from notifications where user_id = any($1::text[]) and status <> all($2::text[]))
+    or exists (select from notifications where actor_id = any($1::text[]))
+"""
+_NOTE = """
+update erasures set cancelled = $2, redacted = $3, applied_at = $4, look_again_at = $5 where user_id = $1
+"""
+
+
+class ErasureFollower:
+    """Receives erasures from the user service, and applies them.
+
+    These are two jobs, so that other erasures are received while a long history is being erased, and take
+    turns with it. Unfinished notifications are checked again after `seconds`.
+    """
+
+    def __init__(self, store: HistoryErasures, users: UsersClient, *, seconds: float) -> None:
+        self._store = store
+        self._users = users
+        self._pause = timedelta(seconds=seconds)
+        self.received = Wakeup()
+
+    async def receive(self) -> bool:
+        """Store the next page of erasures; returns whether there were any."""
+        page = await self._users.erasures(after=await self._store.last_received())
+        if page.erasures:
+            await self._store.add(page.erasures)
+            self.received.wake()
+        return bool(page.erasures)
+
+    async def apply(self) -> bool:
+        """Do the next step of an erasure; returns whether there was one."""
+        done = await self._store.apply_next(unsettled_after=self._pause)
+        if done is None:
+            return False
+        DONE.labels("notifications_cancelled").inc(done.cancelled)
+        DONE.labels("notifications_redacted").inc(done.redacted)
+        if done.first:
+            log.info("history_erased", user_id=str(done.user_id))
+        return True

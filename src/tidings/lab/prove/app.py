@@ -1,0 +1,252 @@
+"""`tidings prove`: starts an installation, sends, kills, waits until everything is finished, and compares."""
+
+import asyncio
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from time import time
+from typing import Any
+from uuid import UUID
+
+import msgspec
+import structlog
+from rich.console import Console
+
+from tidings.cli.up.stopping import first_of
+from tidings.client.sdk import Tidings
+from tidings.contracts.codes import Channel
+from tidings.contracts.notifications import Notification
+from tidings.contracts.users import User
+from tidings.lab.prove.application import Application
+from tidings.lab.prove.broadcast import BroadcastSender
+from tidings.lab.prove.callers import AcceptedRequest, Callers
+from tidings.lab.prove.channels import USUAL_CHANNELS, fields_of, mailbox_of
+from tidings.lab.prove.digests import EventComparison
+from tidings.lab.prove.events import DIGEST_SECONDS, RECIPIENTS, Event, prepare_events
+from tidings.lab.prove.faults import InjectedFaults
+from tidings.lab.prove.installation import EngineUrls, OwnInstallation, choose_ports, own_installation
+from tidings.lab.prove.kills import ProcessKiller
+from tidings.lab.prove.mailboxes import compare_mailboxes
+from tidings.lab.prove.orders import Order, OrderComparison
+from tidings.lab.prove.progress import Run, show
+from tidings.lab.prove.proof import Reconciliation, compare
+from tidings.lab.prove.receiving import ReceivingEnd, receiving_end
+from tidings.lab.prove.recipients import read_stored_messages, store_users
+from tidings.lab.prove.records import count_settled, read_all, until_settled
+from tidings.lab.prove.report import (
+    Report,
+    by_second,
+    events_of,
+    machine,
+    now,
+    summary_of,
+    verdict_on,
+)
+
+PEOPLE = 100
+MAIL_PORTS = 30
+"""Offset between the ports of the gateway and the first server that receives."""
+
+
+@dataclass(frozen=True, slots=True)
+class ProofOptions:
+    """The options of the command.
+
+    `broadcast`: the notifications belong to one broadcast. `digests`: they belong to events, and are
+    collected. `outbox`: they are the orders of an application. `chosen`: the channels that the command names.
+    `lose`: number of messages to lose at the receiving end, which must be found missing.
+    """
+
+    notifications: int
+    broadcast: bool
+    digests: bool
+    outbox: bool
+    chosen: Sequence[Channel]
+    rate: float
+    kills: int
+    seed: int
+    port_base: int | None
+    urls: EngineUrls
+    keep: bool
+    lose: int
+
+    @property
+    def channels(self) -> Sequence[Channel]:
+        """The channels that the notifications use in turn."""
+        only_emails = self.broadcast or self.digests or self.outbox
+        return self.chosen or ([Channel.EMAIL] if only_emails else USUAL_CHANNELS)
+
+    @property
+    def command(self) -> str:
+        """The command that repeats a run.
+
+        It shows only the type of a URL, because the rest may contain a password.
+        """
+        options: dict[str, object] = {
+            "broadcast" if self.broadcast else "notifications": self.notifications,
+            "rate": f"{self.rate:g}",
+            "kills": str(self.kills),
+            "seed": str(self.seed),
+            "lose": self.lose,
+            "broker": self.urls.broker,
+            "database": self.urls.database,
+            "cache": self.urls.cache,
+        }
+        words = ["tidings prove", *(f"--channel {channel}" for channel in self.chosen)]
+        words += ["--digests"] if self.digests else []
+        words += ["--outbox"] if self.outbox else []
+        for name, value in options.items():
+            if value:
+                kind, is_url, _ = str(value).partition("://")
+                words.append(f"--{name} {kind}://…" if is_url else f"--{name} {value}")
+        return " ".join(words)
+
+
+def run_proof(options: ProofOptions, console: Console) -> Report:
+    """Run the proof.
+
+    Raises:
+        CannotContinue: the proof cannot run, and nothing is proven.
+        Interrupted: it was stopped.
+    """
+    structlog.configure(
+        logger_factory=structlog.ReturnLoggerFactory()
+    )  # failing calls are a part of the proof
+    try:
+        return asyncio.run(_prove(options, console))
+    except BaseExceptionGroup as group:
+        raise first_of(group) from None
+
+
+async def _prove(options: ProofOptions, console: Console) -> Report:
+    ports = choose_ports(options.port_base)
+    first_port = ports.http["gateway"] + MAIL_PORTS
+    channels = set(options.channels)
+    async with (
+        receiving_end(first_port, channels, lose=options.lose) as end,
+        own_installation(
+            options.urls, ports, end.servers, console, channels=channels, keep=options.keep
+        ) as ours,
+    ):
+        return await ours.stopper.unless_stopped(_run(options, ours, end, console))
+
+
+async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, console: Console) -> Report:
+    # Kills and faults go on while the last digests wait.
+    seconds = options.notifications / options.rate + (DIGEST_SECONDS if options.digests else 0)
+    async with Tidings(ours.gateway, ours.api_key) as tidings:
+        console.out("Starting the application" if options.outbox else "Storing the users")
+        people = options.notifications if options.broadcast else PEOPLE
+        users = [] if options.outbox else await store_users(tidings, people, end.servers)
+        many = options.notifications // RECIPIENTS
+        events = await prepare_events(tidings, users, many=many, seed=options.seed) if options.digests else []
+        run = Run(
+            notifications=options.notifications,
+            seconds=seconds,
+            callers=await _callers(options, ours, tidings, users, events),
+            killer=ProcessKiller(
+                ours.stack, ours.stack.names, times=options.kills, seconds=seconds, seed=options.seed
+            ),
+            troubles=InjectedFaults(
+                end, notifications=options.notifications, seconds=seconds, seed=options.seed
+            ),
+            end=end,
+        )
+        showing = asyncio.create_task(show(run, console))
+        counting = asyncio.create_task(count_settled(tidings, partial(setattr, run, "settled")))
+        try:
+            started_at, started = now(), time()
+            async with asyncio.TaskGroup() as work:
+                for part in (run.callers, run.killer, run.troubles):
+                    work.create_task(part.run())
+            run.phase = "waiting until all are finished"
+            if isinstance(run.callers, BroadcastSender):
+                # On a slow machine, the kills can hold it up for longer than a stall.
+                await run.callers.until_finished()
+            await until_settled(tidings, lambda: run.settled, stall=ours.patience)
+            took = time() - started
+            run.phase = "reading all results from the API"
+            recorded = await read_all(tidings, partial(setattr, run, "read"))
+            if isinstance(run.callers, BroadcastSender):
+                await run.callers.read_recipients(recorded)
+            orders = await run.callers.read_orders() if isinstance(run.callers, Application) else []
+            await read_stored_messages(tidings, users, options.channels, end.record)
+        finally:
+            for task in (showing, counting):
+                task.cancel()
+            await asyncio.gather(showing, counting, return_exceptions=True)
+    mailboxes = {str(user.id): mailbox_of(user, options.channels[0]) for user in users}
+    findings, responses, arrivals = _compare(run, recorded, mailboxes, events, orders)
+    ids = [str(one.id) for one in responses.values()]
+    kills, troubles = events_of(run.killer.kills, run.troubles.past, started)
+    return Report(
+        proven=not findings.faults,
+        verdict=verdict_on(findings),
+        summary=summary_of(findings, len(kills)),
+        command=options.command,
+        started_at=started_at,
+        seconds=round(took, 1),
+        broker=ours.broker,
+        channels=sorted(set(options.channels)),
+        machine=machine(),
+        seed=options.seed,
+        findings=findings,
+        kills=kills,
+        troubles=troubles,
+        accepted_per_second=by_second([one.at for one in responses.values()], started, took),
+        arrived_per_second=by_second([arrivals[name][0] for name in ids if name in arrivals], started, took),
+    )
+
+
+def _compare(
+    run: Run,
+    recorded: Mapping[UUID, Notification],
+    users: Mapping[str, str],
+    events: Sequence[Event],
+    orders: Sequence[Order],
+) -> tuple[Reconciliation, Mapping[str, AcceptedRequest], Mapping[str, Sequence[float]]]:
+    """The findings, with the responses and the arrivals of the notifications.
+
+    `users` maps users to their mailboxes.
+    """
+    callers, end = run.callers, run.end
+    arrivals: Mapping[str, Sequence[float]] = end.arrivals
+    if isinstance(callers, Application):
+        placed = OrderComparison(orders, recorded, end.mailboxes)
+        findings = compare(len(orders), placed.accepted, recorded, arrivals, run.killer.kills)
+        return msgspec.structs.replace(findings, orders=placed.result()), placed.accepted, arrivals
+    responses, mailboxes, digests = callers.responses, None, None
+    if isinstance(callers, BroadcastSender):
+        intended = {user: one.id for user, one in responses.items()}
+        mailboxes = compare_mailboxes(users, intended, recorded, end.mailboxes)
+    elif events:
+        by_key = {callers.key_of(event.number): event for event in events}
+        found = EventComparison(by_key, responses, recorded, users, end.about_events)
+        responses, arrivals, digests = found.accepted, found.arrivals | end.arrivals, found.result()
+    findings = compare(run.notifications, responses, recorded, arrivals, run.killer.kills)
+    return msgspec.structs.replace(findings, mailboxes=mailboxes, digests=digests), responses, arrivals
+
+
+async def _callers(
+    options: ProofOptions,
+    ours: OwnInstallation,
+    tidings: Tidings,
+    users: Sequence[User],
+    events: Sequence[Event],
+) -> Callers | BroadcastSender | Application:
+    channels, rate, name = options.channels, options.rate, f"proof-{options.seed}"
+    if options.broadcast:
+        return BroadcastSender(tidings, channels[0], rate=rate, run=name, stall=ours.patience)
+    if options.outbox:
+        application = Application(ours, channels[0], orders=options.notifications, rate=rate)
+        await application.start()
+        return application
+
+    def request(number: int) -> dict[str, Any]:
+        if events:
+            return {"channel": channels[0], **events[number].fields}
+        user, channel = users[number % len(users)], channels[number % len(channels)]
+        return {"user_id": str(user.id), **fields_of(channel, number)}
+
+    each, many = RECIPIENTS if events else 1, options.notifications
+    return Callers(ours.gateway, ours.api_key, request, each=each, many=many, rate=rate, run=name)

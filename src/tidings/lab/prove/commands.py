@@ -1,0 +1,194 @@
+"""`tidings prove`: the command and its options."""
+
+import secrets
+import sys
+from pathlib import Path
+
+import click
+import msgspec
+from rich.console import Console
+
+from tidings.cli.errors import CannotContinue
+from tidings.cli.up.stopping import Interrupted
+from tidings.contracts.codes import Channel
+from tidings.lab.prove.app import ProofOptions, run_proof
+from tidings.lab.prove.events import RECIPIENTS
+from tidings.lab.prove.installation import EngineUrls
+from tidings.lab.prove.page import page_of
+from tidings.lab.prove.report import show_report
+
+NOT_PROVEN = 1
+COULD_NOT_RUN = 3
+INTERRUPTED = 130
+
+
+@click.command()
+@click.option(
+    "--notifications",
+    type=click.IntRange(1, 1_000_000),
+    default=5_000,
+    show_default=True,
+    help="Number of notifications to send.",
+)
+@click.option(
+    "--broadcast",
+    type=click.IntRange(1, 1_000_000),
+    metavar="N",
+    help="Send one broadcast to N users instead of single notifications.",
+)
+@click.option(
+    "--digests",
+    is_flag=True,
+    help=f"Send events to the followers of topics, and collect them in digests. An event has {RECIPIENTS} "
+    "notifications.",
+)
+@click.option(
+    "--outbox",
+    is_flag=True,
+    help="Send through the outbox of an application that commits, rolls back and deletes orders. Also kill "
+    "the application, its database and the relay.",
+)
+@click.option(
+    "--channel",
+    "channels",
+    type=click.Choice([str(channel) for channel in Channel]),
+    multiple=True,
+    help="Channel to send on. Repeat it to use several in turn. [default: email, and SMS for every fifth "
+    "single notification]",
+)
+@click.option(
+    "--rate",
+    type=click.FloatRange(0.1, 10_000),
+    default=60.0,
+    show_default=True,
+    help="Notifications per second.",
+)
+@click.option(
+    "--kills",
+    type=click.IntRange(0, 1_000),
+    default=3,
+    show_default=True,
+    help="How many times each component is killed.",
+)
+@click.option(
+    "--seed",
+    type=click.IntRange(0),
+    help="Random seed for the times of kills and faults. [default: a new one]",
+)
+@click.option(
+    "--json",
+    "json_file",
+    type=click.Path(path_type=Path, dir_okay=False),
+    help="Write the full report to this file.",
+)
+@click.option(
+    "--page", type=click.Path(path_type=Path, dir_okay=False), help="Write the report as a single HTML page."
+)
+@click.option("--keep", is_flag=True, help="Keep the folder with its data and logs.")
+@click.option(
+    "--port-base",
+    type=click.IntRange(1, 65_000),
+    metavar="N",
+    help="First of 50 ports. [default: free ports]",
+)
+@click.option(
+    "--broker",
+    metavar="URL",
+    help="Address of an empty virtual host, amqp://…, or the word `database`. [default: a new RabbitMQ if "
+    "the package rabbitmq-server is installed, otherwise the database]",
+)
+@click.option(
+    "--database",
+    metavar="URL",
+    help="Address of a server, postgresql://…, where this can create a database. "
+    "[default: embedded PostgreSQL]",
+)
+@click.option(
+    "--cache", metavar="URL", help="Address of an empty database, redis://… [default: embedded Valkey]"
+)
+@click.option(
+    "--lose",
+    type=click.IntRange(0),
+    default=0,
+    help="Number of messages that the receiving servers drop, to check that the report finds them.",
+)
+def prove(
+    *,
+    notifications: int,
+    broadcast: int | None,
+    digests: bool,
+    outbox: bool,
+    channels: tuple[str, ...],
+    rate: float,
+    kills: int,
+    seed: int | None,
+    json_file: Path | None,
+    page: Path | None,
+    keep: bool,
+    port_base: int | None,
+    broker: str | None,
+    database: str | None,
+    cache: str | None,
+    lose: int,
+) -> None:
+    """Prove on this machine that no notification is lost.
+
+    This starts a separate installation, sends notifications, kills every process repeatedly, makes the
+    receiving servers fail, and waits until all notifications are finished. Then it compares the API's
+    responses, the recorded states, and the messages that arrived. It only uses its own data, and removes it
+    at the end.
+
+    \b
+    Exit codes:
+      0  nothing was lost, and every duplicate has a known reason
+      1  something was lost, or sent twice without a known reason
+      3  the test could not run
+    """  # noqa: D301 - click's mark for lines that stay as they are
+    for file in (json_file, page):
+        if file and not file.absolute().parent.is_dir():
+            raise click.UsageError(f"There is no folder {file.absolute().parent}.")
+    if digests:
+        notifications += -notifications % RECIPIENTS
+    options = ProofOptions(
+        notifications=broadcast or notifications,
+        broadcast=broadcast is not None,
+        digests=digests,
+        outbox=outbox,
+        chosen=[Channel(name) for name in channels],
+        rate=rate,
+        kills=kills,
+        seed=secrets.randbelow(1_000_000) if seed is None else seed,
+        port_base=port_base,
+        urls=EngineUrls(database=database, cache=cache, broker=broker),
+        keep=keep,
+        lose=lose,
+    )
+    _check(options)
+    try:
+        report = run_proof(options, Console())
+    except CannotContinue as error:
+        click.echo(f"The test could not run: {error}", err=True)
+        sys.exit(COULD_NOT_RUN)
+    except Interrupted:
+        click.echo("\nThe test was stopped before it had a result.", err=True)
+        sys.exit(INTERRUPTED)
+    show_report(report)
+    if json_file:
+        json_file.write_bytes(msgspec.json.format(msgspec.json.encode(report)) + b"\n")
+    if page:
+        page.write_text(page_of(report), encoding="utf-8")
+    if not report.proven:
+        sys.exit(NOT_PROVEN)
+
+
+def _check(options: ProofOptions) -> None:
+    if options.digests and (options.broadcast or options.chosen):
+        raise click.UsageError("--digests sends events by email. Leave out --broadcast and --channel.")
+    if options.outbox and (options.broadcast or options.digests or options.chosen):
+        raise click.UsageError(
+            "--outbox sends single emails. Leave out --broadcast, --digests and --channel."
+        )
+    if options.broadcast and not options.rate.is_integer():
+        raise click.UsageError("With --broadcast, --rate must be a whole number.")
+    if options.broadcast and len(set(options.chosen)) > 1:
+        raise click.UsageError("A broadcast has one channel. Name only one --channel.")

@@ -1,0 +1,172 @@
+"""The inbox as web pages, which can be read without scripts and load nothing from other sites."""
+
+import asyncio
+import json
+from typing import Annotated, Any, Literal
+from uuid import UUID
+
+import msgspec
+from litestar import MediaType, Response, Router, get
+from litestar.di import NamedDependency
+from litestar.params import FromPath, FromQuery, QueryParameter
+from litestar.response import Redirect
+
+from tidings.lab.simulator.chats.messages import ChatMessages
+from tidings.lab.simulator.emails import ArrivedEmail, Emails, MailProvider, read, summarise
+from tidings.lab.simulator.pages.chats import chat_page, chat_style
+from tidings.lab.simulator.pages.phones import phone_page, phone_script, phone_style
+from tidings.lab.simulator.pages.render import PER_PAGE, InboxPages, frame_of, source
+from tidings.lab.simulator.phones.messages import TextMessages
+from tidings.lab.simulator.pushes import ArrivedPush, Pushes
+
+MAX_RAW_SHOWN = 256 * 1024
+
+View = Literal["html", "text", "raw", "headers"]
+Cursor = Annotated[int | None, QueryParameter(ge=1)]
+
+PROVIDERS: dict[MailProvider, str] = {
+    "smtp": "SMTP",
+    "sendgrid": "SendGrid",
+    "ses": "Amazon SES",
+    "postmark": "Postmark",
+    "mailgun": "Mailgun",
+    "resend": "Resend",
+}
+
+
+def page_routes() -> Router:
+    return Router(
+        path="/",
+        route_handlers=[
+            email_page,
+            push_page,
+            phone_page,
+            chat_page,
+            delivery_page,
+            style,
+            script,
+            phone_style,
+            phone_script,
+            chat_style,
+        ],
+        include_in_schema=False,
+    )
+
+
+@get(["/", "/emails/{email_id:int}"])
+async def email_page(
+    *,
+    pages: NamedDependency[InboxPages],
+    emails: Emails,
+    email_id: FromPath[int | None] = None,
+    view: FromQuery[View | None] = None,
+    cursor: Cursor = None,
+    list_only: FromQuery[bool] = False,
+) -> Response[str]:
+    """The list of emails and the selected one. `list_only` is for refreshing the list."""
+    page = emails.page(limit=PER_PAGE, before=cursor)
+    frame = frame_of(page, dropped=emails.dropped, selected=email_id, cursor=cursor)
+    frame["providers"] = PROVIDERS
+    frame["rows"] = await asyncio.to_thread(lambda: [summarise(key, stored) for key, stored in page.entries])
+    if list_only:
+        return pages.render("email_list.html", frame)
+    stored = emails.get(email_id) if email_id else None
+    shown = await asyncio.to_thread(_shown_email, email_id, stored, view) if email_id and stored else {}
+    return pages.render("emails.html", frame | shown, found=bool(stored or not email_id))
+
+
+@get(["/pushes", "/pushes/{push_id:int}"])
+async def push_page(
+    *,
+    pages: NamedDependency[InboxPages],
+    pushes: Pushes,
+    push_id: FromPath[int | None] = None,
+    cursor: Cursor = None,
+    list_only: FromQuery[bool] = False,
+) -> Response[str]:
+    """The list of push messages and the selected one."""
+    page = pushes.page(limit=PER_PAGE, before=cursor)
+    frame = frame_of(page, dropped=pushes.dropped, selected=push_id, cursor=cursor)
+    frame["rows"] = [_push_row(key, stored) for key, stored in page.entries]
+    if list_only:
+        return pages.render("push_list.html", frame)
+    stored = pushes.get(push_id) if push_id else None
+    shown = {"push": _push_row(push_id, stored)} if push_id and stored else {}
+    return pages.render("pushes.html", frame | shown, found=bool(stored or not push_id))
+
+
+@get("/notifications/{notification_id:uuid}")
+async def delivery_page(
+    notification_id: FromPath[UUID],
+    emails: Emails,
+    pushes: Pushes,
+    messages: TextMessages,
+    chats: ChatMessages,
+) -> Redirect:
+    """Redirect to the newest message of a notification, or to the inbox if there is none."""
+    name = str(notification_id).encode()
+
+    def find() -> str:
+        if found := emails.page(limit=1, before=None, only=lambda one: name in one.raw).entries:
+            return f"/emails/{found[0][0]}"
+        found_pushes = pushes.page(
+            limit=1, before=None, only=lambda one: name in msgspec.json.encode(one.message)
+        ).entries
+        if found_pushes:
+            return f"/pushes/{found_pushes[0][0]}"
+        if in_chats := chats.page(limit=1, before=None, only=lambda one: name in one.body).entries:
+            return f"/chats/{in_chats[0][0]}"
+        on_phones = messages.page(
+            limit=1, before=None, only=lambda one: name in msgspec.json.encode(one.custom)
+        ).entries
+        return "/phones/{0}#message-{0}".format(on_phones[0][0]) if on_phones else "/"
+
+    return Redirect(await asyncio.to_thread(find), status_code=303)
+
+
+@get("/assets/inbox.css")
+async def style() -> Response[str]:
+    """The style sheet."""
+    return Response(source("inbox.css"), media_type=MediaType.CSS)
+
+
+@get("/assets/inbox.js")
+async def script() -> Response[str]:
+    """The script that refreshes the list."""
+    return Response(source("inbox.js"), media_type="text/javascript; charset=utf-8")
+
+
+def _shown_email(email_id: int, stored: ArrivedEmail, view: View | None) -> dict[str, object]:
+    email = read(email_id, stored, with_headers=True)
+    return {
+        "email": email,
+        "view": view or ("html" if email.html else "text"),
+        "raw": stored.raw[:MAX_RAW_SHOWN].decode("utf-8", "replace"),
+        "raw_cut": len(stored.raw) > MAX_RAW_SHOWN,
+    }
+
+
+def _push_row(push_id: int, stored: ArrivedPush) -> dict[str, object]:
+    message = stored.message
+    target = stored.token or next(
+        (str(message[kind]) for kind in ("topic", "condition") if message.get(kind)), ""
+    )
+    return {
+        "id": push_id,
+        "received_at": stored.received_at,
+        "title": _words(message, "title") or "(no title)",
+        "body": _words(message, "body"),
+        "target": target,
+        "project": stored.project,
+        "name": stored.name,
+        "json": json.dumps(message, indent=2, ensure_ascii=False),
+    }
+
+
+def _words(message: dict[str, Any], field: str) -> str:
+    # Each provider has its own fields for title and body.
+    android = (message.get("android") or {}).get("notification")
+    alert = ((message.get("payload") or {}).get("aps") or {}).get("alert")
+    local = message.get({"title": "headings", "body": "contents"}[field]) or {}
+    places = (message.get("notification"), android, alert, {field: local.get("en")}, message)
+    return next((str(place[field]) for place in places if place and place.get(field)), "")

@@ -1,0 +1,106 @@
+"""Stores the text messages that phones received, from all providers."""
+
+import re
+from collections.abc import Iterable, Mapping
+from datetime import datetime
+from typing import Final, Literal
+from uuid import UUID
+
+import msgspec
+from litestar.di import NamedDependency
+
+from tidings.lab.simulator.journal import Journal
+from tidings.lab.simulator.phones.parts import Encoding, parts_of
+
+SmsProvider = Literal["sms-gateway", "twilio", "aws-sms"]
+
+_UUID: Final = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
+OWN_NUMBER: Final = "+15005550006"
+"""The number from which a provider sends if the request names no sender."""
+
+
+class ArrivedSms(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+    """A text message on a phone. `sender` and `to` are written as in the provider's request.
+
+    `reference` is the provider's id for the message, and `custom` the sender's own data. `report_url` is the
+    address for its reports, if the request contained one.
+    """
+
+    received_at: datetime
+    provider: SmsProvider
+    sender: str
+    to: str
+    text: str
+    reference: str
+    custom: Mapping[str, str] = {}
+    report_url: str | None = None
+
+
+class SmsJournal(Journal[ArrivedSms]):
+    """The newest text messages."""
+
+    def newest_of_each_phone(self, limit: int) -> list[tuple[int, ArrivedSms]]:
+        """The newest message of each phone with its id, for at most this many phones."""
+        found: dict[str, tuple[int, ArrivedSms]] = {}
+        for key, sms in self._older_than(None):
+            found.setdefault(digits(sms.to), (key, sms))
+            if len(found) == limit:
+                break
+        return list(found.values())
+
+
+TextMessages = NamedDependency[SmsJournal]
+
+
+class ReceivedSms(msgspec.Struct, frozen=True, kw_only=True):
+    """A text message on a phone, with the number of its parts.
+
+    `reference` is the provider's id for the message. `custom` is the data that the sender added, such as its
+    own id.
+    """
+
+    id: int
+    received_at: datetime
+    provider: SmsProvider
+    sender: str = msgspec.field(name="from")
+    to: str
+    text: str
+    encoding: Encoding
+    parts: int
+    reference: str
+    custom: Mapping[str, str]
+
+
+def read_sms(sms_id: int, stored: ArrivedSms) -> ReceivedSms:
+    arrived = parts_of(stored.text)
+    return ReceivedSms(
+        id=sms_id,
+        received_at=stored.received_at,
+        provider=stored.provider,
+        sender=stored.sender,
+        to=stored.to,
+        text=stored.text,
+        encoding=arrived.encoding,
+        parts=len(arrived.parts),
+        reference=stored.reference,
+        custom=stored.custom,
+    )
+
+
+def arrivals_of(entries: Iterable[tuple[int, ArrivedSms]]) -> dict[UUID, list[datetime]]:
+    """The times at which text messages of each notification arrived."""
+    found: dict[UUID, list[datetime]] = {}
+    for _, sms in entries:
+        if name := _UUID.search(" ".join(sms.custom.values())):
+            found.setdefault(UUID(name[0]), []).append(sms.received_at)
+    return found
+
+
+def is_number(sender: str) -> bool:
+    """Whether phones can reply to this sender. They cannot reply to a name."""
+    return digits(sender).isdecimal()
+
+
+def digits(number: str) -> str:
+    """A number without its plus sign, which some providers leave out."""
+    return number.strip(" +")

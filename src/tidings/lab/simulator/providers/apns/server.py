@@ -1,0 +1,98 @@
+"""The simulated APNs server, with its connections and active faults."""
+
+import asyncio
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from pathlib import Path
+from uuid import uuid4
+
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from tidings.kit.ids import now
+from tidings.kit.settings import SettingsError
+from tidings.lab.simulator.faults import Faults
+from tidings.lab.simulator.journal import Journal
+from tidings.lab.simulator.providers.apns.connection import ApnsAnswer, ApnsConnection, ConnectionEnd
+from tidings.lab.simulator.providers.apns.faults import ApnsFault, suffer
+from tidings.lab.simulator.providers.apns.key import open_signing_key
+from tidings.lab.simulator.providers.apns.request import ApnsPush, ApnsRejection, check, device_of
+from tidings.lab.simulator.pushes import ArrivedPush
+from tidings.lab.simulator.settings import SimulatorSettings
+
+
+@asynccontextmanager
+async def serve_apns(
+    pushes: Journal[ArrivedPush], faults: Faults, settings: SimulatorSettings
+) -> AsyncIterator[None]:
+    """Accept pushes for as long as the block runs, if the settings name a port.
+
+    Raises:
+        SettingsError: the port is in use, there is no key file, or it contains something else.
+    """
+    if settings.apns_port is None:
+        yield
+        return
+    if settings.apns_key_file is None:
+        raise SettingsError("TIDINGS_SIMULATOR_APNS_PORT needs TIDINGS_SIMULATOR_APNS_KEY_FILE beside it")
+    responder = _Responder(
+        pushes, faults, await asyncio.to_thread(open_signing_key, Path(settings.apns_key_file))
+    )
+    loop = asyncio.get_running_loop()
+    connections: set[ApnsConnection] = set()
+    try:
+        server = await loop.create_server(
+            lambda: ApnsConnection(responder.answer, connections), settings.host, settings.apns_port
+        )
+    except OSError as error:
+        raise SettingsError(f"TIDINGS_SIMULATOR_APNS_PORT cannot be used: {error}") from error
+    try:
+        yield
+    finally:
+        server.close()
+        for connection in list(connections):
+            connection.abort()
+        await server.wait_closed()
+
+
+class _Responder:
+    def __init__(self, pushes: Journal[ArrivedPush], faults: Faults, key: ec.EllipticCurvePublicKey) -> None:
+        self._pushes = pushes
+        self._faults = faults
+        self._key = key
+
+    async def answer(self, headers: Mapping[str, str], body: bytes) -> ApnsAnswer | ConnectionEnd:
+        """The response to a request, or the end of its connection."""
+        try:
+            fault = self._faults.strike(ApnsFault, [device_of(headers.get(":path", ""))])
+            end = None if fault is None else await suffer(fault)
+            if end is not None:
+                return end
+            graceful = fault is not None and fault.goaway == "graceful"
+            apns_id = self._take(check(headers, body, self._key))
+        except ApnsRejection as refused:
+            return _refusal(refused, headers.get("apns-id"))
+        if fault is not None and fault.drop_response:
+            return ConnectionEnd.ABORT
+        if fault is not None and fault.goaway == "processed":
+            return ConnectionEnd.GOAWAY_PROCESSED
+        return ApnsAnswer(200, {"apns-id": apns_id}, farewell=graceful)
+
+    def _take(self, push: ApnsPush) -> str:
+        apns_id = push.apns_id or str(uuid4()).upper()
+        stored = ArrivedPush(
+            provider="apns",
+            received_at=now(),
+            project=push.headers["apns-topic"],
+            token=push.token,
+            name=apns_id,
+            message={"headers": dict(push.headers), "payload": push.payload},
+        )
+        self._pushes.add(stored)
+        return apns_id
+
+
+def _refusal(refused: ApnsRejection, apns_id: str | None) -> ApnsAnswer:
+    headers = {"apns-id": apns_id or str(uuid4()).upper(), "content-type": "application/json"}
+    if refused.retry_after is not None:
+        headers["retry-after"] = str(refused.retry_after)
+    return ApnsAnswer(refused.status, headers, refused.body())

@@ -1,0 +1,126 @@
+"""AWS End User Messaging: one address for all operations, which a header selects.
+
+https://docs.aws.amazon.com/pinpoint/latest/apireference_smsvoicev2/Welcome.html
+"""
+
+from typing import Any, Final
+from uuid import uuid4
+
+from litestar import Request, Response, Router, post
+from litestar.di import NamedDependency
+from litestar.exceptions import HTTPException
+
+from tidings.kit.ids import now
+from tidings.lab.simulator.faults import SmsFault
+from tidings.lab.simulator.phones.messages import OWN_NUMBER, ArrivedSms
+from tidings.lab.simulator.phones.opt_outs import OptOuts
+from tidings.lab.simulator.phones.parts import parts_of
+from tidings.lab.simulator.providers.aws.sigv4 import NotSigned, signed_body
+from tidings.lab.simulator.providers.aws.sns import Sns
+from tidings.lab.simulator.providers.aws_sms.account import answer
+from tidings.lab.simulator.providers.aws_sms.errors import AwsSmsError, aws_sms_error
+from tidings.lab.simulator.providers.aws_sms.request import SendTextMessage, read
+from tidings.lab.simulator.providers.aws_sms.webhook import OPT_OUT_LIST, PRICE_OF_PART, aws_sms_events
+from tidings.lab.simulator.providers.http import ApiError, Reply, json_reply, provider_api, wait_header
+from tidings.lab.simulator.providers.sms import SmsResponder
+
+_TARGET: Final = "PinpointSMSVoiceV2."
+_BY_STATUS: Final[dict[int, AwsSmsError]] = {
+    403: "AccessDeniedException",
+    404: "ResourceNotFoundException",
+    429: "ThrottlingException",
+    500: "InternalServerException",
+}
+
+
+class AwsSmsFault(SmsFault, frozen=True, kw_only=True, tag_field="provider", tag="aws-sms"):
+    """A fault of SendTextMessage. `error` is the name of the exception, and `reason` its reason."""
+
+    error: AwsSmsError | None = None
+    reason: str | None = None
+
+    @property
+    def has_other_effects(self) -> bool:
+        """Whether there is an effect other than those of every server."""
+        return super().has_other_effects or self.error is not None
+
+    @property
+    def refusal(self) -> int | None:
+        """The status with which the message is rejected."""
+        return 400 if self.error and self.status is None else self.status
+
+
+def aws_sms_routes() -> Router:
+    return provider_api("/aws-sms", [operate], _refusal)
+
+
+@post("/", status_code=200, operation_id="sendWithAws", summary="AWS End User Messaging: all operations")
+async def operate(
+    request: Request[Any, Any, Any],
+    sms_responder: NamedDependency[SmsResponder],
+    opt_outs: NamedDependency[OptOuts],
+    sns: NamedDependency[Sns],
+) -> Response[bytes]:
+    """The operation in `X-Amz-Target`. The request must be signed (Signature Version 4)."""
+    try:
+        body = await signed_body(request, service="sms-voice")
+    except NotSigned as error:
+        raise aws_sms_error(error.error, error.words) from error
+    operation = request.headers.get("x-amz-target", "").removeprefix(_TARGET)
+    if operation != "SendTextMessage":
+        return json_reply(200, answer(operation, body, opt_outs)).response()
+    asked = read(body, SendTextMessage)
+    _check(asked, opt_outs)
+    sms = ArrivedSms(
+        received_at=now(),
+        provider="aws-sms",
+        sender=asked.origination_identity or OWN_NUMBER,
+        to=asked.destination_phone_number,
+        text=asked.message_body or "",
+        reference=str(uuid4()),
+        custom=asked.context,
+    )
+    reply = json_reply(200, {"MessageId": sms.reference})
+    if asked.dry_run:
+        return reply.response()
+
+    def take() -> Reply:
+        return reply
+
+    return await sms_responder.serve(
+        request,
+        AwsSmsFault,
+        sms,
+        refuse=_fault_error,
+        take=take,
+        events=lambda: list(aws_sms_events(sms, sns)) if asked.configuration_set_name else [],
+    )
+
+
+def _check(asked: SendTextMessage, opt_outs: OptOuts) -> None:
+    phone = asked.destination_phone_number
+    if asked.message_body is None:
+        raise aws_sms_error("ValidationException", Reason="MISSING_PARAMETER")
+    if phone in opt_outs.blocked("aws-sms", OPT_OUT_LIST):
+        raise aws_sms_error(
+            "ConflictException",
+            Reason="DESTINATION_PHONE_NUMBER_OPTED_OUT",
+            ResourceType="opted-out-number",
+            ResourceId=phone,
+        )
+    price = len(parts_of(asked.message_body).parts) * PRICE_OF_PART
+    if asked.max_price and price > float(asked.max_price):
+        raise aws_sms_error("ValidationException", Reason="PRICE_OVER_THRESHOLD")
+
+
+def _fault_error(fault: AwsSmsFault, status: int) -> ApiError:
+    name = fault.error or _BY_STATUS.get(status)
+    if name is None:
+        name = "ValidationException" if status < 500 else "InternalServerException"  # noqa: PLR2004 - server errors
+    more = {"Reason": fault.reason} if fault.reason else {}
+    return aws_sms_error(name, status=status, headers=wait_header(fault.retry_after), **more)
+
+
+def _refusal(error: HTTPException) -> ApiError:
+    name = _BY_STATUS.get(error.status_code, "ValidationException")
+    return aws_sms_error(name, error.detail, status=error.status_code)

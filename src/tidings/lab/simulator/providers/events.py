@@ -1,0 +1,123 @@
+"""The events after a provider accepted an email. The recipient's address selects them."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from typing import Annotated, Literal
+from uuid import UUID
+
+import msgspec
+from msgspec import Meta
+
+from tidings.kit.ids import new_id
+from tidings.lab.simulator.emails import ArrivedEmail, headers_of
+from tidings.lab.simulator.phones.messages import SmsProvider
+
+WebhookProvider = Literal["sendgrid", "ses", "postmark", "mailgun", "resend"]
+EventSource = Literal[WebhookProvider, SmsProvider]
+"""Every provider with events, of emails and of text messages."""
+Url = Annotated[str, Meta(pattern=r"^https?://[^/\s]\S*$", max_length=2000, description="where events go")]
+EventKind = Literal[
+    "accepted", "delivered", "deferred", "bounced", "soft_bounced", "complained", "unsubscribed"
+]
+
+# The start of the local part, and its events. All other emails are delivered.
+_LIVES: tuple[tuple[str, tuple[EventKind, ...]], ...] = (
+    ("soft-bounced", ("accepted", "soft_bounced")),
+    ("bounced", ("accepted", "bounced")),
+    ("deferred", ("accepted", "deferred", "delivered")),
+    ("complained", ("accepted", "delivered", "complained")),
+    ("unsubscribed", ("accepted", "delivered", "unsubscribed")),
+)
+_DELIVERED: tuple[EventKind, ...] = ("accepted", "delivered")
+
+
+class SentEmail(msgspec.Struct, frozen=True, kw_only=True):
+    """The data about an email that events contain."""
+
+    provider: WebhookProvider
+    reference: str
+    taken_at: datetime
+    return_path: str
+    recipients: tuple[str, ...]
+    sender: str
+    subject: str
+    message_id: str
+    size: int
+    custom: Mapping[str, str]
+    tags: tuple[str, ...]
+
+
+class Event(msgspec.Struct, frozen=True, kw_only=True):
+    """One event for one recipient's copy. Its id stays the same on every attempt."""
+
+    id: UUID
+    kind: EventKind
+    at: datetime
+    recipient: str
+    email: SentEmail
+
+
+def life_of(address: str) -> tuple[EventKind, ...]:
+    """The events for emails to an address, in order."""
+    local = address.lower()
+    return next((life for start, life in _LIVES if local.startswith(start)), _DELIVERED)
+
+
+def events_of(provider: WebhookProvider, stored: ArrivedEmail) -> list[Event]:
+    """All events of an email that an API accepted. They are a millisecond apart."""
+    named = {header.name.lower(): header.value for header in reversed(headers_of(stored))}
+    email = SentEmail(
+        provider=provider,
+        reference=stored.reference or "",
+        taken_at=stored.received_at,
+        return_path=stored.sender,
+        recipients=stored.recipients,
+        sender=named.get("from", ""),
+        subject=named.get("subject", ""),
+        message_id=named.get("message-id", ""),
+        size=len(stored.raw),
+        custom=stored.custom,
+        tags=stored.tags,
+    )
+    return [
+        Event(
+            id=new_id(),
+            kind=kind,
+            at=stored.received_at + timedelta(milliseconds=step),
+            recipient=recipient,
+            email=email,
+        )
+        for recipient in stored.recipients
+        for step, kind in enumerate(life_of(recipient))
+    ]
+
+
+def seconds(moment: datetime) -> int:
+    return int(moment.timestamp())
+
+
+def zulu(moment: datetime) -> str:
+    """ISO 8601 in UTC with milliseconds and a Z."""
+    return moment.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+class EventTarget(
+    msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, tag_field="provider"
+):
+    """The address for a provider's events, with the keys for their signature."""
+
+    url: Url
+
+
+@dataclass(frozen=True, slots=True)
+class EventPosting:
+    """A body with its headers, including its signature."""
+
+    body: bytes
+    headers: Mapping[str, str]
+
+
+def json_posting(body: object, headers: Mapping[str, str] | None = None, *, agent: str) -> EventPosting:
+    encoded = msgspec.json.encode(body)
+    return EventPosting(encoded, {"Content-Type": "application/json", "User-Agent": agent, **(headers or {})})

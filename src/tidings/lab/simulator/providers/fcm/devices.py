@@ -1,0 +1,88 @@
+"""The registration tokens that the simulated FCM knows."""
+
+import re
+import secrets
+from typing import Annotated
+
+import msgspec
+from litestar import Router, delete, post
+from litestar.di import NamedDependency
+from litestar.params import FromPath, JSONBody
+from msgspec import Meta
+
+from tidings.lab.simulator.providers.fcm.errors import fcm_error
+
+_TOKEN = re.compile(r"[A-Za-z0-9_:-]{20,4096}")
+UNREGISTERED_PREFIX = "unregistered"
+
+
+class Devices:
+    """Registration tokens.
+
+    Every token with the right format (20 characters or more: letters, digits, `_`, `-` and `:`) counts as
+    registered, so callers can invent their own. There are two exceptions: tokens that were unregistered here,
+    and tokens that begin with `unregistered`.
+    """
+
+    def __init__(self) -> None:
+        self._gone: set[str] = set()
+
+    def issue(self) -> str:
+        """Create a token in FCM's format: an instance id, a colon, and a long secret."""
+        return f"{secrets.token_urlsafe(16)}:APA91b{secrets.token_urlsafe(100)}"
+
+    def register(self, token: str) -> None:
+        """Register `token` again."""
+        self._gone.discard(token)
+
+    def unregister(self, token: str) -> None:
+        """Unregister a token, as if the app was removed: FCM then responds to sends with UNREGISTERED."""
+        self._gone.add(token)
+
+    def check(self, token: str) -> None:
+        """Reject a token in the same way as FCM.
+
+        Raises:
+            GoogleError: 404 UNREGISTERED, or 400 INVALID_ARGUMENT if the text cannot be a token.
+        """
+        if token in self._gone or token.startswith(UNREGISTERED_PREFIX):
+            raise fcm_error(404)
+        if not is_token(token):
+            raise fcm_error(400, "The registration token is not a valid FCM registration token")
+
+
+def is_token(text: str) -> bool:
+    """Whether `text` has the format of a registration token."""
+    return _TOKEN.fullmatch(text) is not None
+
+
+class DeviceToken(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A registration token. Without one, a new token is created."""
+
+    token: Annotated[str, Meta(pattern=r"^[A-Za-z0-9_:-]{20,4096}$")] | None = None
+
+
+def device_routes() -> Router:
+    """Replaces the app on a device, for tests and people: registers and unregisters tokens."""
+    return Router(
+        path="/api/fcm/tokens",
+        route_handlers=[register_token, unregister_token],
+        tags=["fcm"],
+        security=[{}],
+    )
+
+
+@post("/", summary="Issue a registration token, or register one again")
+async def register_token(
+    devices: NamedDependency[Devices], data: JSONBody[DeviceToken | None] = None
+) -> DeviceToken:
+    """Register a token. Tokens with the right format need no registration; see `Devices`."""
+    token = data.token if data and data.token else devices.issue()
+    devices.register(token)
+    return DeviceToken(token)
+
+
+@delete("/{token:str}", summary="Unregister a token")
+async def unregister_token(devices: NamedDependency[Devices], token: FromPath[str]) -> None:
+    """Unregister a token. FCM then responds to sends with UNREGISTERED."""
+    devices.unregister(token)

@@ -1,0 +1,248 @@
+"""The common part of the HTTP APIs: faults, the inbox, and the announcement of accepted emails."""
+
+import asyncio
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from http import HTTPStatus
+from typing import Any, TypeVar
+
+import msgspec
+from litestar import Request, Response, Router
+from litestar.exceptions import HTTPException
+from litestar.handlers import HTTPRouteHandler
+from litestar.types import Empty, EmptyType
+
+from tidings.kit.ids import now
+from tidings.lab.simulator.emails import ArrivedEmail, MailProvider
+from tidings.lab.simulator.faults import ApiFault, Faults
+from tidings.lab.simulator.journal import Journal
+from tidings.lab.simulator.transport import answer_slowly, hang_up
+
+API_KEY = "simulator-key"
+"""The only valid key (or server token), for all providers except SES."""
+
+F = TypeVar("F", bound=ApiFault)
+
+
+@dataclass(frozen=True, slots=True)
+class Reply:
+    """A response in its final form."""
+
+    status: int
+    body: bytes
+    headers: Mapping[str, str] = field(default_factory=dict)
+    media_type: str = "application/json"
+
+    def response(self) -> Response[bytes]:
+        return Response(
+            self.body, status_code=self.status, headers=dict(self.headers), media_type=self.media_type
+        )
+
+    def broken(self) -> "Reply":
+        """The same status with JSON that is cut off, and without the headers that identify the email."""
+        return Reply(self.status, b'{"', {}, self.media_type)
+
+    def raw(self) -> bytes:
+        """The response as HTTP/1.1."""
+        headers = {
+            "content-type": self.media_type,
+            "content-length": str(len(self.body)),
+            "connection": "close",
+            **self.headers,
+        }
+        lines = [f"HTTP/1.1 {self.status} {HTTPStatus(self.status).phrase}"]
+        lines += [f"{name}: {value}" for name, value in headers.items()]
+        return "\r\n".join([*lines, "", ""]).encode("latin-1") + self.body
+
+
+class ApiError(Exception):
+    """A rejection, with the provider's body."""
+
+    def __init__(self, reply: Reply) -> None:
+        super().__init__(f"{reply.status} {reply.body!r}")
+        self.reply = reply
+
+    @property
+    def fields(self) -> dict[str, Any]:
+        """The body, if it is a JSON object."""
+        return msgspec.json.decode(self.reply.body, type=dict)
+
+
+def json_reply(status: int, body: object, headers: Mapping[str, str] | None = None) -> Reply:
+    return Reply(status, msgspec.json.encode(body), headers or {})
+
+
+def render_api_error(_request: Request[Any, Any, Any], error: ApiError) -> Response[bytes]:
+    """Render the rejection in the provider's format."""
+    return error.reply.response()
+
+
+def provider_api(
+    path: str,
+    handlers: Sequence[HTTPRouteHandler],
+    refusal: Callable[[HTTPException], ApiError],
+    *,
+    max_body_bytes: int | EmptyType = Empty,
+    bearer: bool = False,
+) -> Router:
+    """An API below `/<provider>`. `refusal` converts the errors of the web framework."""
+
+    def render_refusal(_request: Request[Any, Any, Any], error: HTTPException) -> Response[bytes]:
+        return refusal(error).reply.response()
+
+    return Router(
+        path=path,
+        route_handlers=handlers,
+        exception_handlers={ApiError: render_api_error, HTTPException: render_refusal},
+        request_max_body_size=max_body_bytes,
+        tags=[path.split("/")[1]],
+        security=[{"bearer": []} if bearer else {}],
+    )
+
+
+def phrase(status: int) -> str:
+    """The standard text for a status, even for those without one."""
+    try:
+        return HTTPStatus(status).phrase
+    except ValueError:
+        return "Error"
+
+
+def wait_header(retry_after: int | None) -> dict[str, str]:
+    """Retry-After, if the caller should wait."""
+    return {} if retry_after is None else {"Retry-After": str(retry_after)}
+
+
+def rate_headers(retry_after: int | None, *, prefix: str) -> dict[str, str]:
+    """Retry-After, and three headers with the provider's prefix. The reset is a Unix time."""
+    if retry_after is None:
+        return {}
+    reset = int(now().timestamp()) + retry_after
+    return {
+        "Retry-After": str(retry_after),
+        f"{prefix}Limit": "600",
+        f"{prefix}Remaining": "0",
+        f"{prefix}Reset": str(reset),
+    }
+
+
+async def respond(
+    request: Request[Any, Any, Any],
+    fault: F | None,
+    *,
+    refuse: Callable[[F, int], Exception],
+    take: Callable[[], Reply],
+) -> Response[bytes]:
+    """Respond to a valid request, with a fault, if there is one.
+
+    `refuse` creates the provider's error for a fault and its status. `take` stores the message.
+
+    Raises:
+        Exception: the error of the fault or of `take`.
+    """
+    if fault is None:
+        return take().response()
+    await asyncio.sleep(fault.latency_s)
+    if fault.drop_connection:
+        await hang_up(request)
+        return Response(b"")
+    if fault.refusal is not None:
+        raise refuse(fault, fault.refusal)
+    reply = take()
+    if fault.drop_response:
+        await hang_up(request)
+    reply = reply.broken() if fault.malformed_answer else reply
+    if fault.slow_answer_s:
+        await answer_slowly(request, reply.raw(), fault.slow_answer_s)
+    return reply.response()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class TakenEmail:
+    """The data of an accepted email for the inbox.
+
+    `custom` is the data that the provider's events return. `tags` are its labels.
+    """
+
+    return_path: str
+    recipients: tuple[str, ...]
+    raw: bytes
+    reference: str
+    custom: Mapping[str, str]
+    tags: tuple[str, ...] = ()
+
+
+class ApiResponder:
+    """Accepts emails for every API. `announce` is called with each accepted email and its id."""
+
+    def __init__(
+        self, emails: Journal[ArrivedEmail], faults: Faults, announce: Callable[[ArrivedEmail], None]
+    ) -> None:
+        self._emails = emails
+        self._faults = faults
+        self._announce = announce
+
+    async def serve(
+        self,
+        request: Request[Any, Any, Any],
+        kind: type[F],
+        recipients: Sequence[str],
+        *,
+        refuse: Callable[[F, int], Exception],
+        take: Callable[[], Reply],
+        email: bytes = b"",
+    ) -> Response[bytes]:
+        """Respond to a valid request with `respond`. `email` is needed for faults of one sender.
+
+        Raises:
+            Exception: the error of the fault or of `take`.
+        """
+        fault = self._faults.strike(kind, recipients, emails=[email])
+        return await respond(request, fault, refuse=refuse, take=take)
+
+    async def serve_batch(
+        self,
+        request: Request[Any, Any, Any],
+        kind: type[F],
+        emails: Sequence[TakenEmail | ApiError],
+        *,
+        refuse: Callable[[F, int], ApiError],
+        take: Callable[[Iterator[TakenEmail | ApiError]], Reply],
+    ) -> Response[bytes]:
+        """Respond to a batch. `take` gets each email, or the reason why it is rejected.
+
+        A fault with the status 422 rejects the emails that it matches. Other faults affect the whole request.
+
+        Raises:
+            Exception: the error of the fault or of `take`.
+        """
+
+        def strike(among: Sequence[TakenEmail | ApiError], *, singly: bool) -> F | None:
+            valid = [email for email in among if isinstance(email, TakenEmail)]
+            return self._faults.strike(
+                kind,
+                [address for email in valid for address in email.recipients],
+                lambda fault: (fault.status == HTTPStatus.UNPROCESSABLE_ENTITY) == singly,
+                emails=[email.raw for email in valid],
+            )
+
+        def checked(email: TakenEmail | ApiError) -> TakenEmail | ApiError:
+            fault = strike([email], singly=True)
+            return email if fault is None else refuse(fault, HTTPStatus.UNPROCESSABLE_ENTITY)
+
+        fault = strike(emails, singly=False)
+        return await respond(request, fault, refuse=refuse, take=lambda: take(map(checked, emails)))
+
+    def keep(self, provider: MailProvider, taken: TakenEmail) -> None:
+        stored = ArrivedEmail(
+            now(),
+            taken.return_path,
+            taken.recipients,
+            taken.raw,
+            provider=provider,
+            reference=taken.reference,
+            custom=dict(taken.custom),
+            tags=taken.tags,
+        )
+        self._emails.add(stored)
+        self._announce(stored)

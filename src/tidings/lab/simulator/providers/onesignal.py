@@ -1,0 +1,201 @@
+"""OneSignal's API for creating messages, for pushes to subscriptions.
+
+https://documentation.onesignal.com/reference/create-message and /reference/idempotent-notification-requests
+"""
+
+from typing import Annotated, Any
+from uuid import UUID, uuid4
+
+import msgspec
+from litestar import Request, Response, Router, get, post
+from litestar.di import NamedDependency
+from litestar.exceptions import HTTPException
+from litestar.params import FromQuery
+from msgspec import Meta
+
+from tidings.kit.ids import now
+from tidings.lab.simulator.faults import ApiFault
+from tidings.lab.simulator.providers.http import (
+    API_KEY,
+    ApiError,
+    ApiResponder,
+    Reply,
+    json_reply,
+    phrase,
+    provider_api,
+    wait_header,
+)
+from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
+from tidings.lab.simulator.pushes import ArrivedPush, Pushes
+
+APP_ID = "51301a70-0000-4000-8000-000000000001"
+"""The only app."""
+UNKNOWN_PREFIX = "dead"
+"""Subscription ids that begin with this are unknown. All others are subscribed, except for the next one."""
+UNSUBSCRIBED_PREFIX = "0ff0"
+MAX_REMEMBERED = 100_000
+
+
+class OneSignalFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", tag="onesignal"):
+    """A fault of OneSignal's notifications."""
+
+
+class _Request(msgspec.Struct, frozen=True, kw_only=True):
+    app_id: str = ""
+    include_subscription_ids: Annotated[list[str], Meta(max_length=2000)] = []
+    contents: dict[str, str] = {}
+    content_available: bool = False
+    idempotency_key: str | None = None
+    ttl: Annotated[int, Meta(ge=0, le=2_419_200)] | None = None
+    collapse_id: Annotated[str, Meta(max_length=64)] | None = None
+    web_push_topic: Annotated[str, Meta(max_length=64)] | None = None
+
+
+class SentBefore:
+    """Responses by idempotency key.
+
+    Beyond 100,000, the oldest are deleted. OneSignal keeps them for 30 days.
+    """
+
+    def __init__(self) -> None:
+        self._replies: dict[str, Reply] = {}
+
+    def find(self, key: str | None) -> Reply | None:
+        """The first response for this key, marked as a repetition."""
+        known = self._replies.get(key) if key else None
+        return known and Reply(known.status, known.body, {"Idempotent-Replayed": "true"})
+
+    def keep(self, key: str | None, reply: Reply) -> None:
+        """Repeat this response from now on."""
+        if key:
+            self._replies[key] = reply
+            if len(self._replies) > MAX_REMEMBERED:
+                del self._replies[next(iter(self._replies))]
+
+
+def onesignal_routes() -> Router:
+    return provider_api("/onesignal", [create, view], _refusal)
+
+
+@post("/notifications", status_code=200, summary="OneSignal: send a push")
+async def create(
+    *,
+    request: Request[Any, Any, Any],
+    responder: NamedDependency[ApiResponder],
+    sent_before: NamedDependency[SentBefore],
+    pushes: Pushes,
+) -> Response[bytes]:
+    """Create message."""
+    _check_key(request.headers.get("authorization", ""))
+    body = await request.body()
+    asked = _read(body)
+
+    def take() -> Reply:
+        known = sent_before.find(asked.idempotency_key)
+        if known:
+            return known
+        reply = _send(asked, msgspec.json.decode(body), pushes.add)
+        sent_before.keep(asked.idempotency_key, reply)
+        return reply
+
+    return await responder.serve(
+        request, OneSignalFault, asked.include_subscription_ids, refuse=_fault_error, take=take
+    )
+
+
+@get("/notifications", summary="OneSignal: view messages")
+async def view(
+    request: Request[Any, Any, Any],
+    responder: NamedDependency[ApiResponder],
+    app_id: FromQuery[str] = "",
+    limit: FromQuery[int] = 50,
+) -> Response[bytes]:
+    """View messages. The list is always empty; use the simulator's pages instead."""
+    _check_key(request.headers.get("authorization", ""))
+    if app_id != APP_ID:
+        raise _error(400, "app_id not found")
+    answer = {"total_count": 0, "offset": 0, "limit": limit, "notifications": []}
+    return await responder.serve(
+        request, OneSignalFault, [], refuse=_fault_error, take=lambda: json_reply(200, answer)
+    )
+
+
+def _send(asked: _Request, message: dict[str, Any], keep: Any) -> Reply:  # noqa: ANN401 - any collector
+    unknown = [each for each in asked.include_subscription_ids if each.startswith(UNKNOWN_PREFIX)]
+    reached = [
+        each
+        for each in asked.include_subscription_ids
+        if not each.startswith((UNKNOWN_PREFIX, UNSUBSCRIBED_PREFIX))
+    ]
+    if not reached:
+        errors: Any = (
+            {"invalid_player_ids": unknown} if unknown else ["All included players are not subscribed"]
+        )
+        return json_reply(200, {"id": "", "errors": errors})
+    notification_id = str(uuid4())
+    for token in reached:
+        stored = ArrivedPush(
+            provider="onesignal",
+            received_at=now(),
+            project=APP_ID,
+            token=token,
+            name=notification_id,
+            message=message,
+        )
+        keep(stored)
+    body: dict[str, Any] = {"id": notification_id, "external_id": asked.idempotency_key}
+    return json_reply(200, {**body, "errors": {"invalid_player_ids": unknown}} if unknown else body)
+
+
+def _check_key(authorization: str) -> None:
+    scheme, _, key = authorization.partition(" ")
+    if scheme.lower() not in {"key", "basic"} or key != API_KEY:
+        message = (
+            "Access denied.  Please include an 'Authorization: ...' header with a valid API key "
+            "(https://documentation.onesignal.com/docs/accounts-and-keys)."
+        )
+        raise _error(403, message)
+
+
+def _read(body: bytes) -> _Request:
+    try:
+        asked = read_json(body, _Request)
+    except UnreadableBody as error:
+        raise _error(400, "There was a problem in the JSON you submitted") from error
+    except MisshapenBody as error:
+        raise _error(400, f"{error.path}: {error.words}") from error
+    if asked.app_id != APP_ID:
+        raise _error(400, "app_id not found. You may be missing a Content-Type: application/json header.")
+    if not asked.include_subscription_ids:
+        raise _error(400, "You must include which players, segments, or tags you wish to send this to.")
+    for token in asked.include_subscription_ids:
+        if not _is_uuid(token):
+            message = "Incorrect subscription_id format in include_subscription_ids (not a valid UUID)"
+            raise _error(400, f"{message}: {token}")
+    if not asked.contents.get("en") and not asked.content_available:
+        raise _error(400, "Message Notifications must have English language content")
+    if asked.idempotency_key is not None and not _is_uuid(asked.idempotency_key):
+        raise _error(400, "idempotency_key must be a valid UUID")
+    return asked
+
+
+def _is_uuid(text: str) -> bool:
+    try:
+        UUID(text)
+    except ValueError:
+        return False
+    return True
+
+
+def _error(status: int, message: str, headers: dict[str, str] | None = None) -> ApiError:
+    return ApiError(json_reply(status, {"errors": [message]}, headers))
+
+
+def _fault_error(fault: OneSignalFault, status: int) -> ApiError:
+    headers = wait_header(fault.retry_after)
+    message = "API rate limit exceeded" if status == 429 else phrase(status)  # noqa: PLR2004 - as in its documents
+    return _error(status, message, headers)
+
+
+def _refusal(error: HTTPException) -> ApiError:
+    return _error(error.status_code, error.detail)

@@ -1,0 +1,86 @@
+"""Sends a reply from a phone through the provider of the original text message."""
+
+from typing import Annotated
+from uuid import uuid4
+
+import msgspec
+from litestar import Router, post
+from litestar.di import NamedDependency
+from litestar.params import JSONBody
+from msgspec import Meta
+
+from tidings.kit.errors import Conflict, NotFound
+from tidings.kit.ids import now
+from tidings.lab.simulator.phones.messages import SmsProvider, TextMessages, digits, is_number
+from tidings.lab.simulator.phones.opt_outs import OptOuts
+from tidings.lab.simulator.phones.replies import ReplyJournal, SmsReply
+from tidings.lab.simulator.providers.aws.sns import Sns
+from tidings.lab.simulator.providers.aws_sms.webhook import aws_sms_reply
+from tidings.lab.simulator.providers.sms import SmsEvent, SmsResponder
+from tidings.lab.simulator.providers.sms_gateway.webhook import gateway_reply
+from tidings.lab.simulator.providers.twilio.webhook import twilio_reply
+
+
+class NewReply(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A reply from a phone. It goes to the sender `to`, by default to that of the last text message."""
+
+    phone: str = msgspec.field(name="from")
+    text: Annotated[str, Meta(min_length=1, max_length=1600)]
+    to: str | None = None
+
+
+class SentReply(msgspec.Struct, frozen=True, kw_only=True):
+    """A reply that was sent. `receiver` is the address to which the provider forwards it, if there is one."""
+
+    provider: SmsProvider
+    to: str
+    reference: str
+    receiver: str | None
+
+
+def reply_routes() -> Router:
+    return Router(path="/api/sms/replies", route_handlers=[reply], tags=["sms"], security=[{}])
+
+
+@post("/", status_code=202, summary="Reply to a text message from its phone")
+async def reply(
+    *,
+    data: JSONBody[NewReply],
+    messages: TextMessages,
+    replies: NamedDependency[ReplyJournal],
+    opt_outs: NamedDependency[OptOuts],
+    sns: NamedDependency[Sns],
+    sms_responder: NamedDependency[SmsResponder],
+) -> SentReply:
+    """Send the reply in the background. Providers block numbers that send STOP, until they send START."""
+    phone = digits(data.phone)
+    received = messages.page(
+        limit=1,
+        before=None,
+        only=lambda sms: digits(sms.to) == phone and data.to in {None, sms.sender},
+    ).entries
+    if not received:
+        message = (
+            "This phone has no text message from this sender" if data.to else "This phone has no text message"
+        )
+        raise NotFound(message, code="unknown_phone")
+    answered = received[0][1]
+    if not is_number(answered.sender):
+        message = f"`{answered.sender}` is a name. A phone can only reply to a number"
+        raise Conflict(message, code="no_number_to_answer")
+    sent = SmsReply(sent_at=now(), phone=answered.to, text=data.text, reference=uuid4().hex, answers=answered)
+    replies.add(sent)
+    receiver = sms_responder.receive(_event(sent, opt_outs, sns))
+    return SentReply(
+        provider=answered.provider, to=answered.sender, reference=sent.reference, receiver=receiver
+    )
+
+
+def _event(reply: SmsReply, opt_outs: OptOuts, sns: Sns) -> SmsEvent:
+    match reply.provider:
+        case "sms-gateway":
+            return gateway_reply(reply)
+        case "twilio":
+            return twilio_reply(reply, opt_outs)
+        case "aws-sms":
+            return aws_sms_reply(reply, opt_outs, sns)

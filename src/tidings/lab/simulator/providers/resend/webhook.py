@@ -1,0 +1,81 @@
+"""Resend's webhooks, with signatures in the format of Svix and Standard Webhooks.
+
+https://resend.com/docs/dashboard/webhooks/event-types,
+https://docs.svix.com/receiving/verifying-payloads/how-manual
+"""
+
+import hmac
+from base64 import b64decode, b64encode
+from typing import Annotated, Any
+
+import msgspec
+from msgspec import Meta
+
+from tidings.kit.ids import now
+from tidings.lab.simulator.providers.events import Event, EventKind, EventPosting, EventTarget, seconds, zulu
+
+_TYPES: dict[EventKind, str] = {
+    "accepted": "email.sent",
+    "delivered": "email.delivered",
+    "deferred": "email.delivery_delayed",
+    "bounced": "email.bounced",
+    "soft_bounced": "email.bounced",
+    "complained": "email.complained",
+}
+_BOUNCES: dict[EventKind, dict[str, str]] = {
+    "bounced": {
+        "type": "Permanent",
+        "subType": "General",
+        "message": "The recipient's email provider sent a hard bounce message.",
+    },
+    "soft_bounced": {
+        "type": "Transient",
+        "subType": "MailboxFull",
+        "message": "The recipient's email provider sent a bounce message because the inbox was full.",
+    },
+}
+
+
+class ResendTarget(EventTarget, frozen=True, kw_only=True, tag="resend"):
+    """Resend's events, signed with the endpoint's secret (`whsec_` and base64)."""
+
+    secret: Annotated[str, Meta(pattern=r"^whsec_[A-Za-z0-9+/]+={0,2}$")]
+
+
+def resend_posting(event: Event, target: ResendTarget) -> EventPosting | None:
+    """One event; None for unsubscriptions, because Resend adds no link for these to emails of its API.
+
+    Its `svix-id` is the same on every attempt, but the timestamp is not.
+    """
+    if event.kind not in _TYPES:
+        return None
+    body = msgspec.json.encode(_event(event))
+    message_id, timestamp = f"msg_{event.id.hex}", str(seconds(now()))
+    secret = b64decode(target.secret.removeprefix("whsec_"))
+    digest = hmac.digest(secret, f"{message_id}.{timestamp}.".encode() + body, "sha256")
+    return EventPosting(
+        body,
+        {
+            "Content-Type": "application/json",
+            "User-Agent": "Svix-Webhooks/1.62.0",
+            "svix-id": message_id,
+            "svix-timestamp": timestamp,
+            "svix-signature": f"v1,{b64encode(digest).decode()}",
+        },
+    )
+
+
+def _event(event: Event) -> dict[str, Any]:
+    email = event.email
+    data: dict[str, Any] = {
+        "created_at": zulu(email.taken_at),
+        "email_id": email.reference,
+        "from": email.sender,
+        # Resend lists all recipients of an email. Here each has its own events, so there is only one.
+        "to": [event.recipient],
+        "subject": email.subject,
+        "tags": email.custom,
+    }
+    if event.kind in _BOUNCES:
+        data["bounce"] = _BOUNCES[event.kind]
+    return {"type": _TYPES[event.kind], "created_at": zulu(event.at), "data": data}

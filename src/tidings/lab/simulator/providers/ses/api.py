@@ -1,0 +1,293 @@
+"""Amazon SES, API v2: SendEmail with raw and simple content.
+
+Raw emails stay unchanged, whereas the real SES writes its own Message-ID and Date into them.
+
+https://docs.aws.amazon.com/ses/latest/APIReference-V2/API_SendEmail.html
+"""
+
+import asyncio
+import re
+import secrets
+from collections.abc import Iterator, Mapping
+from email import message_from_bytes
+from email.message import Message
+from email.utils import getaddresses
+from typing import Any, Literal
+from uuid import uuid4
+
+from litestar import Request, Response, Router, get, post
+from litestar.di import NamedDependency
+from litestar.exceptions import HTTPException
+
+from tidings.lab.simulator.faults import ApiFault
+from tidings.lab.simulator.providers.aws.sigv4 import NotSigned, signed_body
+from tidings.lab.simulator.providers.http import (
+    ApiError,
+    ApiResponder,
+    Reply,
+    TakenEmail,
+    json_reply,
+    phrase,
+    provider_api,
+)
+from tidings.lab.simulator.providers.mime import Mail, MailFile, compose
+from tidings.lab.simulator.providers.requests import (
+    HEADER_NAME,
+    Mailbox,
+    MisshapenBody,
+    UnreadableBody,
+    read_base64,
+    read_json,
+    read_mailboxes,
+)
+from tidings.lab.simulator.providers.ses.request import Raw, SesContent, SesHeader, SesRequest, Simple
+
+MAX_BYTES = 40 * 1024 * 1024
+MAX_BODY_BYTES = MAX_BYTES // 3 * 4 + 1024 * 1024
+MAX_RECIPIENTS = 50
+MAX_HEADERS = 15
+MAX_HEADER_VALUE = 870
+_TAG_NAME = re.compile(r"ses:feedback-id-[ab]|[A-Za-z0-9_-]{1,256}")
+_TAG_VALUE = re.compile(r"[A-Za-z0-9_.@-]{1,256}")
+
+# name -> (status, text)
+_ERRORS = {
+    "AccessDeniedException": (400, "You do not have sufficient access to perform this action."),
+    "AccountSuspendedException": (400, "Sending is disabled for this account."),
+    "BadRequestException": (400, "The input you provided is invalid."),
+    "IncompleteSignature": (400, "The request signature does not conform to AWS standards."),
+    "InternalServiceErrorException": (500, "The request processing has failed because of an unknown error."),
+    "LimitExceededException": (400, "Daily message quota exceeded."),
+    "MailFromDomainNotVerifiedException": (400, "The MAIL FROM domain is not verified."),
+    "MessageRejected": (400, "Email address is not verified."),
+    "NotAuthorized": (400, "You do not have permission to perform this action."),
+    "NotFoundException": (404, "The resource you attempted to access doesn't exist."),
+    "RequestExpired": (400, "The request is more than 15 minutes old."),
+    "SendingPausedException": (400, "Email sending is disabled for your account."),
+    "ServiceUnavailableException": (503, "The request has failed due to a temporary failure of the server."),
+    "TooManyRequestsException": (429, "Maximum sending rate exceeded."),
+}
+_BY_STATUS = {
+    401: "UnrecognizedClientException",
+    403: "AccessDeniedException",
+    404: "NotFoundException",
+    413: "RequestEntityTooLargeException",
+    429: "TooManyRequestsException",
+    500: "InternalServiceErrorException",
+    503: "ServiceUnavailableException",
+}
+
+# https://docs.aws.amazon.com/ses/latest/APIReference-V2/API_SendEmail.html#API_SendEmail_Errors
+# and, for those of every service, https://docs.aws.amazon.com/ses/latest/APIReference-V2/CommonErrors.html
+SesError = Literal[
+    "AccessDeniedException",
+    "AccountSuspendedException",
+    "BadRequestException",
+    "IncompleteSignature",
+    "LimitExceededException",
+    "MailFromDomainNotVerifiedException",
+    "MessageRejected",
+    "NotAuthorized",
+    "NotFoundException",
+    "RequestExpired",
+    "SendingPausedException",
+    "TooManyRequestsException",
+    "InternalServiceErrorException",
+    "ServiceUnavailableException",
+]
+
+
+class SesFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", tag="ses"):
+    """A fault of SES. If a status has several errors, `error` is the name of the exception."""
+
+    error: SesError | None = None
+
+    def __post_init__(self) -> None:
+        super().__post_init__()
+        self.check_error(self.error)
+
+
+def ses_routes() -> Router:
+    return provider_api("/ses/v2/email", [send, account], _refusal, max_body_bytes=MAX_BODY_BYTES)
+
+
+@post("/outbound-emails", status_code=200, operation_id="sendWithSes", summary="SES: send an email")
+async def send(request: Request[Any, Any, Any], responder: NamedDependency[ApiResponder]) -> Response[bytes]:
+    """SendEmail. The request must be signed (Signature Version 4)."""
+    body = await _signed_body(request)
+    email = await asyncio.to_thread(_read, body)
+
+    def take() -> Reply:
+        responder.keep("ses", email)
+        return json_reply(200, {"MessageId": email.reference}, _request_id())
+
+    return await responder.serve(
+        request, SesFault, email.recipients, refuse=_fault_error, take=take, email=email.raw
+    )
+
+
+@get("/account", summary="SES: the account's limits")
+async def account(request: Request[Any, Any, Any]) -> dict[str, Any]:
+    """GetAccount."""
+    await _signed_body(request)
+    return {
+        "SendingEnabled": True,
+        "ProductionAccessEnabled": True,
+        "EnforcementStatus": "HEALTHY",
+        "SendQuota": {"Max24HourSend": 1_000_000.0, "MaxSendRate": 1000.0, "SentLast24Hours": 0.0},
+    }
+
+
+async def _signed_body(request: Request[Any, Any, Any]) -> bytes:
+    try:
+        return await signed_body(request, service="ses")
+    except NotSigned as error:
+        raise _error(error.error, 403, error.words) from error
+
+
+def _read(body: bytes) -> TakenEmail:
+    try:
+        asked = read_json(body, SesRequest)
+    except UnreadableBody as error:
+        raise _error("SerializationException", 400, "Unable to parse the request body as JSON.") from error
+    except MisshapenBody as error:
+        raise _error("SerializationException", 400, f"{error.path}: {error.words}") from error
+    for tag in asked.email_tags:
+        if not _TAG_NAME.fullmatch(tag.name) or not _TAG_VALUE.fullmatch(tag.value):
+            message = (
+                f"Invalid tag <{tag.name}: {tag.value}>: use only alphanumeric ASCII characters, '_', '-', "
+                "and in values also '.' and '@'."
+            )
+            raise _bad(message)
+    message_id = f"{secrets.token_hex(8)}-{uuid4()}-000000"
+    try:
+        recipients, raw = _content(asked, message_id)
+    except ValueError as error:
+        raise _bad(str(error)) from error
+    if not recipients:
+        raise _bad("Missing final recipient: no destination was given.")
+    if len(recipients) > MAX_RECIPIENTS:
+        raise _bad(f"Recipient count exceeds {MAX_RECIPIENTS}.")
+    if len(raw) > MAX_BYTES:
+        raise _bad(f"Message length is more than {MAX_BYTES} bytes long: '{len(raw)}'.")
+    return TakenEmail(
+        return_path=f"{message_id}@amazonses.example",
+        recipients=recipients,
+        raw=raw,
+        reference=message_id,
+        custom=_custom(asked),
+    )
+
+
+def _custom(asked: SesRequest) -> Mapping[str, str]:
+    tags = {tag.name: tag.value for tag in asked.email_tags}
+    # Amazon adds its own tags, which begin with `ses:`.
+    if asked.configuration_set_name:
+        tags["ses:configuration-set"] = asked.configuration_set_name
+    return tags
+
+
+def _content(asked: SesRequest, message_id: str) -> tuple[tuple[str, ...], bytes]:
+    content = asked.content or SesContent()
+    if (content.simple is None) == (content.raw is None):
+        raise _bad("Exactly one of the members Simple, Raw and Template of Content must be given.")
+    if content.raw is not None:
+        return _raw(asked, content.raw)
+    return _simple(asked, content.simple, message_id) if content.simple else ((), b"")
+
+
+def _raw(asked: SesRequest, content: Raw) -> tuple[tuple[str, ...], bytes]:
+    raw = read_base64(content.data)
+    message = message_from_bytes(raw)
+    for name in ("From", "Subject", "Message-ID", "Date", "To", "Cc", "Reply-To"):
+        if len(message.get_all(name, [])) > 1:
+            raise _bad(f"Duplicate header '{name}'.")
+    if not (asked.from_email_address or message["From"]):
+        raise _bad("Missing required header 'From'.")
+    return tuple(_addresses(asked.destination.recipients or list(_named_in(message)))), raw
+
+
+def _named_in(message: Message) -> Iterator[str]:
+    for name in ("To", "Cc", "Bcc"):
+        yield from map(str, message.get_all(name, []))
+
+
+def _addresses(texts: list[str]) -> Iterator[str]:
+    for text in texts:
+        for mailbox in _mailboxes([text]):
+            yield mailbox.address
+
+
+def _simple(asked: SesRequest, content: Simple, message_id: str) -> tuple[tuple[str, ...], bytes]:
+    if not asked.from_email_address:
+        raise _bad("Missing required parameter FromEmailAddress.")
+    if content.body.text is None and content.body.html is None:
+        raise _bad("The message body must have Text or Html.")
+    _check_headers(content.headers)
+    [sender, *others] = _mailboxes([asked.from_email_address])
+    if others:
+        raise _bad("There can be only one sender.")
+    mail = Mail(
+        sender=sender,
+        to=_mailboxes(asked.destination.to_addresses),
+        cc=_mailboxes(asked.destination.cc_addresses),
+        bcc=_mailboxes(asked.destination.bcc_addresses),
+        reply_to=_mailboxes(asked.reply_to_addresses),
+        subject=content.subject.data,
+        text=content.body.text.data if content.body.text else None,
+        html=content.body.html.data if content.body.html else None,
+        headers=[(header.name, header.value) for header in content.headers],
+        files=[
+            MailFile(file.file_name, file.content_type, read_base64(file.raw_content), file.content_id)
+            for file in content.attachments
+        ],
+    )
+    return mail.recipients, compose(mail, f"<{message_id}@email.amazonses.com>")
+
+
+def _check_headers(headers: list[SesHeader]) -> None:
+    if len(headers) > MAX_HEADERS:
+        raise _bad(f"There can be {MAX_HEADERS} headers at most.")
+    for header in headers:
+        if not HEADER_NAME.fullmatch(header.name) or len(header.value) > MAX_HEADER_VALUE:
+            raise _bad(f"Invalid header <{header.name}>.")
+
+
+def _mailboxes(texts: list[str]) -> list[Mailbox]:
+    found: list[Mailbox] = []
+    for text in texts:
+        try:
+            found += read_mailboxes(text)
+        except ValueError as error:
+            named = [address for _, address in getaddresses([text])]
+            message = "Illegal address" if named else "Missing final '@domain'"
+            raise _bad(message) from error
+    return found
+
+
+def _bad(message: str) -> ApiError:
+    return _error("BadRequestException", 400, message)
+
+
+def _request_id() -> dict[str, str]:
+    return {"x-amzn-RequestId": str(uuid4())}
+
+
+def _error(name: str, status: int, message: str, *, retry_after: int | None = None) -> ApiError:
+    headers = {"x-amzn-ErrorType": name, **_request_id()}
+    if retry_after is not None:
+        headers["Retry-After"] = str(retry_after)
+    return ApiError(json_reply(status, {"message": message}, headers))
+
+
+def _fault_error(fault: SesFault, status: int) -> ApiError:
+    name = fault.error or _BY_STATUS.get(status)
+    if name is None:
+        name = "BadRequestException" if status < 500 else "ServiceUnavailableException"  # noqa: PLR2004 - server errors
+    _, message = _ERRORS.get(name, (status, phrase(status)))
+    return _error(name, status, message, retry_after=fault.retry_after)
+
+
+def _refusal(error: HTTPException) -> ApiError:
+    name = _BY_STATUS.get(error.status_code, "BadRequestException")
+    return _error(name, error.status_code, error.detail)

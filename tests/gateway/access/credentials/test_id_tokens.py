@@ -1,0 +1,101 @@
+"""Rules for ID tokens that the test provider never violates, tested with our own keys."""
+
+import hmac
+from base64 import urlsafe_b64encode
+from collections.abc import Mapping
+from datetime import timedelta
+
+import jwt
+import pytest
+from cryptography.hazmat.primitives.asymmetric import rsa
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+
+from tidings.contracts.scopes import Role
+from tidings.gateway.access.credentials.sessions.openid import Identity, IdTokens, values_in
+from tidings.kit.errors import Unauthenticated
+from tidings.kit.ids import now
+from tidings.kit.openid import VerificationKeyOfProvider, nonce_of
+
+ISSUER = "https://login.example.com/"
+SECRET = "s" * 43
+KEY = rsa.generate_private_key(65537, 2048)
+
+
+class Provider:
+    """A provider with one key that names no algorithm."""
+
+    issuer = ISSUER
+
+    async def keys(self) -> Mapping[str, VerificationKeyOfProvider]:
+        return {"one": VerificationKeyOfProvider(KEY.public_key(), ["RS256", "PS256"])}
+
+
+@pytest.fixture
+def id_tokens() -> IdTokens:
+    return IdTokens(Provider(), "tidings", roles_claim="app.roles", roles=["a=b=viewer", "boss=admin"])  # type: ignore[arg-type]  # the only method that is used
+
+
+def signed(**changed: object) -> str:
+    moment = now()
+    claims = {
+        "iss": ISSUER,
+        "sub": "7",
+        "aud": "tidings",
+        "iat": moment,
+        "exp": moment + timedelta(hours=1),
+        "nonce": nonce_of(SECRET),
+        "app": {"roles": ["a=b", "boss"]},
+        **changed,
+    }
+    return jwt.encode(claims, KEY, algorithm="RS256", headers={"kid": "one"})
+
+
+@pytest.mark.parametrize(
+    ("claims", "name"),
+    [
+        ({}, "7 (login.example.com)"),
+        ({"preferred_username": "gateway"}, "gateway (login.example.com)"),
+        ({"email": "ada@example.com", "name": "Ada"}, "ada@example.com"),
+        ({"email": "boss@example.com", "email_verified": False, "name": "Ada  Lovelace"}, "Ada Lovelace"),
+        ({"email": "boss@example.com", "email_verified": "false"}, "7 (login.example.com)"),
+        ({"preferred_username": "boss@example.com"}, "boss@example.com (login.example.com)"),
+        ({"name": "boss@example.com of sales"}, "boss@example.com of sales (login.example.com)"),
+    ],
+)
+async def test_name_and_role_of_a_person(id_tokens: IdTokens, claims: dict[str, object], name: str) -> None:
+    """The name is a verified address or a full name, never that of a key. The best role counts."""
+    identity = Identity(ISSUER, "7", name, Role.ADMIN, "the claim app.roles contains a=b, boss")
+    assert await id_tokens.check(signed(**claims), SECRET) == identity
+
+
+@pytest.mark.parametrize(
+    ("claims", "why"),
+    [
+        ({"aud": ["tidings", "shop"]}, "another client"),
+        ({"aud": ["tidings", "shop"], "azp": "shop"}, "another client"),
+        ({"azp": "shop"}, "another client"),
+        ({"nonce": None}, "nonce"),
+    ],
+)
+async def test_id_token_for_another_client(id_tokens: IdTokens, claims: dict[str, object], why: str) -> None:
+    """A token for another client, or without a sign-in, is rejected."""
+    with pytest.raises(Unauthenticated, match=why):
+        await id_tokens.check(signed(**claims), SECRET)
+
+
+async def test_public_key_as_hs256_secret(id_tokens: IdTokens) -> None:
+    """ID tokens signed with HS256 and the public key are rejected."""
+    public = KEY.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
+    parts = signed().split(".")
+    header = urlsafe_b64encode(b'{"alg":"HS256","kid":"one"}').rstrip(b"=").decode()
+    content = f"{header}.{parts[1]}"
+    signature = urlsafe_b64encode(hmac.digest(public, content.encode(), "sha256")).rstrip(b"=").decode()
+    with pytest.raises(Unauthenticated, match="alg"):
+        await id_tokens.check(f"{content}.{signature}", SECRET)
+
+
+def test_claim_with_roles() -> None:
+    """The claim can have dots in its name or be nested, and can be a single text."""
+    assert values_in({"https://a.example/roles": "admin"}, "https://a.example/roles") == ["admin"]
+    assert values_in({"realm_access": {"roles": ["a", "b"]}}, "realm_access.roles") == ["a", "b"]
+    assert values_in({"roles": "admin"}, "roles.more") == []

@@ -1,0 +1,74 @@
+"""The summary and the advice if one of a user's addresses fails, without a running system."""
+
+from datetime import UTC, datetime, timedelta
+from uuid import UUID
+
+import pytest
+
+from tidings.contracts.codes import Channel, Priority, Reason, Status
+from tidings.contracts.notifications import Notification, TimelineEvent
+from tidings.gateway.history.explain.advice import advice
+from tidings.gateway.history.explain.summary import summary
+
+AT = datetime(2026, 5, 3, tzinfo=UTC)
+REVOKED = {"reason": Reason.CREDENTIAL_REFUSED, "detail": "teams.example/…abcd: HTTP 401"}
+EXHAUSTED = {**REVOKED, "reason": Reason.ATTEMPTS_EXHAUSTED}
+
+
+def after(*events: tuple[Status, dict], channel: Channel = Channel.CHAT) -> Notification:
+    """A notification in the state of its last event that has no target."""
+    timeline = [
+        TimelineEvent(status=status, at=AT + timedelta(seconds=number), attempt=1, provider="p", **fields)
+        for number, (status, fields) in enumerate(events)
+    ]
+    last = [one for one in timeline if not one.target][-1]
+    return Notification(
+        id=UUID(int=1),
+        request_id="1",
+        channel=channel,
+        user_id="1",
+        template_id="welcome",
+        priority=Priority.NORMAL,
+        status=last.status,
+        reason=last.reason,
+        settled=last.status.settled,
+        accepted_at=AT,
+        updated_at=AT,
+        timeline=timeline,
+    )
+
+
+def test_revoked_url():
+    """The advice is to get a new URL, also after the last attempt, but not if the whole provider is down."""
+    waiting = after((Status.RETRYING, REVOKED))
+    dead = after((Status.RETRYING, REVOKED), (Status.DEAD_LETTERED, EXHAUSTED))
+
+    assert "Get a new URL" in advice(waiting)
+    assert "Get a new URL" in advice(dead)
+    assert "…abcd" in summary(dead, None)
+    assert "tidings doctor" in advice(waiting, Reason.CREDENTIAL_REFUSED)
+
+
+@pytest.mark.parametrize(("channel", "remedy"), [(Channel.CHAT, "Get a new URL"), (Channel.PUSH, "Solve")])
+def test_one_of_several_fails(channel, remedy):
+    """A sent notification names the destination or device that it did not reach, and advises no replay."""
+    one = {"target": "second"}
+    found = after(
+        (Status.SENT, {}), (Status.RETRYING, REVOKED | one), (Status.FAILED, EXHAUSTED | one), channel=channel
+    )
+
+    assert "It did not reach the " in summary(found, None)
+    assert f"second: {REVOKED['detail']}" in summary(found, None)
+    assert remedy in advice(found)
+    assert "dead letter" not in advice(found)
+
+
+def test_late_destination():
+    """A destination that waits is named until it is reached. No later report is promised."""
+    events = [(Status.SENT, {}), (Status.PARKED, {"target": "second", "reason": Reason.PACED})]
+    waiting, reached = after(*events), after(*events, (Status.SENT, {"target": "second"}))
+
+    assert "has not yet reached the chat destination second" in summary(waiting, None)
+    assert "retries automatically" in advice(waiting)
+    assert "second" not in summary(reached, None)
+    assert advice(reached) == "Nothing."

@@ -1,0 +1,248 @@
+"""Endpoints that fail, are slow, or no longer exist."""
+
+import signal
+from datetime import timedelta
+from itertools import count, takewhile
+
+import httpx
+import msgspec
+from aiohttp import web
+
+from gateway.conftest import NewBody
+from gateway.keys import add_key
+from gateway.notifications.callbacks.conftest import SCOPES, Caller, Hooks, OpenOwnGateway, OwnGateway
+from support.polling import eventually
+from support.ports import free_port
+from support.servers import PATIENCE
+from support.serving import service_process
+from tidings.contracts.queues import topology
+from tidings.gateway.app import open_app
+from tidings.gateway.notifications.callbacks.rules import policy_of
+from tidings.gateway.settings import GatewaySettings
+from tidings.kit.broker import open_broker
+
+
+async def test_failed_event_is_retried(caller: Caller, hooks: Hooks) -> None:
+    """The event keeps its id, and each attempt is stored with its response."""
+    hook = hooks.new()
+    hook.answers = [
+        web.Response(status=500, text="oops\0"),
+        web.Response(status=302, headers={"Location": hook.url}),
+    ]
+    endpoint = await caller.add(hook)
+    await caller.sent()
+    await hook.wait_for(3)
+    assert len(set(hook.ids)) == 1
+    assert len(hook.verified(endpoint["secret"])) == 3
+
+    async def done() -> bool:
+        (delivery,) = await caller.deliveries(endpoint)
+        return bool(delivery["status"] == "delivered")
+
+    await eventually(done)
+    (delivery,) = await caller.deliveries(endpoint)
+    first, second, third = delivery["attempts"]
+    assert (first["status_code"], first["answer"], first["error"]) == (500, "oops", "It responded with 500")
+    assert "redirects" in second["error"]
+    assert (third["status_code"], third["error"]) == (200, None)
+
+
+def test_retries_last_over_a_weekend(settings: GatewaySettings) -> None:
+    """An event of Friday noon is still retried on Monday afternoon, before the endpoint is suspended."""
+    policy = policy_of(settings)
+    attempts = takewhile(bool, (policy.delay_after(attempt, None) for attempt in count(1)))
+    assert timedelta(hours=76) < timedelta(seconds=sum(filter(None, attempts)))
+    assert timedelta(seconds=sum(settings.callback_retry_delays)) < policy.suspend_after
+
+
+async def test_event_fails_after_last_attempt(caller: Caller, hooks: Hooks) -> None:
+    """After the last retry the event has failed, and `recover` sends it again."""
+    hook = hooks.new()
+    hook.usually = 503
+    endpoint = await caller.add(hook)
+    await caller.sent()
+
+    async def failed() -> bool:
+        return len(await caller.deliveries(endpoint, status="failed")) == 1
+
+    await eventually(failed)
+    assert len(hook.got) == 4
+    hook.usually = 200
+    assert await caller.ask(endpoint, "recover", since=endpoint["created_at"]) == {
+        "recovered": 1,
+        "more": False,
+    }
+    await hook.wait_for(5)
+    assert len(set(hook.ids)) == 1
+    assert await caller.ask(endpoint, "recover", since=endpoint["created_at"]) == {
+        "recovered": 0,
+        "more": False,
+    }
+
+
+async def test_gone_disables_the_endpoint(caller: Caller, hooks: Hooks) -> None:
+    """An endpoint that responds with 410 is disabled, and the owner's other endpoint is told."""
+    hook, other = hooks.new(), hooks.new()
+    hook.usually = 410
+    endpoint = await caller.add(hook, events=["notification.sent"])
+    await caller.add(other, events=["callback_endpoint.disabled"])
+    await caller.sent()
+    await other.wait_for(1)
+
+    (news,) = other.events
+    assert news["data"]["id"] == endpoint["id"]
+    found = await caller.read(endpoint)
+    assert (found["status"], found["status_because"]) == ("disabled", "It responded with 410 Gone")
+    assert len(hook.got) == 1
+
+
+async def test_slow_endpoint_delays_no_others(caller: Caller, hooks: Hooks) -> None:
+    """While one endpoint does not respond, the other one gets all events."""
+    slow, quick = hooks.new(), hooks.new()
+    slow.close()
+    await caller.add(slow)
+    await caller.add(quick)
+    await caller.sent(40)
+    await quick.wait_for(40)
+    assert len(slow.got) <= 16
+    slow.opened.set()
+    await slow.wait_for(40)
+    assert len(set(slow.ids)) == 40
+
+
+async def test_failing_endpoint_is_paused(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
+    """Nothing is sent for a while, waiting events lose no attempt, and the last response is still shown."""
+    dead, works = hooks.new(), hooks.new()
+    dead.usually = 500
+    async with (
+        open_own_gateway(callback_rest_seconds=3600, callback_retry_delays=(3600,)) as own_gateway,
+        own_gateway.caller() as caller,
+    ):
+        endpoint = await caller.add(dead)
+        await caller.sent(5)
+
+        async def rests() -> bool:
+            return bool((await caller.read(endpoint))["failures"] == 5)
+
+        await eventually(rests)
+        dead.usually = 200
+        await caller.add(works)
+        await caller.sent(21)
+        await works.wait_for(21)
+        assert [bool(one["attempts"]) for one in await caller.deliveries(endpoint)] == [True] * 5 + [
+            False
+        ] * 21
+        assert (await caller.read(endpoint))["last_attempt"]["status_code"] == 500
+        await caller.ask(endpoint, "resume")
+        await dead.wait_for(26)
+
+        async def responds() -> bool:
+            return bool((await caller.read(endpoint))["last_attempt"]["status_code"] == 200)
+
+        await eventually(responds)
+
+
+async def test_endpoint_is_suspended_after_days(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
+    """A suspended endpoint gets nothing, its owner is told, and missed events can be recovered."""
+    hook, other = hooks.new(), hooks.new()
+    hook.usually = 500
+    async with (
+        open_own_gateway(callback_suspend_hours=1 / 3600 / 5) as own_gateway,
+        own_gateway.caller() as caller,
+    ):
+        endpoint = await caller.add(hook, events=["notification.sent"])
+        await caller.add(other, events=["callback_endpoint.suspended"])
+        await caller.sent(2)
+        await other.wait_for(1)
+        found = await caller.read(endpoint)
+        assert found["status"] == "suspended"
+        assert "It responded with 500" in found["status_because"]
+        (action,) = await own_gateway.admin.fetch(
+            "select actor from audit_log where action = 'callback_endpoint.suspended' and subject = $1",
+            endpoint["id"],
+        )
+        assert action["actor"] == "gateway"
+
+        await caller.sent()
+
+        async def missed() -> bool:
+            return len(await caller.deliveries(endpoint, status="missed")) == 1
+
+        await eventually(missed)
+        path = f"/v1/callback-endpoints/{endpoint['id']}"
+        refused = await caller.http.post(f"{path}/recover", json={"since": endpoint["created_at"]})
+        assert (refused.status_code, refused.json()["code"]) == (409, "callback_endpoint_stopped")
+        hook.usually = 200
+        assert (await caller.ask(endpoint, "resume"))["status"] == "active"
+        recovered = await caller.ask(endpoint, "recover", since=endpoint["created_at"])
+        assert recovered["recovered"] >= 1
+        await eventually(lambda: len(set(hook.ids)) == 3)
+
+
+async def test_retry_after_of_an_endpoint(open_own_gateway: OpenOwnGateway, hooks: Hooks) -> None:
+    """`Retry-After` is respected between once and twice the usual delay."""
+    expected = {"700": 700, "0": 500, "86400": 1000}
+    delays = """
+        select endpoint_id::text, extract(epoch from due_at - (log -> 0 ->> 'at')::timestamptz)
+        from callback_deliveries where log -> 0 is not null
+    """
+    async with open_own_gateway(callback_retry_delays=(500,)) as own_gateway, own_gateway.caller() as caller:
+        asked = {}
+        for seconds in expected:
+            hook = hooks.new()
+            hook.answers = [web.Response(status=429, headers={"Retry-After": seconds})]
+            asked[(await caller.add(hook))["id"]] = seconds
+        await caller.sent()
+
+        async def tried() -> bool:
+            return len(await own_gateway.admin.fetch(delays)) == len(expected)
+
+        await eventually(tried)
+        assert {
+            asked[endpoint]: delay for endpoint, delay in await own_gateway.admin.fetch(delays)
+        } == expected
+
+
+async def test_gateways_share_callbacks(own_gateway: OwnGateway, caller: Caller, hooks: Hooks) -> None:
+    """Two gateways together respect an endpoint's limit, and send each event once."""
+    hook = hooks.new()
+    hook.close()
+    endpoint = await caller.add(hook)
+    async with open_app(own_gateway.settings):
+        await caller.sent(40)
+
+        async def written_down() -> bool:
+            return len(await caller.deliveries(endpoint)) == 40
+
+        await eventually(written_down)
+        await hook.wait_for(16)
+        assert len(hook.got) == 16
+        hook.opened.set()
+        await eventually(lambda: len(set(hook.ids)) == 40)
+        assert len(hook.ids) == 40
+
+
+async def test_gateway_killed_while_posting(
+    open_own_gateway: OpenOwnGateway, hooks: Hooks, new_body: NewBody
+) -> None:
+    """Events that a killed gateway had taken off the queue are posted by the next one, with the same id."""
+    hook = hooks.new()
+    async with open_own_gateway() as own_gateway:
+        key = await add_key(own_gateway.admin, *SCOPES)
+        settings = msgspec.structs.replace(own_gateway.settings, port=free_port())
+    hook.close()
+    async with service_process("gateway", settings) as process:
+        base, headers = f"http://127.0.0.1:{settings.port}", {"Authorization": f"Bearer {key}"}
+        async with (
+            httpx.AsyncClient(base_url=base, headers=headers, timeout=PATIENCE) as http,
+            open_broker(settings.broker_url, topology(), publish_limit=PATIENCE) as broker,
+        ):
+            caller = Caller(http, broker, new_body)
+            await caller.add(hook)
+            await caller.sent()
+            await hook.wait_for(1)
+        await process.end(signal.SIGKILL)
+    hook.opened.set()
+    async with open_app(settings):
+        await hook.wait_for(2)
+    assert len(set(hook.ids)) == 1

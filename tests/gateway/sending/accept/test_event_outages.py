@@ -1,0 +1,77 @@
+"""Events that lose their transaction, wait too long, or are too many."""
+
+import asyncio
+from functools import partial
+from uuid import uuid4
+
+import asyncpg
+import pytest
+
+from gateway.conftest import Gateway
+from gateway.sending.accept.crowds import PATH, accepted, add_crowd, sent_for
+from support.polling import eventually
+from support.world import World
+from tidings.gateway.sending.accept.room import Room
+from tidings.kit.errors import ContentTooLarge
+
+
+async def blocked(admin: asyncpg.Connection, statement: str) -> list[int]:
+    """The database processes whose statement waits for a lock of `admin`."""
+    await admin.execute("select pg_stat_clear_snapshot()")
+    rows = await admin.fetch(
+        "select pid from pg_stat_activity"
+        " where pg_backend_pid() = any(pg_blocking_pids(pid)) and strpos(query, $1) > 0",
+        statement,
+    )
+    return [row["pid"] for row in rows]
+
+
+async def test_transaction_is_lost(gateway: Gateway, world: World, admin: asyncpg.Connection) -> None:
+    """An event that is lost after its last row leaves no row and no key, and its repeat reaches everyone."""
+    crowd = await add_crowd(world, 9)
+    body = crowd.event(also=["push"], dedupe_key=str(uuid4()))
+
+    async def disconnected() -> bool:
+        waiting = await blocked(admin, "insert into stored_responses")
+        return bool(await admin.fetch("select pg_terminate_backend(pid) from unnest($1::int[]) pid", waiting))
+
+    async with admin.transaction():
+        await admin.execute("lock table stored_responses in exclusive mode")
+        sending = asyncio.create_task(gateway.post(PATH, json=body))
+        await eventually(disconnected)
+        lost = await sending
+    assert (lost.status_code, lost.json()["code"]) == (503, "database_unavailable")
+    assert await sent_for(gateway, body) == []
+    response = await accepted(gateway, body)
+    assert (response["recipients"], await accepted(gateway, body)) == (9, response)
+    assert sorted(one["user_id"] for one in await sent_for(gateway, body)) == sorted(crowd.ids * 2)
+
+
+async def test_busy(gateway: Gateway, world: World, admin: asyncpg.Connection) -> None:
+    """While a large event is stuck, another gets `busy` and can be repeated, and a small one is accepted."""
+    crowd, key = await add_crowd(world, 5), str(uuid4())
+    # All are duplicates, so that nothing large is stored or published.
+    await accepted(gateway, crowd.event(dedupe_key=key))
+    stuck, late = (crowd.event(dedupe_key=key, metadata={"text": "x" * 1_800_000}) for _ in range(2))
+    async with admin.transaction():
+        await admin.execute("select from dedupe_keys where key = $1 for update", key)
+        sending = asyncio.create_task(gateway.post(PATH, json=stuck, timeout=60))
+        await eventually(partial(blocked, admin, "insert into dedupe_keys"))
+        await accepted(gateway, crowd.event())
+        busy = await gateway.post(PATH, json=late, timeout=60)
+    assert (busy.status_code, busy.json()["code"], busy.headers["retry-after"]) == (503, "busy", "5")
+    assert (await sending).status_code == 202
+    await accepted(gateway, late)
+
+
+async def test_too_many_notifications() -> None:
+    """The events of a batch can create 100,000 notifications. More are rejected without waiting."""
+    turn = asyncio.Lock()
+    with Room(turn) as first, Room(turn) as second:
+        await first.take(80_000, 0)
+        await first.take(20_000, 0)
+        for room, count in ((first, 1), (second, 100_001)):
+            with pytest.raises(ContentTooLarge, match="100,000 notifications") as refused:
+                await room.take(count, 0)
+            assert refused.value.code == "event_too_large"
+    assert not turn.locked()

@@ -1,0 +1,126 @@
+"""Audiences, categories and senders change after a broadcast was accepted."""
+
+from datetime import UTC, datetime, timedelta
+from uuid import UUID
+
+import asyncpg
+import pytest
+
+from gateway.conftest import OpenGateway
+from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, people
+from support.ports import free_port
+from support.world import World
+from tidings.contracts.codes import Reason, Status
+
+TOMORROW = (datetime.now(UTC) + timedelta(days=1)).isoformat()
+START = "update broadcasts set listing_at = now() where id = $1"
+
+
+async def add_sender(world: World, sender_id: str) -> None:
+    sender = {"name": "Shop", "address": f"{sender_id}@example.com"}
+    answer = await world.users.http.put(f"/senders/{sender_id}", json=sender)
+    assert answer.is_success, answer.text
+
+
+async def test_filter_changes_after_the_start(caster: Caster, audience: Audience, world: World):
+    """Users who were imported just before the start do not get it if the filter is changed to match them."""
+    others = f"{audience.id}-others"
+    await audience.join(*people(2, attributes={"group": others}), *people(1))
+    broadcast_id = await caster.send(audience)
+    made = await caster.created(broadcast_id, 1)
+    await caster.wait_for(broadcast_id, complete=True)
+    changed = {"name": "Others", "filter": {"field": "attributes.group", "is": others}}
+    assert (await world.users.http.put(f"/audiences/{audience.id}", json=changed)).is_success
+    await caster.report(made)
+    await caster.wait_for(broadcast_id, "finished", people=1, sent=1)
+
+
+@pytest.mark.parametrize("in_template", [False, True])
+async def test_deleted_category_pauses(
+    *, caster: Caster, audience: Audience, world: World, admin: asyncpg.Connection, in_template: bool
+):
+    """A broadcast sends nothing while its category does not exist, and says why."""
+    await audience.join(*people(1))
+    path, notification = f"/categories/{audience.id}", {"category": audience.id}
+    assert (await world.users.http.put(path, json={"name": "News"})).is_success
+    if in_template:
+        await world.templates.add("/templates", {"id": audience.id, **notification, "content": {"en": NEWS}})
+        notification = {"content": None, "template_id": audience.id}
+    broadcast_id = await caster.send(audience, notification=notification, send_at=TOMORROW)
+    assert (await world.users.http.delete(path)).is_success
+    await admin.execute(START, UUID(broadcast_id))
+    found = await caster.wait_for(broadcast_id, "paused", waiting=1)
+    assert found["status_because"].startswith(f"There is no category {audience.id}.")
+    assert await caster.notifications(broadcast_id) == []
+    assert (await world.users.http.put(path, json={"name": "News"})).is_success
+    await caster.change(broadcast_id, "resume")
+    await caster.report(await caster.created(broadcast_id, 1))
+    await caster.wait_for(broadcast_id, "finished", sent=1)
+
+
+async def test_deleted_sender_pauses(caster: Caster, audience: Audience, world: World):
+    """If the sender is gone, a running broadcast is paused and takes back its waiting notifications."""
+    await audience.join(*people(1))
+    await add_sender(world, audience.id)
+    broadcast_id = await caster.send(audience, notification={"email": {"sender": audience.id}})
+    await caster.created(broadcast_id, 1)
+    assert (await world.users.http.delete(f"/senders/{audience.id}")).is_success
+    found = await caster.wait_for(broadcast_id, "paused")
+    assert found["status_because"].startswith(f"There is no sender {audience.id}.")
+    await caster.created(broadcast_id, 0)
+
+
+async def test_audience_and_sender_of_a_scheduled_broadcast_stay(
+    caster: Caster, audience: Audience, world: World
+):
+    """An audience and a sender cannot be deleted while a broadcast needs them. The error names it."""
+    await add_sender(world, audience.id)
+    broadcast_id = await caster.send(
+        audience, notification={"email": {"sender": audience.id}}, send_at=TOMORROW
+    )
+    for kind in ("audience", "sender"):
+        answer = await caster.http.delete(f"/v1/{kind}s/{audience.id}")
+        assert (answer.status_code, answer.json()["code"]) == (409, f"{kind}_in_use")
+        assert broadcast_id in answer.json()["detail"]
+    assert (await caster.http.delete(f"/v1/broadcasts/{broadcast_id}")).is_success
+    for kind in ("audience", "sender"):
+        assert (await caster.http.delete(f"/v1/{kind}s/{audience.id}")).is_success
+
+
+async def test_limited_key_cannot_resume_another_brand(caster: Caster, audience: Audience, world: World):
+    """A key that is limited to some senders resumes only broadcasts from these, even with the scope `*`."""
+    own, other = f"{audience.id}-own", f"{audience.id}-other"
+    for sender in (own, other):
+        await add_sender(world, sender)
+    key = await caster.http.post("/v1/api-keys", json={"name": own, "scopes": ["*"], "senders": [own]})
+    limited = {"Authorization": f"Bearer {key.json()['key']}"}
+    results = []
+    for options in ({"sender": own}, {"sender": other}, None):
+        broadcast_id = await caster.send(audience, notification={"email": options}, send_at=TOMORROW)
+        await caster.change(broadcast_id, "pause")
+        answer = await caster.http.post(f"/v1/broadcasts/{broadcast_id}/resume", headers=limited)
+        results.append((answer.json().get("code"), (await caster.read(broadcast_id))["status"]))
+    assert results == [(None, "scheduled"), *[("sender_not_allowed", "paused")] * 2]
+
+
+async def test_no_end_while_a_budget_is_spent(caster: Caster, audience: Audience):
+    """A broadcast whose notifications wait for a budget does not promise an end."""
+    await audience.join(*people(3))
+    broadcast_id = await caster.send(audience)
+    sent, held, _ = await caster.created(broadcast_id, 3)
+    await caster.report([sent])
+    assert (await caster.wait_for(broadcast_id, sent=1, complete=True))["progress"]["ends_at"]
+    await caster.report([held], Status.PARKED, Reason.BUDGET_SPENT)
+    await caster.wait_for(broadcast_id, "running", on_hold=1, waiting=1, ends_at=None)
+
+
+async def test_outage_is_named(open_gateway: OpenGateway, caster: Caster, audience: Audience):
+    """While the service of its channel is down, a broadcast names that cause and promises no end."""
+    await audience.join(*people(2))
+    broadcast_id = await caster.send(audience)
+    await caster.report((await caster.created(broadcast_id, 2))[:1])
+    assert (await caster.wait_for(broadcast_id, sent=1, complete=True))["progress"]["ends_at"]
+    async with open_gateway(email_url=f"http://127.0.0.1:{free_port()}", background=False) as gateway:
+        found = (await gateway.get(f"/v1/broadcasts/{broadcast_id}")).json()
+    assert found["waiting_because"] == "the email service is not responding"
+    assert found["progress"]["ends_at"] is None

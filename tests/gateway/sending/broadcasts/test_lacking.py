@@ -1,0 +1,37 @@
+"""A dry run counts the recipients who lack a detail that the template reads."""
+
+from gateway.sending.broadcasts.conftest import Audience, Caster, people
+from support.world import World
+
+
+async def test_dry_run_counts_recipients_without_a_value(caster: Caster, audience: Audience, world: World):
+    """The dry run says how many recipients lack a detail that the template prints."""
+    text = (
+        "{{ person.first_name }} {{ person.name or 'there' }} {{ person.email }} "
+        "{{ person.plan | default('free') }} {{ person.Plan | default('free') }}"
+    )
+    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    group = {"group": audience.id}
+    await audience.fill(
+        *people(1, attributes={**group, "first_name": "Ada", "plan": "pro"}),
+        *people(2),
+        {"name": "No address"},
+    )
+    notification = {"content": None, "template_id": f"hi-{audience.id}"}
+    plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
+    assert plan["lacking"] == {"first_name": 2, "name": 3, "plan": 2, "Plan": 3}
+    typo, needed = sorted(
+        (one["message"] for one in plan["warnings"] if one["code"] == "missing_value"), reverse=True
+    )
+    assert needed.startswith("2 of 3 recipients have no value for `person.first_name`")
+    assert typo.startswith("No recipient has a value for `person.Plan`")
+    assert "unchecked_values" not in {one["code"] for one in plan["warnings"]}
+
+
+async def test_template_that_cannot_be_checked(caster: Caster, audience: Audience, world: World):
+    """The dry run warns if the template reads details under another name."""
+    text = "{% set p = person %}{{ p.plan }}"
+    await world.add_template(f"hi-{audience.id}", {"email": {"subject": "News", "text": text}})
+    notification = {"content": None, "template_id": f"hi-{audience.id}"}
+    plan = (await caster.post(audience, dry_run=True, notification=notification)).json()
+    assert "unchecked_values" in {one["code"] for one in plan["warnings"]}

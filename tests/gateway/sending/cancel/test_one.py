@@ -1,0 +1,202 @@
+"""Cancelling one notification: 200 and it is never sent, or 409; never "maybe"."""
+
+import asyncio
+from uuid import UUID, uuid4
+
+import asyncpg
+import httpx
+import pytest
+
+from gateway.conftest import NewBody, OpenGateway
+from gateway.queues import taking
+from gateway.sending.cancel.conftest import Caller, in_a_while, report
+from support.polling import eventually
+from support.servers import ValkeyNode
+from support.world import World
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.messages import StatusEvent
+from tidings.delivery.ledger import Ledger, open_ledger
+from tidings.delivery.ledger_entries import Claim
+from tidings.delivery.outcome import ProviderAccepted
+from tidings.gateway.sending.cancel.ledger import CancelLedger
+from tidings.kit.broker.port import Broker
+from tidings.kit.cache import open_redis
+from tidings.kit.ids import now
+
+AN_HOUR_LATER = """
+update notifications
+set send_at = send_at - interval '1 hour', dispatch_at = dispatch_at - interval '1 hour'
+where id = any($1::uuid[])
+"""
+SETTLED = [Status.SENT, Status.DELIVERED, Status.FAILED, Status.SUPPRESSED, Status.EXPIRED]
+
+
+def event(
+    notification_id: UUID, status: Status, attempt: int = 1, reason: Reason | None = None
+) -> StatusEvent:
+    return StatusEvent(
+        notification_id=notification_id, status=status, attempt=attempt, reason=reason, at=now()
+    )
+
+
+def cancels_in(found: dict[str, object]) -> list[object]:
+    """The details of the `cancelled` steps in the timeline."""
+    timeline = found["timeline"]
+    assert isinstance(timeline, list)
+    return [step["detail"] for step in timeline if step["status"] == "cancelled"]
+
+
+async def test_cancelling_queued_notification(caller: Caller, ledger: Ledger) -> None:
+    """The response contains the new state and the reason, and no worker can claim the notification."""
+    sent = await caller.send_queued()
+    answer = await caller.cancel(sent, reason="The order was withdrawn")
+    assert answer.status_code == 200, answer.text
+    found = answer.json()
+    assert (found["id"], found["status"], found["settled"]) == (str(sent), "cancelled", True)
+    assert [step["status"] for step in found["timeline"]] == ["accepted", "queued", "cancelled"]
+    assert cancels_in(found) == ["The order was withdrawn"]
+    assert await ledger.claim(sent, "email", "smtp") is Claim.CANCELLED
+
+
+async def test_cancelling_twice(caller: Caller, other_caller: Caller) -> None:
+    """Every response is a 200, at any gateway, and the notification is cancelled once."""
+    sent = await caller.send_queued()
+    answers = await asyncio.gather(*(one.cancel(sent) for one in (caller, other_caller) * 5))
+    again = await caller.cancel(sent, reason="Too late to say why")
+    assert {answer.status_code for answer in (*answers, again)} == {200}
+    assert cancels_in(again.json()) == [None]
+
+
+async def test_cancelling_during_a_send(caller: Caller, ledger: Ledger) -> None:
+    """Once a worker has claimed it, it is too late. If nothing was sent after all, it can be cancelled."""
+    sent = await caller.send_queued()
+    assert await ledger.claim(sent, "email", "smtp") is Claim.GRANTED
+    answer = await caller.cancel(sent)
+    assert (answer.status_code, answer.json()["code"]) == (409, "already_sending")
+    assert "queued" in answer.json()["detail"]
+    await ledger.release(sent, "email")
+    assert (await caller.cancel(sent)).status_code == 200
+
+
+async def test_cancelling_just_after_a_send(caller: Caller, ledger: Ledger) -> None:
+    """It is rejected even before the gateway gets the worker's report."""
+    sent = await caller.send_queued()
+    await ledger.record(sent, "email", ProviderAccepted(provider="smtp", at=now()))
+    answer = await caller.cancel(sent)
+    assert (answer.status_code, answer.json()["code"]) == (409, "already_sending")
+    assert (await caller.read(sent))["status"] == "queued"
+
+
+@pytest.mark.parametrize("status", SETTLED)
+async def test_cancelling_finished_notification(caller: Caller, broker: Broker, status: Status) -> None:
+    """The error contains the state."""
+    sent = await caller.send_queued()
+    await report(broker, event(sent, status))
+    await caller.wait_for(sent, status)
+    answer = await caller.cancel(sent)
+    assert (answer.status_code, answer.json()["code"]) == (409, "already_settled")
+    assert status in answer.json()["detail"]
+
+
+@pytest.mark.parametrize("status", [Status.RETRYING, Status.PARKED])
+async def test_cancelling_between_attempts(caller: Caller, broker: Broker, status: Status) -> None:
+    """The cancel follows the last attempt in the timeline."""
+    sent = await caller.send_queued()
+    await report(broker, event(sent, status, reason=Reason.PROVIDER_UNAVAILABLE))
+    await caller.wait_for(sent, status)
+    found = (await caller.cancel(sent)).json()
+    assert [step["status"] for step in found["timeline"]] == ["accepted", "queued", status, "cancelled"]
+
+
+@pytest.mark.parametrize("reason", ["", "x" * 201, "a\0b", 7])
+async def test_invalid_reason_for_cancelling(caller: Caller, reason: object) -> None:
+    """A reason is a text of 1 to 200 characters."""
+    answer = await caller.cancel(uuid4(), reason=reason)
+    assert (answer.status_code, answer.json()["code"]) == (422, "invalid_request")
+    assert answer.json()["errors"][0]["field"] == "$.reason"
+
+
+async def test_cancelling_scheduled_without_redis(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
+    """PostgreSQL alone decides about notifications that are not due yet."""
+    caller = Caller(gateway, new_body)
+    sent = await caller.send(send_at=in_a_while())
+    assert [(await caller.cancel(sent)).status_code for _ in range(2)] == [200, 200]
+    assert (await caller.read(sent))["status"] == "cancelled"
+
+
+async def test_cancelled_notification_is_never_due(
+    gateway: httpx.AsyncClient, world: World, new_body: NewBody, admin: asyncpg.Connection
+) -> None:
+    """It is not queued at its time, but one that is due later is."""
+    caller = Caller(gateway, new_body)
+    sent, after = [await caller.send(send_at=in_a_while(hours=1)) for _ in range(2)]
+    assert (await caller.cancel(sent)).status_code == 200
+    async with taking(world.broker_url, "email.queue") as taken:
+        await admin.execute(AN_HOUR_LATER, [sent, after])
+        await eventually(lambda: str(after) in taken.ids)
+        assert str(sent) not in taken.ids
+
+
+async def test_cancelling_queued_without_redis(
+    open_gateway: OpenGateway, own_valkey: ValkeyNode, new_body: NewBody, ledger: Ledger
+) -> None:
+    """Without Redis, cancelling returns 503 and changes nothing; it works once Redis is back."""
+    async with open_gateway(cache_url=own_valkey.url) as http, open_redis(own_valkey.url) as redis:
+        caller = Caller(http, new_body)
+        sent = await caller.send_queued()
+        own_valkey.stop()
+        answer = await caller.cancel(sent)
+        assert (answer.status_code, answer.json()["code"]) == (503, "cache_unavailable")
+        assert int(answer.headers["Retry-After"]) > 0
+        assert (await caller.read(sent))["status"] == "queued"
+        own_valkey.start()
+        # This Redis is empty, and no worker has used it yet.
+        assert (await caller.cancel(sent)).status_code == 503
+        async with open_ledger(redis):
+            assert (await caller.cancel(sent)).status_code == 200
+    assert await ledger.history(sent) == {}  # the ledger of another Redis
+
+
+async def test_cancelling_without_redis_setting(gateway: httpx.AsyncClient, new_body: NewBody) -> None:
+    """A gateway without Redis only cancels scheduled notifications, and says so."""
+    caller = Caller(gateway, new_body)
+    answer = await caller.cancel(await caller.send_queued())
+    assert (answer.status_code, answer.json()["code"]) == (503, "cache_unavailable")
+    assert "TIDINGS_CACHE_URL" in answer.json()["detail"]
+
+
+async def test_gateway_dies_while_cancelling(caller: Caller, world: World, broker: Broker) -> None:
+    """If only the ledger has the cancel, the state changes when a worker meets the message."""
+    barred, asked_again = await caller.send_queued(), await caller.send_queued()
+    async with open_redis(world.cache_url) as redis:
+        assert set((await CancelLedger(redis).bar([barred, asked_again])).values()) == {True}
+    await report(broker, event(barred, Status.CANCELLED, attempt=0))
+    await caller.wait_for(barred, Status.CANCELLED)
+    assert (await caller.cancel(barred)).status_code == 200
+    assert cancels_in((await caller.cancel(asked_again, reason="Again")).json()) == ["Again"]
+
+
+async def test_late_reports_do_not_undo_cancel(caller: Caller, broker: Broker) -> None:
+    """Steps that workers took before they saw the cancel are in the timeline, but the state stays."""
+    sent, marker = await caller.send_queued(), await caller.send_queued()
+    assert (await caller.cancel(sent)).status_code == 200
+    await report(
+        broker,
+        event(sent, Status.CANCELLED, attempt=0),
+        event(sent, Status.RETRYING),
+        event(sent, Status.FAILED, 2, Reason.UNKNOWN_USER),
+        event(sent, Status.SUPPRESSED, 2),
+        event(marker, Status.FAILED),
+    )
+    await caller.wait_for(marker, Status.FAILED)
+    found = await caller.read(sent)
+    assert (found["status"], found["reason"], cancels_in(found)) == ("cancelled", None, [None])
+
+
+async def test_sent_report_overrides_cancel(caller: Caller, broker: Broker) -> None:
+    """A notification that was sent unseen while Redis was down ends as `sent`, because the user has it."""
+    sent = await caller.send_queued()
+    assert (await caller.cancel(sent)).status_code == 200
+    await report(broker, event(sent, Status.SENT))
+    await caller.wait_for(sent, Status.SENT)
+    assert (await caller.cancel(sent)).json()["code"] == "already_settled"

@@ -1,0 +1,145 @@
+"""Users who are erased in the user service lose their history in the gateway."""
+
+import asyncio
+from datetime import timedelta
+
+import httpx
+
+from gateway.conftest import Gateway, NewBody, OpenGateway
+from gateway.upkeep.retention.stored import HABIT, Stored, days_ago, storing
+from support.polling import eventually
+from support.ports import free_port
+from support.postgres import PostgresNode
+from support.servers import create_database, provision
+from support.serving import serving
+from support.world import World, fresh_address
+from tidings.kit.ids import now
+from tidings.kit.migrations import migrate
+
+
+async def erased(stored: Stored, user_id: str) -> bool:
+    """Whether the audit log contains the erasure of a user's history."""
+    return user_id in await stored.actions("user_history.erased")
+
+
+async def erase(world: World, user_id: str) -> None:
+    answer = await world.users.http.delete(f"/users/{user_id}")
+    assert answer.status_code == 204
+
+
+async def apply_erasures(gateway: Gateway) -> None:
+    await gateway.run("receive_erasures", "apply_erasures")
+
+
+async def read(gateway: httpx.AsyncClient, notification_id: object) -> dict[str, object]:
+    found: dict[str, object] = (await gateway.get(f"/v1/notifications/{notification_id}")).json()
+    return found
+
+
+async def test_erased_user_has_no_history(opened: OpenGateway, stored: Stored, world: World) -> None:
+    """Finished notifications are redacted, and no longer found by the user's id."""
+    user_id = await world.add_user(email=fresh_address())
+    ids = [await stored.notification(days_ago(1), user_id=written) for written in (user_id, user_id.upper())]
+    letter_id = await stored.dead_letter(days_ago(1), ids[0])
+    other = await stored.notification(days_ago(1), user_id="another")
+    async with opened() as gateway:
+        await erase(world, user_id)
+        await apply_erasures(gateway)
+        assert await erased(stored, user_id)
+        found = [await read(gateway, one) for one in (*ids, other)]
+        listed = (await gateway.get("/v1/notifications", params={"user_id": user_id})).json()
+        letter = (await gateway.get(f"/v1/dead-letters/{letter_id}")).json()
+    assert [one["user_id"] for one in found] == ["erased", "erased", "another"]
+    assert [one["metadata"] for one in found] == [{}, {}, {"order": "Gutenberg"}]
+    assert listed["notifications"] == []
+    assert (letter["user_id"], letter["message"]["user_id"], letter["cause"]) == ("erased", "erased", "")
+    assert await stored.secrets() == {"notifications": 1, "events": 1, "attachments": 1}
+    traces = await stored.connection.fetch(
+        "select trace::text from events order by notification_id = $1", other
+    )
+    steps = '["quiet_hours", "passed"'
+    assert [row["trace"] for row in traces] == [f"[{steps}]]"] * 2 + [f'[{steps}, "{HABIT}"]]']
+
+
+async def test_erasure_cancels_scheduled_notifications(
+    opened: OpenGateway, stored: Stored, world: World, new_body: NewBody
+) -> None:
+    """They are not sent, and contain the reason."""
+    user_id = await world.add_user(email=fresh_address())
+    later = (now() + timedelta(days=3)).isoformat()
+    async with opened() as gateway:
+        taken = await gateway.post("/v1/notifications", json=new_body(user_id=user_id, send_at=later))
+        await erase(world, user_id)
+        await apply_erasures(gateway)
+        assert await erased(stored, user_id)
+        found = await read(gateway, taken.json()["id"])
+    assert (found["status"], found["reason"], found["user_id"]) == ("cancelled", "user_erased", "erased")
+    assert not await stored.connection.fetchval(
+        "select count(*) from notifications where dispatch_at > now()"
+    )
+
+
+async def test_erasure_of_unfinished_notifications(opened: OpenGateway, stored: Stored, world: World) -> None:
+    """They are redacted once they are finished, because workers need their content until then."""
+    user_id = await world.add_user(email=fresh_address())
+    waiting = await stored.notification(days_ago(1), user_id=user_id, status="retrying")
+    async with opened(erasure_seconds=0.05, background=True) as gateway:
+        await erase(world, user_id)
+        await eventually(lambda: erased(stored, user_id))
+        before = await read(gateway, waiting)
+        await stored.connection.execute("update notifications set status = 'failed' where id = $1", waiting)
+        await eventually(lambda: _is_nobodys(gateway, waiting))
+    assert (before["status"], before["user_id"]) == ("retrying", user_id)
+    assert not await stored.secrets()
+
+
+async def test_gateways_share_an_erasure(opened: OpenGateway, stored: Stored, world: World) -> None:
+    """Two gateways share a long history, and log its erasure once."""
+    user_id = await world.add_user(email=fresh_address())
+    for _ in range(450):
+        await stored.notification(days_ago(1), user_id=user_id)
+    async with opened() as one, opened() as other:
+        await erase(world, user_id)
+        await asyncio.gather(apply_erasures(one), apply_erasures(other))
+    assert (await stored.actions("user_history.erased")).count(user_id) == 1
+    assert not await stored.secrets()
+
+
+async def test_erasure_waits_for_user_service(opened: OpenGateway, stored: Stored, world: World) -> None:
+    """The gateway works without the user service, and applies erasures as soon as it is back."""
+    user_id = await world.add_user(email=fresh_address())
+    await stored.notification(days_ago(1), user_id=user_id)
+    await erase(world, user_id)
+    port = free_port()
+    async with opened(background=True, erasure_seconds=0.05, users_url=f"http://127.0.0.1:{port}") as gateway:
+        assert (await gateway.get("/v1/notifications")).status_code == 200
+        assert await stored.secrets()
+        async with serving(world.users.app, port):
+            await eventually(lambda: erased(stored, user_id))
+    assert not await stored.secrets()
+
+
+async def test_erasure_after_restart_of_postgresql(open_gateway: OpenGateway, world: World) -> None:
+    """An erasure that happened while the gateway's database was down is applied later."""
+    node = PostgresNode()
+    node.start()
+    try:
+        database_url = await create_database(node.admin_dsn)
+        url = await provision(database_url, "gateway")
+        await migrate(url, schema="gateway", package="tidings.gateway")
+        user_id = await world.add_user(email=fresh_address())
+        async with storing(database_url) as stored:
+            await stored.notification(days_ago(1), user_id=user_id)
+        async with open_gateway(database_url=url, erasure_seconds=0.05):
+            node.stop()
+            await erase(world, user_id)
+            node.start()
+            async with storing(database_url) as stored:
+                await eventually(lambda: erased(stored, user_id))
+                assert not await stored.secrets()
+    finally:
+        node.remove()
+
+
+async def _is_nobodys(gateway: httpx.AsyncClient, notification_id: object) -> bool:
+    return (await read(gateway, notification_id))["user_id"] == "erased"
