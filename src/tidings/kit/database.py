@@ -28,6 +28,8 @@ from tidings.kit.settings import StorageSettings
 
 DATABASE_TIMEOUT = 1.0
 """If the database hangs, callers get an error within this time, unless the service sets a longer one."""
+BACKGROUND_TIMEOUT = 10.0
+"""The usual limit for a step of background work, which no caller waits for."""
 ACQUIRE_SHARE = 0.8
 """The part of that time in which a connection must be available."""
 PLAN_SECONDS = 3_600

@@ -33,8 +33,6 @@ from tidings.kit.ids import now
 
 ATTACHMENTS_TIMEOUT = 5.0
 """How long a caller may wait for attachments to be stored."""
-BATCH_TIMEOUT = 10.0
-"""The limit for background work, which no caller waits for."""
 WITH_FILES_AT_ONCE = 4
 """How many requests with attachments or several recipients share a transaction: up to 40 MiB."""
 LARGE_TIMEOUT = 30.0

@@ -7,10 +7,9 @@ from collections.abc import Awaitable, Callable, Sequence
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
-from tidings.kit.database import Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
 AT_ONCE = 500
-BATCH_TIMEOUT = 10.0
 NEXT_REPORT = "select now() from reports order by number limit 1"
 
 
@@ -28,7 +27,7 @@ class EngagementStore:
         Raises:
             Unavailable, BrokerUnavailable: the reports remain.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_OLDEST, AT_ONCE)
             if rows:
                 await publish(

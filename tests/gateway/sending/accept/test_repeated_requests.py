@@ -21,8 +21,8 @@ from support.polling import eventually
 from support.servers import PATIENCE, open_schema
 from support.world import World
 from tidings.gateway.notifications.dispatch.store import DispatchStore
-from tidings.gateway.notifications.store import BATCH_TIMEOUT
 from tidings.gateway.settings import GatewaySettings
+from tidings.kit.database import BACKGROUND_TIMEOUT
 
 JSON = {"Content-Type": "application/json"}
 
@@ -196,7 +196,7 @@ async def test_deletion_of_expired_keys_skips_locked_ones(
     keys = [body["request_id"] for body in (claimed, over)]
     async with (
         open_schema(settings.database_url, "gateway") as database,
-        database.transaction(limit=BATCH_TIMEOUT) as connection,
+        database.transaction(limit=BACKGROUND_TIMEOUT) as connection,
     ):
         # Locked before its time is over, as gateways sweep too, and so that its time can still be changed.
         await connection.execute("select from idempotency_keys where key = $1 for key share", keys[0])

@@ -11,8 +11,8 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.results import Reaction, ResultCounts, ResultShares, ResultSplit
 from tidings.gateway.history.results.reactions import BITS
 from tidings.gateway.history.statistics.periods import DAY, HOUR, Span
-from tidings.gateway.history.statistics.store import BATCH_TIMEOUT, add_up_in_steps
-from tidings.kit.database import Database
+from tidings.gateway.history.statistics.store import add_up_in_steps
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
 Figures = tuple[ResultCounts, ResultShares]
 NOTHING: Final[Figures] = ResultCounts(), ResultShares()
@@ -70,7 +70,7 @@ class ResultStore:
         levels = [f"{level} {unit}" for level in _LEVELS for unit in _UNITS]
         # Days are deleted whole, so that they always agree with their hours.
         before = _day_of(older_than)
-        return len(await self._database.fetch(_REMOVE, levels, before, limit, limit=BATCH_TIMEOUT))
+        return len(await self._database.fetch(_REMOVE, levels, before, limit, limit=BACKGROUND_TIMEOUT))
 
 
 def _day_of(moment: datetime) -> datetime:

@@ -8,9 +8,8 @@ from typing import Final
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.statistics import Split
 from tidings.gateway.history.statistics.periods import Span
-from tidings.kit.database import Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
-BATCH_TIMEOUT: Final = 10.0
 BATCH: Final = 5_000
 
 
@@ -67,16 +66,16 @@ class OutcomeStore:
 
     async def remove(self, older_than: datetime, *, limit: int) -> int:
         """Delete counts of hours before a time; returns how many."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute("delete from outcome_totals where hour < $1", older_than)
             return len(await connection.fetch(_REMOVE, older_than, limit))
 
 
 async def add_up_in_steps(database: Database, table: str, statement: str, *, lock: str) -> None:
     """Empty a table of changes with a statement that takes up to `$1` rows and returns their number."""
-    taken = BATCH if await database.fetchval(_ANY_CHANGES.format(table), limit=BATCH_TIMEOUT) else 0
+    taken = BATCH if await database.fetchval(_ANY_CHANGES.format(table), limit=BACKGROUND_TIMEOUT) else 0
     while taken == BATCH:
-        async with database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             if not await connection.fetchval(_ALONE, lock):
                 return
             taken = await connection.fetchval(statement, BATCH)

@@ -21,11 +21,8 @@ from tidings.gateway.notifications.fallbacks import First
 from tidings.gateway.notifications.states import follow
 from tidings.gateway.notifications.storage.id_spans import Span, span_of
 from tidings.gateway.notifications.storage.short_rows import StoredTrace, stored_traces
-from tidings.kit.database import Connection, Database, sparse
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database, sparse
 from tidings.kit.ids import now
-
-BATCH_TIMEOUT = 10.0
-"""No caller waits for it."""
 
 REMARKS = frozenset({Reason.DEFERRED, Reason.COMPLAINED, Reason.DISPLAYED, Reason.CLICKED})
 """Reports from providers that do not explain the notification's state."""
@@ -102,7 +99,7 @@ class TrackingStore:
         Most have no fallback. Otherwise it starts again, because rows are locked in the order of ids.
         """
         while True:
-            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 rows = await connection.fetch(_LOCK_STATES, *span)
                 fallbacks = {row["fallback_id"] for row in rows if row["fallback_id"]}
                 if not fallbacks or fallbacks.issubset(span.ids):

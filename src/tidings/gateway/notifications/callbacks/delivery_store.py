@@ -22,12 +22,10 @@ from tidings.gateway.notifications.callbacks.recorder import tell_others
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.store import secrets_of, stop
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 from tidings.kit.datetimes import written
 from tidings.kit.ids import now
 
-BATCH_TIMEOUT = 10.0
-"""No caller waits for it."""
 KEPT_ATTEMPTS = 20
 
 
@@ -86,7 +84,7 @@ class DeliveryStore:
         Other gateways skip them until the lease ends.
         """
         policy, moment = self._policy, now()
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             # Two gateways that lease at the same time would each fill the window.
             if not await connection.fetchval(_ALONE):
                 return []
@@ -98,13 +96,13 @@ class DeliveryStore:
     async def release(self, orders: Sequence[Order], *, after: timedelta) -> None:
         """Return leases of attempts that could not be published. They are due again soon."""
         await self._database.execute(
-            _RELEASE, [one.delivery_id for one in orders], now() + after, limit=BATCH_TIMEOUT
+            _RELEASE, [one.delivery_id for one in orders], now() + after, limit=BACKGROUND_TIMEOUT
         )
 
     async def parcels(self, orders: Sequence[Order]) -> list[CallbackRequest | None]:
         """The requests to post. None if another worker did it, or the endpoint is stopped or deleted."""
         rows = await self._database.fetch(
-            _REQUESTS, [order.delivery_id for order in orders], limit=BATCH_TIMEOUT
+            _REQUESTS, [order.delivery_id for order in orders], limit=BACKGROUND_TIMEOUT
         )
         found = {Order(row["id"], row["attempts"] + 1): row for row in rows}
         return [_request_of(order, found[order]) if order in found else None for order in orders]
@@ -112,7 +110,7 @@ class DeliveryStore:
     async def settle(self, verdicts: Sequence[AttemptOutcome]) -> None:
         """Store the results of attempts, and update their endpoints. Repeating it is harmless."""
         ordered = sorted(verdicts, key=lambda one: one.order.delivery_id)
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(
                 _SETTLE,
                 [one.order.delivery_id for one in ordered],
@@ -176,7 +174,7 @@ class DeliveryStore:
 
         None if the event is unknown.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             row = await connection.fetchrow(_RESEND, endpoint_id, delivery_id, now())
             if row is None:
                 return None
@@ -186,7 +184,7 @@ class DeliveryStore:
 
     async def recover(self, endpoint_id: UUID, since: datetime, *, limit: int, actor: str) -> int:
         """Make failed, missed and waiting events since a time due now, oldest first; returns how many."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_RECOVER, endpoint_id, since, limit, now())
             await connection.execute(_END_REST, endpoint_id)
             rows += await connection.fetch(_HURRY, endpoint_id, since, limit - len(rows), now())
@@ -196,7 +194,7 @@ class DeliveryStore:
 
     async def drop_old(self, *, limit: int) -> int:
         """Delete events that are older than they are kept; returns how many."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             return await outbox.drop_older(connection, now() - self._policy.kept, limit=limit)
 
 

@@ -14,8 +14,8 @@ from tidings.gateway.notifications.storage.business_keys import (
 )
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.notifications.store import BATCH_TIMEOUT, DISPATCH_GRACE
-from tidings.kit.database import Database
+from tidings.gateway.notifications.store import DISPATCH_GRACE
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now
 
 _WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
@@ -65,7 +65,7 @@ class DispatchStore:
     async def mark_queued(self, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
         """Mark notifications that the broker got `at` these times or soon after."""
         _, first, last = span_of(ids)
-        await self._database.execute(_MARK_QUEUED, ids, first, last, at, limit=BATCH_TIMEOUT)
+        await self._database.execute(_MARK_QUEUED, ids, first, last, at, limit=BACKGROUND_TIMEOUT)
 
     async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
         """Committed notifications that should have been published. No other gateway gets them for `lease`.
@@ -74,13 +74,13 @@ class DispatchStore:
         """
         until = now() + lease
         rows = await self._database.fetch(
-            _LEASE_DUE, now(), until, limit, priority, list(Channel), limit=BATCH_TIMEOUT
+            _LEASE_DUE, now(), until, limit, priority, list(Channel), limit=BACKGROUND_TIMEOUT
         )
         return [Dispatch.leased(row, until) for row in rows]
 
     async def release(self, ids: Sequence[UUID], *, after: timedelta) -> None:
         """Return the lease of notifications that could not be published. They are due again soon."""
-        await self._database.execute(_RELEASE, *span_of(ids), now() + after, limit=BATCH_TIMEOUT)
+        await self._database.execute(_RELEASE, *span_of(ids), now() + after, limit=BACKGROUND_TIMEOUT)
 
     async def requeue(self, *, after: UUID, limit: int) -> list[UUID]:
         """Make notifications due again that the broker had; returns their ids, which all come after `after`.
@@ -88,12 +88,14 @@ class DispatchStore:
         This is for a broker that has lost messages. If it still has some of them, they are sent only once, as
         long as the delivery ledger contains them.
         """
-        rows = await self._database.fetch(_REQUEUE, after, limit, now(), _WITH_BROKER, limit=BATCH_TIMEOUT)
+        rows = await self._database.fetch(
+            _REQUEUE, after, limit, now(), _WITH_BROKER, limit=BACKGROUND_TIMEOUT
+        )
         return [row["id"] for row in rows]
 
     async def drop_expired_keys(self, *, limit: int) -> int:
         """Delete expired idempotency keys and business keys; returns how many of each."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             business_keys = await drop_expired(connection, limit=limit)
             return max(business_keys, len(await connection.fetch(_DROP_EXPIRED, now(), limit)))
 

@@ -19,8 +19,7 @@ from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Step
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.notifications.store import BATCH_TIMEOUT
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
 WHOLE_MESSAGE: Final = "whole_message({row}.message, {row}.shared_part, {row}.id, {row}.user_id)"
 """SQL for the `DeliveryMessage` of the notification in a `row`."""
@@ -114,7 +113,7 @@ class ShortRowStore:
 
     async def make_whole(self) -> bool:
         """Make the newest short rows whole if an earlier release may run; returns whether there were any."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             part = await connection.fetchrow(_TAKE_PART)
             if part is not None:
                 await connection.execute(_MAKE_WHOLE, *part)
@@ -123,7 +122,7 @@ class ShortRowStore:
 
     async def prepare_rollback(self) -> None:
         """Make all rows whole, and keep running gateways from writing short ones for `ROLLBACK_TIME`."""
-        await self._database.execute(_EXPECT_EARLIER_RELEASE, ROLLBACK_TIME, limit=BATCH_TIMEOUT)
+        await self._database.execute(_EXPECT_EARLIER_RELEASE, ROLLBACK_TIME, limit=BACKGROUND_TIMEOUT)
         while await self.make_whole():
             pass
 

@@ -9,9 +9,8 @@ from typing import Final
 from uuid import UUID
 
 from tidings.gateway.sending.broadcasts.rules import Counts
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
-BATCH_TIMEOUT: Final = 10.0
 BATCH: Final = 10_000
 
 
@@ -38,9 +37,9 @@ class CountStore:
 
     async def add_up(self) -> None:
         """Add recent changes to the numbers. If another gateway is doing it, this does nothing."""
-        taken = BATCH if await self._database.fetchval(_ANY_CHANGES, limit=BATCH_TIMEOUT) else 0
+        taken = BATCH if await self._database.fetchval(_ANY_CHANGES, limit=BACKGROUND_TIMEOUT) else 0
         while taken == BATCH:
-            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 if not await connection.fetchval(_ALONE):
                     return
                 taken = await connection.fetchval(_ADD_UP, BATCH)

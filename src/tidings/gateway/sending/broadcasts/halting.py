@@ -15,9 +15,8 @@ from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
 from tidings.gateway.sending.broadcasts.store import finish
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import WAITING
-from tidings.kit.database import Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
-BATCH_TIMEOUT: Final = 10.0
 LEASE_SECONDS: Final = 10.0
 AGAIN_SECONDS: Final = 1.0
 """The delay before the next check of notifications that a worker is sending."""
@@ -41,17 +40,17 @@ class BroadcastHalter:
 
     async def work(self) -> bool:
         """Cancel the waiting notifications of a broadcast; returns whether any broadcast was due."""
-        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BATCH_TIMEOUT)
+        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
         if row is None:
             return False
         status = BroadcastStatus(row["status"])
-        rows = await self._database.fetch(_UNSENT, row["id"], WAITING, limit=BATCH_TIMEOUT)
+        rows = await self._database.fetch(_UNSENT, row["id"], WAITING, limit=BACKGROUND_TIMEOUT)
         await self._canceller.cancel_queued([one["id"] for one in rows], _REASONS[status])
         await self._settle(row["id"], status)
         return True
 
     async def _settle(self, broadcast_id: UUID, status: BroadcastStatus) -> None:
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             locked = await connection.fetchrow(_LOCK, broadcast_id)
             if locked is None or locked["status"] != status:
                 return

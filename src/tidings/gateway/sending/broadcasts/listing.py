@@ -23,9 +23,8 @@ from tidings.gateway.sending.broadcasts.counts import change_counts
 from tidings.gateway.sending.broadcasts.receivers import ReceiverCopier
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
 from tidings.gateway.sending.broadcasts.watching import pause_automatically
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
-BATCH_TIMEOUT: Final = 10.0
 LEASE_SECONDS: Final = 10.0
 """After this time, another gateway reads a part of an audience that was not stored."""
 UNKNOWN_AUDIENCE: Final = "unknown_audience"
@@ -59,7 +58,7 @@ class AudienceLister:
 
     async def work(self) -> bool:
         """Read the next part of an audience; returns whether there was any."""
-        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BATCH_TIMEOUT)
+        row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
         if row is None:
             return False
         part = _Part(**row)
@@ -79,7 +78,7 @@ class AudienceLister:
             if part.listed_after is None and not await self._receivers.catch_up(
                 request.audience, part.started_at
             ):
-                await self._database.execute(_TRY_SOON, part.id, limit=BATCH_TIMEOUT)
+                await self._database.execute(_TRY_SOON, part.id, limit=BACKGROUND_TIMEOUT)
                 return True
             found = await self._users.audience_slice(request.audience, query)
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -94,11 +93,11 @@ class AudienceLister:
 
     async def _refuse(self, broadcast_id: UUID, refused: RemoteProblem) -> None:
         because = f"Cannot read the audience: {refused.problem.detail}"
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await pause_automatically(connection, self._outbox, broadcast_id, because)
 
     async def _add(self, part: _Part, found: AudienceSlice, listed: Sequence[ListedRecipient]) -> None:
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             position = (part.listed_after, found.next, found.up_to)
             moved = await connection.fetchval(
                 _MOVE_ON, part.id, *position, msgspec.to_builtins(found.definitions)

@@ -5,12 +5,11 @@ A pause cancels them too, but only until the broadcast is resumed, which may be 
 
 from typing import Final
 
-from tidings.gateway.sending.broadcasts.halting import BATCH_TIMEOUT
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND
 from tidings.gateway.sending.broadcasts.store import BY_KEY
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import WAITING
-from tidings.kit.database import Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
 NEXT_REPLACING: Final = "select min(replacing_at) from broadcasts where replacing_at is not null"
 AGAIN_SECONDS: Final = 3.0
@@ -27,10 +26,10 @@ class RevisionReplacer:
 
     async def work(self) -> bool:
         """Cancel the outdated notifications of a broadcast; returns whether any broadcast was due."""
-        claimed = await self._database.fetchrow(_CLAIM, AGAIN_SECONDS, limit=BATCH_TIMEOUT)
+        claimed = await self._database.fetchrow(_CLAIM, AGAIN_SECONDS, limit=BACKGROUND_TIMEOUT)
         if claimed is None:
             return False
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
             rows = await connection.fetch(_OUTDATED, claimed["id"], WAITING)
             if not rows:

@@ -13,9 +13,8 @@ from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
 from tidings.gateway.sending.broadcasts.counts import read_counts
 from tidings.gateway.sending.broadcasts.rules import unfinished
 from tidings.gateway.sending.broadcasts.store import BY_KEY, pause
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
-BATCH_TIMEOUT: Final = 10.0
 WATCHED: Final = 1_000
 """The number of the first notifications that are watched, and that of the latest."""
 FEWEST_REFUSED: Final = 10
@@ -45,9 +44,9 @@ class RefusalWatch:
 
     async def look(self) -> None:
         """Pause the broadcasts whose limit is exceeded."""
-        if not await self._database.fetchval(_ANY_WATCHED, limit=BATCH_TIMEOUT):
+        if not await self._database.fetchval(_ANY_WATCHED, limit=BACKGROUND_TIMEOUT):
             return
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
             rows = await connection.fetch(_REFUSED, REFUSALS, TRIED, WATCHED)
         for row in rows:
@@ -62,7 +61,7 @@ class RefusalWatch:
 
     async def _pause(self, broadcast_id: UUID, because: str) -> None:
         """Pause a broadcast, unless it has nothing left to send."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             is_complete = await connection.fetchval(_LOCK, broadcast_id)
             if is_complete and not unfinished((await read_counts(connection, [broadcast_id]))[broadcast_id]):
                 return

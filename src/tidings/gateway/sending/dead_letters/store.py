@@ -21,10 +21,7 @@ from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, conditions
 from tidings.kit.audit.store import record as audit
-from tidings.kit.database import DATABASE_TIMEOUT, Database
-
-BATCH_TIMEOUT = 10.0
-"""Also for requests of operators that affect all dead letters."""
+from tidings.kit.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Database
 
 _UNSETTLED = [status for status in Status if not status.settled]
 
@@ -84,7 +81,7 @@ class DeadLetterStore:
         # prevents deadlocks.
         ordered = sorted(letters, key=lambda one: one.fingerprint)
         span = span_of(one.message.notification_id for one in letters if one.message)
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             retried = {row["id"] for row in await connection.fetch(_RETRIED, *span)}
             kept = [one for one in ordered if not one.message or one.message.notification_id not in retried]
             await connection.execute(_INSERT, *_columns(kept))
@@ -113,7 +110,7 @@ class DeadLetterStore:
 
         Returns how many. Later ones are left out, because a report may still arrive.
         """
-        return len(await self._database.fetch(_NOTE_PROVIDERS, before, limit, limit=BATCH_TIMEOUT))
+        return len(await self._database.fetch(_NOTE_PROVIDERS, before, limit, limit=BACKGROUND_TIMEOUT))
 
     async def page(
         self, wanted: DeadLetterFilter, *, before: UUID | None, limit: int, only_tests: bool
@@ -127,7 +124,7 @@ class DeadLetterStore:
             before=len(values) + 1,
             limit=len(values) + 2,
         )
-        rows = await self._database.fetch(statement, *values, before, limit, limit=BATCH_TIMEOUT)
+        rows = await self._database.fetch(statement, *values, before, limit, limit=BACKGROUND_TIMEOUT)
         return [_summary(row) for row in rows]
 
     async def groups(
@@ -136,7 +133,7 @@ class DeadLetterStore:
         """Matching dead letters grouped by cause, the largest groups first."""
         where, values = conditions(wanted, only_tests=only_tests)
         statement = _GROUPS.format(letters=LETTERS, where=where, limit=len(values) + 1)
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_WITHOUT_SORTING)
             rows = await connection.fetch(statement, *values, limit)
         return [msgspec.convert(dict(row), DeadLetterGroup) for row in rows]
@@ -173,7 +170,7 @@ class DeadLetterStore:
     async def discard(self, wanted: DeadLetterFilter, *, actor: str, only_tests: bool) -> int:
         """Delete matching dead letters permanently; returns how many."""
         where, values = conditions(wanted, only_tests=only_tests)
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             count: int = await connection.fetchval(_DISCARD.format(letters=LETTERS, where=where), *values)
             detail = {"filter": msgspec.to_builtins(wanted), "discarded": count}
             await audit(connection, actor, "dead_letters.discarded", "dead_letters", detail)

@@ -9,12 +9,11 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 from tidings.contracts.users import Category, Contact
-from tidings.gateway.notifications.store import BATCH_TIMEOUT
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.holding import category_of, key_prefix
 from tidings.gateway.sending.digests.store import Held
 from tidings.gateway.sending.digests.timing import due_time, open_until, period_of
-from tidings.kit.database import Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now
 
 PAGE: Final = 1_000
@@ -31,7 +30,7 @@ class DigestRescheduler:
 
     async def follow_users(self, user_ids: Sequence[UUID]) -> None:
         """Reschedule the digests of users who have another time zone or frequency."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             keys = await store.keys_of(connection, [str(one) for one in user_ids])
         for key in keys:
             await self._reschedule(key)
@@ -40,24 +39,24 @@ class DigestRescheduler:
         """Reschedule the digests of categories that have another period, or none."""
         await self._users.contacts([])  # each response has the categories
         periods = {name: str(period_of(one, None)) for name, one in self._users.categories.items()}
-        noted = {row["category"]: row for row in await self._database.fetch(_NOTED, limit=BATCH_TIMEOUT)}
+        noted = {row["category"]: row for row in await self._database.fetch(_NOTED, limit=BACKGROUND_TIMEOUT)}
         for name in periods.keys() | noted.keys():
             period, row, begun = periods.get(name, ""), noted.get(name), now()
             if row is None or row["period"] != period or row["followed_at"] < row["noted_at"] + SPREADING:
                 await self._reschedule(key_prefix(name))
-                await self._database.execute(_NOTE, name, period, begun, limit=BATCH_TIMEOUT)
+                await self._database.execute(_NOTE, name, period, begun, limit=BACKGROUND_TIMEOUT)
 
     async def _reschedule(self, prefix: bytes) -> None:
         last = None
         while True:
-            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 rows = await store.page_of(connection, prefix, last, PAGE)
             if not rows:
                 return
             user_ids, last = list({row["user_id"] for row in rows}), rows[-1]
             contacts = dict(zip(user_ids, await self._users.contacts(user_ids), strict=True))
             category = await self._users.category(category_of(prefix))
-            async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
                 events, moment = await store.lock(connection, rows), now()
                 times = {one: _new_time(one, category, contacts[one.user_id], moment) for one in events}
                 if changed := {one: at for one, at in times.items() if at != one.send_at}:

@@ -4,9 +4,8 @@ from collections.abc import Sequence
 from uuid import UUID
 
 from tidings.client.internal.users import UsersClient
-from tidings.gateway.notifications.store import BATCH_TIMEOUT
 from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
-from tidings.kit.database import Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now, spellings_of
 
 
@@ -19,14 +18,14 @@ class TimeZoneStore:
     async def last_received(self) -> int:
         """The number of the last move that was processed."""
         number: int = await self._database.fetchval(
-            "select heard_up_to from followed_moves", limit=BATCH_TIMEOUT
+            "select heard_up_to from followed_moves", limit=BACKGROUND_TIMEOUT
         )
         return number
 
     async def look_again(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
         """Have the schedules in these users' time zones checked again. Repeating this changes nothing."""
         names = [name for user_id in user_ids for name in spellings_of(user_id)]
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_LOOK_AGAIN, names, now())
             await connection.execute(_NOTE_RECEIVED, up_to)
 

@@ -12,10 +12,10 @@ import msgspec
 from tidings.contracts.schedules import ScheduleProblem, ScheduleStatus
 from tidings.gateway.access.limits.usage import CountedNotifications
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.notifications.store import BATCH_TIMEOUT, add_notifications
+from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.schedules.occurrences import Occurrence
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 from tidings.kit.ids import now
 
 MOST_REFUSALS = 3
@@ -99,7 +99,7 @@ class DueScheduleStore:
 
     async def lease_due(self, *, limit: int, lease: timedelta) -> list[DueSchedule]:
         """Schedules that are due. No other gateway gets them for the time of the `lease`."""
-        rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, limit=BATCH_TIMEOUT)
+        rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, limit=BACKGROUND_TIMEOUT)
         return [DueSchedule(**row) for row in rows]
 
     async def commit(self, steps: Sequence[ScheduleStep]) -> list[ScheduleStep]:
@@ -108,7 +108,7 @@ class DueScheduleStore:
         The others are outdated: the schedule was paused or ended, its recipient has moved, or another gateway
         was faster.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_LOCK, [one.schedule.id for one in steps])
             present = {row["id"]: row for row in rows}
             fitting = [one for one in steps if _fits(one.schedule, present.get(one.schedule.id))]

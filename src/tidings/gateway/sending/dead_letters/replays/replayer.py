@@ -17,8 +17,9 @@ from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.dead_letters.editor import found, revised
 from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, Slice
-from tidings.gateway.sending.dead_letters.store import BATCH_TIMEOUT, DeadLetterStore, StoredDeadLetter
+from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.gateway.sending.resend.addresses import readdressed
+from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
@@ -92,7 +93,9 @@ class Replayer:
         terms = ReplayTerms(
             claimed.actor, claimed.sandbox, claimed.senders, claimed.again, claimed.skip_expired
         )
-        kept = await self._letters.kept(claimed.letter_ids, only_tests=claimed.sandbox, limit=BATCH_TIMEOUT)
+        kept = await self._letters.kept(
+            claimed.letter_ids, only_tests=claimed.sandbox, limit=BACKGROUND_TIMEOUT
+        )
         letters = {letter.summary.id: letter for letter in kept}
         outcomes = await asyncio.gather(*(self._outcome(one, terms) for one in letters.values()))
         skipped = {letter_id: DISCARDED for letter_id in claimed.letter_ids if letter_id not in letters}

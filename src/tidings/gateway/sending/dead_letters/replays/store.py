@@ -18,9 +18,9 @@ from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.dead_letters.filters import LETTERS, conditions
-from tidings.gateway.sending.dead_letters.store import BATCH_TIMEOUT, StoredDeadLetter
+from tidings.gateway.sending.dead_letters.store import StoredDeadLetter
 from tidings.kit.audit.store import record as audit
-from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.ids import new_id, now
 
 START_TIMEOUT = 25.0
@@ -96,7 +96,7 @@ class ReplayStore:
         """The result that a job would have now. With `sandbox`, only dead letters of test keys count."""
         where, values = conditions(wanted.filter, only_tests=sandbox, first=4)
         statement = _PLAN.format(letters=LETTERS, where=where)
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_EACH_LIST_ONCE)
             rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
         counts = {row["verdict"]: row["count"] for row in rows}
@@ -123,13 +123,13 @@ class ReplayStore:
 
     async def job(self, job_id: UUID, *, only_tests: bool) -> Job | None:
         """A job with its progress. With `only_tests`, only if a test key has created it."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             row = await connection.fetchrow(_READ_JOB, job_id, only_tests)
             return None if row is None else (await self._with_counts(connection, [row]))[0]
 
     async def jobs(self, *, before: UUID | None, limit: int, only_tests: bool) -> list[Job]:
         """Jobs, newest first, from the one that follows `before`."""
-        async with self._database.connection(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_JOBS, before, limit, only_tests)
             return await self._with_counts(connection, rows)
 
@@ -152,13 +152,13 @@ class ReplayStore:
     ) -> list[ReplayItem]:
         """The outcomes of a job's dead letters, oldest first, from the one that follows `after`."""
         rows = await self._database.fetch(
-            _ITEMS, job_id, only_tests, outcome, after, limit, limit=BATCH_TIMEOUT
+            _ITEMS, job_id, only_tests, outcome, after, limit, limit=BACKGROUND_TIMEOUT
         )
         return [msgspec.convert(dict(row), ReplayItem) for row in rows]
 
     async def cancel(self, job_id: UUID, *, actor: str) -> bool:
         """Stop a job permanently. After this returns, it replays nothing more. False if it was finished."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             done = await connection.fetchval(
                 _CANCEL, job_id, ReplayState.CANCELLED, now(), ReplayState.RUNNING
             )
@@ -168,7 +168,7 @@ class ReplayStore:
 
     async def claim(self) -> Slice | None:
         """Claim the next dead letters of a job that is due. A job without any left is completed."""
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             job = await connection.fetchrow(_NEXT_JOB)
             if job is None:
                 return None
@@ -199,7 +199,7 @@ class ReplayStore:
         A cancelled job replays nothing. Dead letters that another gateway has finished do not change. If one
         was edited or replayed meanwhile, it is checked again.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             if await connection.fetchval(_LOCK_JOB, claimed.job_id) != ReplayState.RUNNING:
                 return []
             rows = await connection.fetch(_LOCK_ITEMS, claimed.job_id, claimed.letter_ids)
