@@ -20,7 +20,7 @@ from tidings.contracts.dead_letters import DeadLetterFilter
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.users import Erasure
 from tidings.gateway.history.tracking.store import TrackingStore
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import DispatchStore
@@ -80,14 +80,14 @@ async def opened(url: str) -> AsyncIterator[Stores]:
     """The stores, as two gateways under load would use them."""
     own = await provision(url, "gateway")
     async with open_schema(own, "gateway", pool_size=20) as database:
-        outbox = CallbackOutbox(Subscriptions(EndpointStore(database)), lambda: None)
+        recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
         yield Stores(
             database,
             DispatchStore(database),
-            TrackingStore(database, outbox),
-            CancelStore(database, outbox),
-            DeadLetterStore(database, outbox),
-            HistoryErasures(database, outbox),
+            TrackingStore(database, recorder),
+            CancelStore(database, recorder),
+            DeadLetterStore(database, recorder),
+            HistoryErasures(database, recorder),
             RedactionStore(database),
             SecretsStore(database),
         )

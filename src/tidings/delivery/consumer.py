@@ -29,7 +29,7 @@ from tidings.contracts.secrets import without_secrets
 from tidings.contracts.users import Contact
 from tidings.delivery.concurrency import ConcurrencyLimit, in_small_groups
 from tidings.delivery.directory import Directory
-from tidings.delivery.jobs import Finish, FinishedJobs, Job
+from tidings.delivery.jobs import DeliveryJob, Finish, FinishedJobs
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Attempt, Expired, Failed, Retry
 from tidings.delivery.pipeline import Pipeline
@@ -94,7 +94,7 @@ class DeliveryConsumer:
 
     async def __call__(self, deliveries: Sequence[Delivery], settle: Settle) -> None:
         """Deliver a list. Each message is settled after its report, without waiting long for the others."""
-        alike: dict[tuple[Priority, bool], list[Job]] = defaultdict(list)
+        alike: dict[tuple[Priority, bool], list[DeliveryJob]] = defaultdict(list)
         for delivery in deliveries:
             # The calls for a list of one are logged with the ids of its message.
             job = _read(delivery) if len(deliveries) == 1 else copy_context().run(_read, delivery)
@@ -118,7 +118,7 @@ class DeliveryConsumer:
         if bugs:
             raise bugs[0]
 
-    async def _let_in(self, jobs: list[Job], tasks: asyncio.TaskGroup, finish: Finish) -> None:
+    async def _let_in(self, jobs: list[DeliveryJob], tasks: asyncio.TaskGroup, finish: Finish) -> None:
         """Start jobs of one priority, as soon as they have places and a provider can be tried."""
         gives_up_at = now() + timedelta(seconds=BACKPRESSURE_TIMEOUT)
         lane, gate, count = jobs[0].message.priority, self._backpressure, len(jobs)
@@ -145,7 +145,9 @@ class DeliveryConsumer:
         for job in jobs:
             finish(job, None)
 
-    def _still_waiting(self, jobs: list[Job], finish: Finish, at: datetime, *, gives_up: bool) -> list[Job]:
+    def _still_waiting(
+        self, jobs: list[DeliveryJob], finish: Finish, at: datetime, *, gives_up: bool
+    ) -> list[DeliveryJob]:
         """End the jobs that have expired `at` the gate, or park all. Returns the others."""
         routes, waiting = self._routes.by_lane[jobs[0].message.priority].values(), []
         for job in jobs:
@@ -158,7 +160,7 @@ class DeliveryConsumer:
         return waiting
 
     async def _start(
-        self, jobs: Sequence[Job], tasks: asyncio.TaskGroup, finish: Finish, leave: Callable[[], None]
+        self, jobs: Sequence[DeliveryJob], tasks: asyncio.TaskGroup, finish: Finish, leave: Callable[[], None]
     ) -> None:
         """Look up the contacts and start the attempts. Each job calls `leave` when it needs no place."""
         for job in jobs:
@@ -174,7 +176,7 @@ class DeliveryConsumer:
                 for job, contact in some:
                     tasks.create_task(self._attempt(job, contact, finish), context=job.context)
 
-    async def _attempt(self, job: Job, contact: Contact | Failed | Retry, finish: Finish) -> None:
+    async def _attempt(self, job: DeliveryJob, contact: Contact | Failed | Retry, finish: Finish) -> None:
         try:
             attempt = await self._pipeline.deliver(
                 job.message, contact, job.trace, attempt=job.delivery.attempt, first=job.begin()
@@ -186,7 +188,7 @@ class DeliveryConsumer:
             attempt = _after_bug(job.message, error)
         finish(job, attempt)
 
-    async def _report(self, results: Sequence[tuple[Job, Attempt | None]], settle: Settle) -> None:
+    async def _report(self, results: Sequence[tuple[DeliveryJob, Attempt | None]], settle: Settle) -> None:
         events, settlements = [], []
         for job, attempt in results:
             if attempt is None:
@@ -205,13 +207,13 @@ class DeliveryConsumer:
             settle(delivery, settlement)
 
 
-def _read(delivery: Delivery) -> Job | Reject:
+def _read(delivery: Delivery) -> DeliveryJob | Reject:
     span_under_way.set(delivery.span)
     message = read_message(delivery, DeliveryMessage)
     if isinstance(message, Reject):
         return message
     add_log_ids(notification_id=id_text(message.notification_id), attempt=delivery.attempt)
-    return Job(delivery, message)
+    return DeliveryJob(delivery, message)
 
 
 def _after_bug(message: DeliveryMessage, error: BaseException) -> Attempt:

@@ -49,7 +49,7 @@ log = structlog.get_logger(__name__)
 
 
 @dataclass(slots=True, eq=False)
-class Job:
+class DeliveryJob:
     """A message in work. `context` contains its span and the ids for its log lines."""
 
     delivery: Delivery
@@ -86,7 +86,7 @@ class Job:
         return events, settlement
 
 
-Finish = Callable[[Job, Attempt | None], None]
+Finish = Callable[[DeliveryJob, Attempt | None], None]
 """Ends a job with the result of its attempt; None if the worker stops before the attempt."""
 
 
@@ -95,11 +95,11 @@ class FinishedJobs:
 
     def __init__(self, count: int) -> None:
         self._open = count
-        self._results: list[tuple[Job, Attempt | None]] = []
+        self._results: list[tuple[DeliveryJob, Attempt | None]] = []
         self._is_due = asyncio.Event()
         self._timer: asyncio.TimerHandle | None = None
 
-    def add(self, job: Job, attempt: Attempt | None) -> None:
+    def add(self, job: DeliveryJob, attempt: Attempt | None) -> None:
         """The `Finish` of the list."""
         job.release_place()
         self._results.append((job, attempt))
@@ -109,7 +109,7 @@ class FinishedJobs:
         elif self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(REPORT_SECONDS, self._is_due.set)
 
-    async def take(self) -> list[tuple[Job, Attempt | None]]:
+    async def take(self) -> list[tuple[DeliveryJob, Attempt | None]]:
         """The results that are due for a report. Empty when all have been taken."""
         if self._open:
             await self._is_due.wait()

@@ -19,7 +19,7 @@ from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.notifications.callbacks.app import Callbacks
 from tidings.gateway.notifications.callbacks.changes import ChangeFollower
 from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
-from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.storage.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
@@ -63,7 +63,7 @@ LOOK_SECONDS: Final = 0.5
 class Workers:
     """The parts of the gateway that have steps."""
 
-    dispatcher: Dispatcher
+    dispatcher: NotificationDispatcher
     schedules: ScheduleWorker
     moves: TimeZoneFollower
     digests: DigestCloser
@@ -118,7 +118,7 @@ def gateway_jobs(
     return Jobs("gateway", jobs, Look(database, LOOK_SECONDS))
 
 
-def dispatching(dispatcher: Dispatcher) -> list[Job]:
+def dispatching(dispatcher: NotificationDispatcher) -> list[Job]:
     """The jobs that publish notifications to the broker."""
     marks = dispatcher.marks
     return [
@@ -198,7 +198,7 @@ def _digests(workers: Workers) -> list[Job]:
 
 
 def _broadcasts(database: Database, workers: Workers) -> list[Job]:
-    broadcasts, watch = workers.broadcasts, RefusalWatch(database, workers.callbacks.outbox)
+    broadcasts, watch = workers.broadcasts, RefusalWatch(database, workers.callbacks.recorder)
     return [
         *(
             Job(name, step, due=due, wakeup=wakeup, waits=f"{name}_waits", failed=f"{name}_failed")

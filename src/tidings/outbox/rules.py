@@ -41,7 +41,7 @@ _NEVER_CHANGE: Final = (Status.BOUNCED, Status.SUPPRESSED, Status.EXPIRED)
 
 
 @dataclass(frozen=True, slots=True)
-class Claim:
+class ClaimedRow:
     """A row that this relay is sending. `may_be_known`: Tidings may have it, without its idempotency key.
 
     `was_accepted`: the application has reset an accepted row. A failover would have lost `accepted_at` too.
@@ -102,18 +102,18 @@ class Outcome(Struct, frozen=True, kw_only=True):
     delay: float | None
 
 
-def accepted(claim: Claim, notification_id: UUID, problem: dict[str, object] | None = None) -> Answer:
+def accepted(claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None) -> Answer:
     delay = FIRST_LOOK_SECONDS
     return Answer(
         claim.id, claim.attempts, "accepted", None, problem, notification_id, delay, is_acceptance=True
     )
 
 
-def rejected(claim: Claim, problem: BatchProblem) -> Answer:
+def rejected(claim: ClaimedRow, problem: BatchProblem) -> Answer:
     return Answer(claim.id, claim.attempts, "rejected", problem.code, problem)
 
 
-def postponed(claim: Claim, problem: BatchProblem, *, called: bool = True) -> Answer:
+def postponed(claim: ClaimedRow, problem: BatchProblem, *, called: bool = True) -> Answer:
     """Try again later. The row is only `waiting` again if it is certain that it was never accepted.
 
     The delays differ, so that a row that makes its whole batch fail is soon in a batch of its own.
@@ -125,7 +125,7 @@ def postponed(claim: Claim, problem: BatchProblem, *, called: bool = True) -> An
     return Answer(claim.id, claim.attempts, status, problem.code, problem, delay=delay)
 
 
-def answer_to(claim: Claim, item: BatchItem) -> Answer:
+def answer_to(claim: ClaimedRow, item: BatchItem) -> Answer:
     """The answer for a row, from its item in the response to a batch."""
     if (problem := item.problem) is not None:
         passing = problem.status in _NOT_ABOUT_THE_ROW or problem.code == STILL_RUNNING

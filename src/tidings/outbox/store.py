@@ -11,7 +11,7 @@ import msgspec
 
 from tidings.contracts.channels import CHANNELS
 from tidings.outbox.database import ApplicationDatabase
-from tidings.outbox.rules import MAX_REQUEST_BYTES, REQUEST_ID_PREFIX, Answer, Claim, Followed, Outcome
+from tidings.outbox.rules import MAX_REQUEST_BYTES, REQUEST_ID_PREFIX, Answer, ClaimedRow, Followed, Outcome
 from tidings.outbox.table import ANSWERED, UNSENT, quoted
 
 ROWS: Final = 500
@@ -163,9 +163,9 @@ class OutboxStore:
         self._table = quoted(table)
         self._skipped: list[Answer] = []
 
-    async def claim(self, lease: timedelta) -> list[Claim]:
+    async def claim(self, lease: timedelta) -> list[ClaimedRow]:
         """Mark due rows as `sending`, oldest first. After the `lease`, they are due again."""
-        return [Claim(*row) for row in await self._fetch(_CLAIM, lease)]
+        return [ClaimedRow(*row) for row in await self._fetch(_CLAIM, lease)]
 
     async def read(self, ids: Sequence[UUID]) -> dict[UUID, asyncpg.Record]:
         """The requests of the rows that still exist. `body` is null if it is too large, or not an object.

@@ -17,7 +17,7 @@ from tidings.contracts.lookups import LookedUp
 from tidings.outbox import rules
 from tidings.outbox.client import CALL_FAILED, RelayClient, problem_in
 from tidings.outbox.database import UnreadableData
-from tidings.outbox.rules import Answer, Claim
+from tidings.outbox.rules import Answer, ClaimedRow
 from tidings.outbox.store import BATCH_BYTES, ROWS, OutboxStore
 
 ACCEPTED = Counter("tidings_outbox_accepted_total", "Rows of the outbox that the API accepted")
@@ -25,7 +25,7 @@ REJECTED = Counter("tidings_outbox_rejected_total", "Rows of the outbox that wer
 
 
 class Request(NamedTuple):
-    claim: Claim
+    claim: ClaimedRow
     body: bytes
     dedupe_key: str | None
 
@@ -82,7 +82,7 @@ class OutboxRelay:
 class _Attempt:
     """One attempt to send the rows of a claim."""
 
-    def __init__(self, store: OutboxStore, client: RelayClient, claims: Sequence[Claim]) -> None:
+    def __init__(self, store: OutboxStore, client: RelayClient, claims: Sequence[ClaimedRow]) -> None:
         self._store = store
         self._client = client
         self._unanswered = {claim.id: claim for claim in claims}
@@ -103,7 +103,7 @@ class _Attempt:
             await self._record([rules.postponed(claim, problem, called=False) for claim in left])
             raise
 
-    async def _look_up(self, claims: Sequence[Claim], clock_seconds: float) -> list[Answer]:
+    async def _look_up(self, claims: Sequence[ClaimedRow], clock_seconds: float) -> list[Answer]:
         """Answers for the rows that Tidings has accepted before."""
         named = {claim.request_id: claim for claim in claims}
         found = [(named[one.request_id], one) for one in await self._client.look_up("request_ids", [*named])]
@@ -113,7 +113,7 @@ class _Attempt:
             if claim.could_have_caused(one, clock_seconds)
         ]
 
-    async def _read(self, claims: Sequence[Claim]) -> list[Request]:
+    async def _read(self, claims: Sequence[ClaimedRow]) -> list[Request]:
         """The requests that can be sent. The others are rejected."""
         try:
             rows = await self._store.read([claim.id for claim in claims])

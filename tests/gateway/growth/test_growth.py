@@ -16,7 +16,7 @@ from tidings.gateway.history.search.filters import NotificationFilter
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.history.statistics.backlog import BacklogStore
 from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import next_dispatch
@@ -177,8 +177,8 @@ async def test_recipients_of_a_broadcast(watched):
 
         first, *rest = await page(None, 5)
         assert await page(first.id, 4) == rest
-    outbox = CallbackOutbox(Subscriptions(EndpointStore(watched)), lambda: None)
-    await RefusalWatch(watched, outbox).look()
+    recorder = CallbackRecorder(Subscriptions(EndpointStore(watched)), lambda: None)
+    await RefusalWatch(watched, recorder).look()
     async with watched.transaction() as connection:
         await forget_recipient(connection, BUSY_PERSON)
     assert await watched.whole_scans() == []

@@ -65,7 +65,7 @@ class StateListener(Protocol):
         """Have them sent, after the commit."""
 
 
-class OutboxStore:
+class NotificationStore:
     """New notifications and their idempotency keys, which are remembered for `lifetime`."""
 
     def __init__(

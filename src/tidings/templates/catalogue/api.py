@@ -26,7 +26,7 @@ from tidings.templates import examples
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.comparison import Comparison
 from tidings.templates.catalogue.leases import NewestLeases
-from tidings.templates.catalogue.store import MAX_VERSION, Source, TemplateStore
+from tidings.templates.catalogue.store import MAX_VERSION, StoredSource, TemplateStore
 from tidings.templates.entity_tags import fresh, tag_of
 from tidings.templates.errors import TEMPLATE, template_id_in
 from tidings.templates.parameters import (
@@ -148,7 +148,7 @@ async def _with_sources(store: TemplateStore, page: list[TemplateSummary]) -> li
     ]
 
 
-def _source(found: Source) -> TemplateSource:
+def _source(found: StoredSource) -> TemplateSource:
     return TemplateSource(template=found.template, etag=tag_of(found.template), partials=found.partials)
 
 

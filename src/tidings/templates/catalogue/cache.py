@@ -9,7 +9,7 @@ from tidings.contracts.templates import CompiledTemplate, Template
 from tidings.kit.cache import Cache
 from tidings.kit.errors import NotFound, Unprocessable, invalid_field
 from tidings.rendering import check_schema
-from tidings.templates.catalogue.store import Pointer, Source, TemplateStore
+from tidings.templates.catalogue.store import Pointer, StoredSource, TemplateStore
 from tidings.templates.errors import TEMPLATE, unknown_draft, unknown_version
 from tidings.templates.processes import TemplateProcesses
 
@@ -37,7 +37,9 @@ class Catalogue:
         self._cache = cache
         self._processes = processes
 
-    async def source(self, template_id: str, *, version: int | None = None, draft: bool = False) -> Source:
+    async def source(
+        self, template_id: str, *, version: int | None = None, draft: bool = False
+    ) -> StoredSource:
         """A version as it was written, by default the newest; or the draft."""
         if draft:
             if version is not None:

@@ -13,7 +13,7 @@ from tidings.rendering.source import forms
 from tidings.templates.catalogue.breaking import breaking_changes
 from tidings.templates.catalogue.cache import Catalogue
 from tidings.templates.catalogue.content import content_of
-from tidings.templates.catalogue.store import Source, TemplateStore, from_callers
+from tidings.templates.catalogue.store import StoredSource, TemplateStore, from_callers
 from tidings.templates.compiling.rules import compile_checked
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.processes import TemplateProcesses
@@ -53,13 +53,13 @@ class Comparison:
             breaking=breaking,
         )
 
-    async def _source(self, template_id: str, version: int) -> Source:
+    async def _source(self, template_id: str, version: int) -> StoredSource:
         if version:
             return await self._catalogue.source(template_id, version=version)
         draft = await self._store.draft(template_id)
         return await self._as_published_now(draft or await self._catalogue.source(template_id))
 
-    async def _as_published_now(self, source: Source) -> Source:
+    async def _as_published_now(self, source: StoredSource) -> StoredSource:
         """The version with the current partials, and the variables that these require."""
         partials = await self._partials.sources()
         try:
@@ -69,14 +69,14 @@ class Comparison:
             return msgspec.structs.replace(source, partials=used)
         variables = from_callers(compiled.variables, compiled.provided)
         template = msgspec.structs.replace(source.template, variables=variables)
-        return Source(template=template, partials=compiled.partials)
+        return StoredSource(template=template, partials=compiled.partials)
 
 
-def _compare(old: Source, new: Source) -> tuple[list[FieldDifference], list[BreakingChange]]:
+def _compare(old: StoredSource, new: StoredSource) -> tuple[list[FieldDifference], list[BreakingChange]]:
     return differences(_fields(old), _fields(new)), breaking_changes(old.template, new.template)
 
 
-def _fields(source: Source) -> dict[str, str]:
+def _fields(source: StoredSource) -> dict[str, str]:
     template = source.template
     settings = {
         "default_locale": template.default_locale,

@@ -15,7 +15,7 @@ from tidings.kit.database import Connection, Database
 MAX_VERSION = 2**31 - 1
 
 
-class Source(msgspec.Struct, frozen=True, kw_only=True):
+class StoredSource(msgspec.Struct, frozen=True, kw_only=True):
     """A version or draft as it was written, with the sources of its partials."""
 
     template: Template
@@ -40,14 +40,14 @@ class TemplateStore:
         found: UUID = await self._database.fetchval("select id from installation")
         return found
 
-    async def version(self, template_id: str, version: int | None) -> Source | None:
+    async def version(self, template_id: str, version: int | None) -> StoredSource | None:
         """A version, by default the newest."""
         if version is not None and version > MAX_VERSION:
             return None
         async with self._database.connection() as connection:
             return await read_version(connection, template_id, version)
 
-    async def draft(self, template_id: str) -> Source | None:
+    async def draft(self, template_id: str) -> StoredSource | None:
         """The draft, with the partials from when it was saved."""
         async with self._database.connection() as connection:
             return await read_draft(connection, template_id)
@@ -84,7 +84,7 @@ class TemplateStore:
         rows = await self._database.fetch(_WITHOUT_SECRETS)
         return {row["id"]: {name for names in row["variables"].values() for name in names} for row in rows}
 
-    async def sources(self, template_ids: Sequence[str], *, limit_bytes: int) -> dict[str, Source]:
+    async def sources(self, template_ids: Sequence[str], *, limit_bytes: int) -> dict[str, StoredSource]:
         """The newest versions of the given templates, in the same order.
 
         At least the first; others as far as they fit.
@@ -103,13 +103,13 @@ def _summary(row: asyncpg.Record) -> TemplateSummary:
     return msgspec.convert({**row, "channels": channels}, TemplateSummary)
 
 
-async def read_version(connection: Connection, template_id: str, version: int | None) -> Source | None:
+async def read_version(connection: Connection, template_id: str, version: int | None) -> StoredSource | None:
     """A version, by default the newest, inside the transaction of `connection`."""
     row = await connection.fetchrow(_VERSION, template_id, version)
     return None if row is None else source_of(row)
 
 
-async def read_draft(connection: Connection, template_id: str) -> Source | None:
+async def read_draft(connection: Connection, template_id: str) -> StoredSource | None:
     """The draft, inside the transaction of `connection`."""
     row = await connection.fetchrow(_DRAFT, template_id)
     return None if row is None else source_of(row)
@@ -120,11 +120,11 @@ def from_callers(variables: Mapping[Channel, list[str]], provided: list[str]) ->
     return {channel: [one for one in names if one not in provided] for channel, names in variables.items()}
 
 
-def source_of(row: Any) -> Source:  # noqa: ANN401 - asyncpg's rows are untyped
+def source_of(row: Any) -> StoredSource:  # noqa: ANN401 - asyncpg's rows are untyped
     """Convert a row with the columns of `SOURCE`, `version`, `created_at` and `state`."""
     columns = dict(row)
     columns["variables"] = from_callers(columns["variables"], columns["provided"])
-    return Source(partials=columns.pop("partials"), template=msgspec.convert(columns, Template))
+    return StoredSource(partials=columns.pop("partials"), template=msgspec.convert(columns, Template))
 
 
 SOURCE = """

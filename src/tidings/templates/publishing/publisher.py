@@ -9,7 +9,7 @@ from tidings.contracts.templates import NewTemplate, NewVersion, Publication, Te
 from tidings.kit.errors import NotFound, PreconditionFailed
 from tidings.templates.catalogue.content import content_of, with_channels_of
 from tidings.templates.catalogue.leases import NewestLeases
-from tidings.templates.catalogue.store import Source, TemplateStore
+from tidings.templates.catalogue.store import StoredSource, TemplateStore
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.compiling.rules import check_channels
 from tidings.templates.entity_tags import require_match
@@ -208,7 +208,7 @@ def publication_of(new: NewVersion) -> Publication:
     return Publication(note=new.note, published_by=new.published_by)
 
 
-def _following(earlier: Source | None, content: TemplateContent) -> TemplateContent:
+def _following(earlier: StoredSource | None, content: TemplateContent) -> TemplateContent:
     whole = with_channels_of(earlier.template if earlier else None, content)
     check_channels(whole)
     return whole
@@ -223,7 +223,7 @@ def _newest_saying(held: HeldTemplate, content: TemplateContent, compiled: Compi
     return newest.template if newest is not None and _says(newest, content, compiled) else None
 
 
-def _says(newest: Source, content: TemplateContent, compiled: Compiled) -> bool:
+def _says(newest: StoredSource, content: TemplateContent, compiled: Compiled) -> bool:
     # Compare as JSON, because stored content is read as other types with the same fields.
     stored, given = (msgspec.to_builtins(each) for each in (content_of(newest.template), content))
     return stored == given and newest.partials == compiled.partials

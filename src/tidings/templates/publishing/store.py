@@ -8,7 +8,7 @@ from tidings.contracts.templates import Publication, Template, TemplateContent
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now
-from tidings.templates.catalogue.store import SOURCE, Source, read_draft, read_version, source_of
+from tidings.templates.catalogue.store import SOURCE, StoredSource, read_draft, read_version, source_of
 from tidings.templates.compiling.content import Compiled
 from tidings.templates.errors import TEMPLATE
 
@@ -29,8 +29,8 @@ class HeldTemplate:
     publication: Publication
     is_new: bool = False
     archived: bool = False
-    newest: Source | None = None
-    draft: Source | None = None
+    newest: StoredSource | None = None
+    draft: StoredSource | None = None
 
     @property
     def current(self) -> Template | None:

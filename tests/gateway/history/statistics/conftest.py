@@ -10,7 +10,7 @@ from support.servers import open_schema, provision
 from tidings.gateway.history.results.store import ResultStore
 from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.history.tracking.store import TrackingStore
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import DispatchStore
@@ -37,13 +37,13 @@ async def stores(postgres_admin_url: str) -> AsyncIterator[Stores]:
     """The stores, as in a gateway."""
     url = await provision(await create_migrated_database(postgres_admin_url), "gateway")
     async with open_schema(url, "gateway") as database:
-        outbox = CallbackOutbox(Subscriptions(EndpointStore(database)), lambda: None)
+        recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
         yield Stores(
             database,
             DispatchStore(database),
-            TrackingStore(database, outbox),
-            CancelStore(database, outbox),
-            DeadLetterStore(database, outbox),
+            TrackingStore(database, recorder),
+            CancelStore(database, recorder),
+            DeadLetterStore(database, recorder),
             OutcomeStore(database),
             ResultStore(database),
         )

@@ -14,7 +14,7 @@ from support.world import World
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
 from tidings.gateway.jobs import dispatching
-from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.marks import MANY, QueuedMarks
 from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore
 from tidings.gateway.settings import GatewaySettings
@@ -38,7 +38,7 @@ async def test_old_backlog_is_left_to_sweepers(settings: GatewaySettings, world:
         open_broker(world.broker_url, topology()) as broker,
         taking(world.broker_url, QUEUE) as taken,
     ):
-        dispatcher = Dispatcher(DispatchStore(database), broker, bundled=False)
+        dispatcher = NotificationDispatcher(DispatchStore(database), broker, bundled=False)
         dispatcher.hand_over(published(old, seconds=1))
         dispatcher.hand_over(published(new, seconds=60))
         await Jobs("gateway", dispatching(dispatcher)).run(f"publish.{QUEUE}")

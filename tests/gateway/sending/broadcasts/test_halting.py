@@ -14,7 +14,7 @@ from support.world import World
 from tidings.client.http import ServiceHttp, open_session
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Reason, Status
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.sending.broadcasts.listing import AudienceLister
@@ -208,8 +208,8 @@ async def test_users_service_rejects_the_gateway(
         open_schema(await provision(world.database_url, "gateway"), "gateway", pool_size=1) as database,
     ):
         users = UsersClient(ServiceHttp(session, world.users.url, lambda: "expired", seconds=PATIENCE))
-        outbox = CallbackOutbox(Subscriptions(EndpointStore(database)), lambda: None)
-        lister = AudienceLister(database, users, outbox)
+        recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
+        lister = AudienceLister(database, users, recorder)
         await admin.execute(START, UUID(broadcast_id))
         assert not await lister.work()
     assert (await caster.read(broadcast_id))["status"] == "running"

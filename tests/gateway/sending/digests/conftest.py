@@ -20,7 +20,7 @@ from support.servers import open_schema, provision
 from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.history.tracking.store import TrackingStore
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 
@@ -214,8 +214,8 @@ async def site(
         open_schema(urls["database_url"], "gateway") as database,
         taking(urls["broker_url"], "email.queue") as emails,
     ):
-        outbox = CallbackOutbox(Subscriptions(EndpointStore(database)), lambda: None)
-        yield Site(world, gateway, other, module_database, admin, TrackingStore(database, outbox), emails)
+        recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
+        yield Site(world, gateway, other, module_database, admin, TrackingStore(database, recorder), emails)
     await admin.close()
 
 

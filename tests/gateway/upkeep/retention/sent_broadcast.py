@@ -14,7 +14,7 @@ from support.world import World, fresh_address
 from tidings.contracts.codes import Status, Step, Verdict
 from tidings.contracts.messages import Decision, StatusEvent
 from tidings.gateway.history.tracking.store import TrackingStore
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 
@@ -35,7 +35,7 @@ class SentBroadcast:
         async with open_schema(database_url, "gateway", pool_size=1) as database:
             subscriptions = Subscriptions(EndpointStore(database))
             await subscriptions.refresh()
-            await TrackingStore(database, CallbackOutbox(subscriptions, lambda: None)).track(events)
+            await TrackingStore(database, CallbackRecorder(subscriptions, lambda: None)).track(events)
 
     async def seen(self, gateway: httpx.AsyncClient) -> dict[str, Any]:
         """The responses about its notifications, by path."""

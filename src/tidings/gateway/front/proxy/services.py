@@ -45,7 +45,7 @@ _INBOX_OF_USER = re.compile(r"/v1/users/([^/]+)(/inbox(?:/.*)?)")
 
 
 @dataclass(frozen=True, slots=True)
-class InboxOwners:
+class InboxPaths:
     """Finds the user whom the path of an inbox names. The inbox service does not know any `external_id`."""
 
     users: UsersClient
@@ -112,7 +112,7 @@ def _route(name: str) -> HTTPRouteHandler:
         search_store: NamedDependency[SearchStore],
         forwarded_changes: NamedDependency[ForwardedChanges],
         user_exports: NamedDependency[UserExports],
-        inbox_owners: NamedDependency[InboxOwners],
+        inbox_owners: NamedDependency[InboxPaths],
         planner: NamedDependency[Planner],
         canceller: NamedDependency[Canceller],
         removals: NamedDependency[Removals],

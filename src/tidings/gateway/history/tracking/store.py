@@ -16,7 +16,7 @@ from tidings.contracts.codes import Reason, Status
 from tidings.contracts.decoding import known
 from tidings.contracts.messages import SENT_AGAIN, StatusEvent
 from tidings.gateway.history.results.reactions import add_reactions, labels_to_store
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.fallbacks import First
 from tidings.gateway.notifications.states import follow
 from tidings.gateway.notifications.storage.id_spans import Span, span_of
@@ -48,12 +48,12 @@ class TrackingStore:
     def __init__(
         self,
         database: Database,
-        outbox: CallbackOutbox,
+        recorder: CallbackRecorder,
         on_marked: Callable[[Iterable[UUID]], None] = lambda _: None,
     ) -> None:
         self._on_marked = on_marked
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
 
     async def track(self, events: Sequence[StatusEvent]) -> list[TimedSend]:
         """Store events in timelines and update states. Repeating it is harmless.
@@ -87,8 +87,8 @@ class TrackingStore:
                 moves += await follow(connection, _firsts(fallbacks, states, known))
             remarks = [event for event in known if event.reason in REMARKS]
             await add_reactions(connection, remarks, labels)
-            await self._outbox.record(connection, moves=moves, remarks=remarks)
-        self._outbox.announce()
+            await self._recorder.record(connection, moves=moves, remarks=remarks)
+        self._recorder.announce()
         self._on_marked(marked)
         return sent
 

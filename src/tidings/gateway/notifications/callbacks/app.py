@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from tidings.gateway.notifications.callbacks.delivery_store import DeliveryStore
 from tidings.gateway.notifications.callbacks.dispatcher import CallbackDispatcher
 from tidings.gateway.notifications.callbacks.named_store import NamedEndpoints
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy, policy_of
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
@@ -22,7 +22,7 @@ from tidings.kit.outbound import open_outbound
 class Callbacks:
     """The parts of callbacks that the rest of the gateway uses."""
 
-    outbox: CallbackOutbox
+    recorder: CallbackRecorder
     policy: CallbackPolicy
     endpoints: EndpointStore
     named: NamedEndpoints
@@ -46,8 +46,8 @@ async def open_callbacks(
     async with open_outbound(allow=policy.hosts, connections=CONCURRENCY) as outbound:
         sender = CallbackSender(outbound, policy.seconds)
         consumer = CallbackConsumer(deliveries, sender, policy, dispatcher.wake)
-        outbox = CallbackOutbox(subscriptions, dispatcher.wake)
+        recorder = CallbackRecorder(subscriptions, dispatcher.wake)
         named = NamedEndpoints(database, endpoints)
         yield Callbacks(
-            outbox, policy, endpoints, named, deliveries, sender, subscriptions, dispatcher, consumer
+            recorder, policy, endpoints, named, deliveries, sender, subscriptions, dispatcher, consumer
         )

@@ -9,7 +9,7 @@ from msgspec import structs
 from tidings.client.http import RemoteUnavailable
 from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.callbacks import ReplyCallback
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.kit.database import Connection, Database
 
 _OF_REPLIES = (
@@ -27,9 +27,9 @@ update callback_deliveries set body = $2, log = (
 class ChangeFollower:
     """Several gateways can do this at the same time, because applying a change twice changes nothing."""
 
-    def __init__(self, database: Database, outbox: CallbackOutbox, feed: ChangeFeed) -> None:
+    def __init__(self, database: Database, recorder: CallbackRecorder, feed: ChangeFeed) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
         self._feed = feed
 
     async def catch_up(self) -> None:
@@ -37,9 +37,9 @@ class ChangeFollower:
         try:
             while changes := await self._feed.pending():
                 async with self._database.transaction() as connection:
-                    await self._outbox.record_changes(connection, changes)
+                    await self._recorder.record_changes(connection, changes)
                     await _redact_replies(connection, changes.deleted_replies)
-                self._outbox.announce()
+                self._recorder.announce()
                 await self._feed.note_applied(changes)
         except RemoteUnavailable:
             return

@@ -17,8 +17,7 @@ from tidings.contracts.callbacks import (
     EndpointNews,
     EndpointStatus,
 )
-from tidings.gateway.notifications.callbacks import recorder as outbox
-from tidings.gateway.notifications.callbacks.recorder import tell_others
+from tidings.gateway.notifications.callbacks.recorder import drop_older, tell_others
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.gateway.notifications.callbacks.store import secrets_of, stop
 from tidings.kit.audit.store import record as record_audit
@@ -195,7 +194,7 @@ class DeliveryStore:
     async def drop_old(self, *, limit: int) -> int:
         """Delete events that are older than they are kept; returns how many."""
         async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
-            return await outbox.drop_older(connection, now() - self._policy.kept, limit=limit)
+            return await drop_older(connection, now() - self._policy.kept, limit=limit)
 
 
 async def _stop(connection: Connection, endpoint_id: UUID, status: EndpointStatus, because: str) -> None:

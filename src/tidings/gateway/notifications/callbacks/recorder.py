@@ -71,7 +71,7 @@ class _Change(NamedTuple):
         return uuid5(event.notification_id, ":".join(map(str, parts)))
 
 
-class CallbackOutbox:
+class CallbackRecorder:
     """Records events for the endpoints that subscribe to them. Costs nothing if there are no endpoints."""
 
     def __init__(self, subscriptions: Subscriptions, wake: Callable[[], None]) -> None:

@@ -1,6 +1,6 @@
 """Publishes notifications from the table to the broker: immediately after the commit, or later by a sweeper.
 
-The table is the outbox. A row keeps its `dispatch_at` until the broker has confirmed the message. If a
+A row keeps its `dispatch_at` until the broker has confirmed the message. If a
 process dies before that, the sweeper of any gateway publishes the row. Sweepers also publish scheduled
 notifications when they are due. Each queue has its own backlog and job on the fast path, and each priority
 has its own sweeper, so that a full queue does not delay the others.
@@ -49,7 +49,7 @@ DISPATCHED = Counter("tidings_dispatched_total", "Messages confirmed by the brok
 log = structlog.get_logger(__name__)
 
 
-class Backlog:
+class FreshDispatches:
     """Committed notifications that wait for the next burst to one queue, up to a number of bytes."""
 
     def __init__(self) -> None:
@@ -71,7 +71,7 @@ class Backlog:
         return burst
 
 
-class Dispatcher:
+class NotificationDispatcher:
     """Publishes committed notifications, and has them marked as `queued`."""
 
     def __init__(self, store: DispatchStore, broker: Broker, *, bundled: bool) -> None:
@@ -79,7 +79,7 @@ class Dispatcher:
         self._bundled = bundled
         self._broker = broker
         self.marks = QueuedMarks(store)
-        self.fresh = {queue: Backlog() for queue in WORK_QUEUES}
+        self.fresh = {queue: FreshDispatches() for queue in WORK_QUEUES}
 
     def hand_over(self, dispatch: Dispatch) -> None:
         """Publish soon. If the backlog of the queue is full, the sweeper publishes it."""

@@ -19,10 +19,10 @@ from tidings.gateway.access.limits.usage import (
     RateLimitUsage,
     count_together,
 )
-from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
-from tidings.gateway.notifications.store import ROWS_AT_ONCE, KeyTaken, OutboxStore
+from tidings.gateway.notifications.store import ROWS_AT_ONCE, KeyTaken, NotificationStore
 from tidings.gateway.sending.accept.email_options import Enclosed
 from tidings.gateway.sending.accept.fingerprints import fingerprint_as_written, fingerprint_of
 from tidings.gateway.sending.accept.ids import sibling_id
@@ -113,8 +113,8 @@ class Acceptance:
 
     def __init__(
         self,
-        store: OutboxStore,
-        dispatcher: Dispatcher,
+        store: NotificationStore,
+        dispatcher: NotificationDispatcher,
         resolver: RequestResolver,
         catch_up: Callable[[Sequence[DeliveryMessage]], Awaitable[None]],
     ) -> None:

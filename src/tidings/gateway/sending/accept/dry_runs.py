@@ -16,7 +16,7 @@ from tidings.contracts.users import Contact
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
 from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
-from tidings.gateway.notifications.store import OutboxStore
+from tidings.gateway.notifications.store import NotificationStore
 from tidings.gateway.sending.accept.acceptance import key_of
 from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
@@ -76,7 +76,7 @@ class DryRuns:
     def __init__(
         self,
         resolver: RequestResolver,
-        keys: OutboxStore,
+        keys: NotificationStore,
         services: ChannelServices,
     ) -> None:
         self._resolver = resolver

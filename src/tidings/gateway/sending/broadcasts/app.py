@@ -2,7 +2,7 @@
 
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.history.providers.client import ProviderReader
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.accept.acceptance import Acceptance
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.broadcasts.checks import RunningChecks
@@ -31,17 +31,17 @@ def build_broadcasts(
     resolver: RequestResolver,
     canceller: Canceller,
     *,
-    outbox: CallbackOutbox,
+    recorder: CallbackRecorder,
     users: UsersClient,
     providers: ProviderReader,
 ) -> tuple[BroadcastWorkers, list[object]]:
     """The workers, and the objects that the routes need."""
-    ending = BroadcastEnding(users, outbox)
+    ending = BroadcastEnding(users, recorder)
     counter = AudienceCounter(users, resolver.templates, providers)
     workers = BroadcastWorkers(
-        AudienceLister(database, users, outbox),
-        BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, outbox),
-        BroadcastHalter(database, canceller, ending, outbox),
+        AudienceLister(database, users, recorder),
+        BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, recorder),
+        BroadcastHalter(database, canceller, ending, recorder),
         CompleteDryRuns(database, counter),
         RevisionReplacer(database, canceller),
         BroadcastRetrier(database),
@@ -49,7 +49,7 @@ def build_broadcasts(
     )
     planner = BroadcastPlanner(resolver, users)
     return workers, [
-        BroadcastStore(database, outbox),
+        BroadcastStore(database, recorder),
         RecipientStore(database),
         RecipientAddresses(database, users),
         planner,

@@ -17,7 +17,7 @@ from tidings.contracts.audiences import MAX_SLICE, AddressKeysQuery
 from tidings.contracts.broadcasts import BroadcastStatus, SkipReason
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.broadcasts.addresses import move_holders
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED
@@ -44,9 +44,9 @@ log = structlog.get_logger(__name__)
 class BroadcastEnding:
     """Takes the last steps of running and paused broadcasts."""
 
-    def __init__(self, users: UsersClient, outbox: CallbackOutbox) -> None:
+    def __init__(self, users: UsersClient, recorder: CallbackRecorder) -> None:
         self._users = users
-        self._outbox = outbox
+        self._recorder = recorder
 
     async def step(self, connection: Connection, broadcast_id: UUID, counts: Counts) -> None:
         """Check the next shared addresses, or finish the broadcast if there are none. Until then, it is due.
@@ -61,7 +61,7 @@ class BroadcastEnding:
             await connection.execute(BY_KEY)
             shared = await connection.fetch(_SHARED, broadcast_id, MAX_SLICE)
         if not shared:
-            await finish(connection, self._outbox, broadcast_id, BroadcastStatus.FINISHED)
+            await finish(connection, self._recorder, broadcast_id, BroadcastStatus.FINISHED)
             created = counts.get((CREATED, ""), 0)
             log.info("broadcast_finished", broadcast_id=str(broadcast_id), created=created)
             return

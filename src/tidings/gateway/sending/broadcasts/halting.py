@@ -8,7 +8,7 @@ from typing import Final
 from uuid import UUID
 
 from tidings.contracts.broadcasts import BroadcastStatus
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.counts import read_counts
 from tidings.gateway.sending.broadcasts.ending import BroadcastEnding
 from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
@@ -31,10 +31,10 @@ class BroadcastHalter:
     """Works on broadcasts that were paused or stopped."""
 
     def __init__(
-        self, database: Database, canceller: Canceller, ending: BroadcastEnding, outbox: CallbackOutbox
+        self, database: Database, canceller: Canceller, ending: BroadcastEnding, recorder: CallbackRecorder
     ) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
         self._canceller = canceller
         self._ending = ending
 
@@ -58,7 +58,7 @@ class BroadcastHalter:
             if untried(counts) + held(counts):
                 await connection.execute(_LOOK_AGAIN, broadcast_id, AGAIN_SECONDS)
             elif status is BroadcastStatus.STOPPED:
-                await finish(connection, self._outbox, broadcast_id, status)
+                await finish(connection, self._recorder, broadcast_id, status)
             elif locked["complete"] and not unfinished(counts):
                 await self._ending.step(connection, broadcast_id, counts)
             else:

@@ -18,7 +18,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.audiences import AudienceDefinition, AudienceSlice, AudienceSliceQuery
 from tidings.contracts.broadcasts import PERSON, NewBroadcast
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.counts import change_counts
 from tidings.gateway.sending.broadcasts.receivers import ReceiverCopier
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
@@ -50,9 +50,9 @@ class _Part:
 class AudienceLister:
     """Reads the audiences of broadcasts that have started."""
 
-    def __init__(self, database: Database, users: UsersClient, outbox: CallbackOutbox) -> None:
+    def __init__(self, database: Database, users: UsersClient, recorder: CallbackRecorder) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
         self._users = users
         self._receivers = ReceiverCopier(database, users)
 
@@ -94,7 +94,7 @@ class AudienceLister:
     async def _refuse(self, broadcast_id: UUID, refused: RemoteProblem) -> None:
         because = f"Cannot read the audience: {refused.problem.detail}"
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await pause_automatically(connection, self._outbox, broadcast_id, because)
+            await pause_automatically(connection, self._recorder, broadcast_id, because)
 
     async def _add(self, part: _Part, found: AudienceSlice, listed: Sequence[ListedRecipient]) -> None:
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:

@@ -18,7 +18,7 @@ from tidings.client.internal.users import Details
 from tidings.contracts.broadcasts import PERSON, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import WarmUp
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.storage.short_rows import short_rows
 from tidings.gateway.notifications.store import add_notifications
@@ -70,10 +70,10 @@ class BroadcastSender:
         acceptance: Acceptance,
         checks: RunningChecks,
         ending: BroadcastEnding,
-        outbox: CallbackOutbox,
+        recorder: CallbackRecorder,
     ) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
         self._checks = checks
         self._ending = ending
         self._acceptance = acceptance
@@ -121,7 +121,7 @@ class BroadcastSender:
         if warm_up and is_sending:
             user_ids = user_ids[: await read_room(connection, broadcast_id, warm_up, begin=True)]
         if isinstance(present, Unfit):
-            await pause_automatically(connection, self._outbox, broadcast_id, present.because)
+            await pause_automatically(connection, self._recorder, broadcast_id, present.because)
         elif user_ids:
             return await _create(connection, broadcast, common, user_ids, present=present, people=people)
         elif locked["complete"] and not unfinished(counts := await _counts(connection, broadcast_id)):

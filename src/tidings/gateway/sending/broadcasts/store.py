@@ -14,7 +14,7 @@ from tidings.contracts.broadcasts import Broadcast, BroadcastProgress, Broadcast
 from tidings.contracts.callbacks import BroadcastNews
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warnings import RequestWarning
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.counts import read_counts
 from tidings.gateway.sending.broadcasts.revisions import with_revisions
 from tidings.gateway.sending.broadcasts.rules import Counts, progress_of
@@ -65,9 +65,9 @@ class StoredBroadcast:
 class BroadcastStore:
     """Broadcasts by owner. If `owner` is None, methods include the broadcasts of all owners."""
 
-    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
 
     async def add(self, planned: PlannedBroadcast, caller: Principal) -> tuple[StoredBroadcast, bool]:
         """Store a new broadcast; the second value is False if an earlier request had the same key."""
@@ -117,7 +117,7 @@ class BroadcastStore:
     async def pause(self, broadcast_id: UUID, *, actor: str) -> bool:
         """Pause a broadcast; returns whether it was scheduled or running."""
         async with self._database.transaction() as connection:
-            return await pause(connection, self._outbox, broadcast_id, BY_REQUEST, actor=actor)
+            return await pause(connection, self._recorder, broadcast_id, BY_REQUEST, actor=actor)
 
     async def resume(self, broadcast_id: UUID, *, actor: str) -> bool:
         """Continue a broadcast; returns whether it was paused."""
@@ -156,25 +156,25 @@ def has_ended(broadcast_id: UUID, status: str) -> Conflict:
 
 
 async def pause(
-    connection: Connection, outbox: CallbackOutbox, broadcast_id: UUID, because: str, *, actor: str
+    connection: Connection, recorder: CallbackRecorder, broadcast_id: UUID, because: str, *, actor: str
 ) -> bool:
     """Pause a broadcast in the transaction of `connection`; returns whether it was scheduled or running."""
     row = await connection.fetchrow(_PAUSE, broadcast_id, because, now())
     if row is not None:
         await record_audit(connection, actor, "broadcast.paused", str(broadcast_id), {"because": because})
-        await _tell_owner(connection, outbox, broadcast_id)
+        await _tell_owner(connection, recorder, broadcast_id)
     return row is not None
 
 
 async def finish(
-    connection: Connection, outbox: CallbackOutbox, broadcast_id: UUID, status: BroadcastStatus
+    connection: Connection, recorder: CallbackRecorder, broadcast_id: UUID, status: BroadcastStatus
 ) -> None:
     """Record that all notifications of a broadcast are finished, in the transaction of `connection`."""
     await connection.execute(_FINISH, broadcast_id, status, now())
-    await _tell_owner(connection, outbox, broadcast_id)
+    await _tell_owner(connection, recorder, broadcast_id)
 
 
-async def _tell_owner(connection: Connection, outbox: CallbackOutbox, broadcast_id: UUID) -> None:
+async def _tell_owner(connection: Connection, recorder: CallbackRecorder, broadcast_id: UUID) -> None:
     (row,) = await connection.fetch(_READ, broadcast_id, None)
     (broadcast,) = await _with_progress(connection, [row])
     news = BroadcastNews(
@@ -188,7 +188,7 @@ async def _tell_owner(connection: Connection, outbox: CallbackOutbox, broadcast_
         progress=broadcast.progress,
         sandbox=broadcast.sandbox,
     )
-    await outbox.record_broadcast(connection, row["owner"], news)
+    await recorder.record_broadcast(connection, row["owner"], news)
 
 
 async def _with_progress(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[Broadcast]:

@@ -26,7 +26,7 @@ FARTHEST_END: Final = timedelta(days=36_500)
 _SKIPPED: Final = {status for status, outcome in OUTCOMES.items() if outcome is BroadcastOutcome.SKIPPED}
 
 
-class Period(msgspec.Struct, frozen=True, kw_only=True):
+class WarmUpStep(msgspec.Struct, frozen=True, kw_only=True):
     """An hour or a day of a warm-up. `before` notifications had been sent or had failed when it began.
 
     The `limit` has grown from `first_limit`. It is not rounded, so that slow growth adds up.
@@ -47,10 +47,12 @@ class Period(msgspec.Struct, frozen=True, kw_only=True):
         return max(0, round(self.limit) - (_not_skipped(counts) - self.before))
 
 
-def period_at(at: datetime, warm_up: WarmUp, latest: Period | None, counts: Counts) -> Period:
+def period_at(at: datetime, warm_up: WarmUp, latest: WarmUpStep | None, counts: Counts) -> WarmUpStep:
     """The period that applies at a time: the latest, or one that begins then."""
     done = _not_skipped(counts) - untried(counts) - held(counts)
-    first = Period(began_at=at, per=warm_up.per, first_limit=warm_up.limit, limit=warm_up.limit, before=done)
+    first = WarmUpStep(
+        began_at=at, per=warm_up.per, first_limit=warm_up.limit, limit=warm_up.limit, before=done
+    )
     if latest is None:
         return first
     if (latest.first_limit, latest.per) != (warm_up.limit, warm_up.per):
@@ -69,7 +71,7 @@ async def read_room(connection: Connection, broadcast_id: UUID, warm_up: WarmUp,
     """
     counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
     ((stored, at),) = await connection.fetch(_READ, broadcast_id)
-    latest = msgspec.convert(stored, Period | None)
+    latest = msgspec.convert(stored, WarmUpStep | None)
     period = period_at(at, warm_up, latest, counts)
     if begin and period != latest:
         await connection.execute(_STORE, broadcast_id, msgspec.to_builtins(period))
@@ -88,7 +90,7 @@ def with_warm_up(
     warm_up, progress, at = broadcast.warm_up, broadcast.progress, now()
     if warm_up is None or broadcast.status is not BroadcastStatus.RUNNING:
         return broadcast
-    period = period_at(at, warm_up, msgspec.convert(stored, Period | None), counts)
+    period = period_at(at, warm_up, msgspec.convert(stored, WarmUpStep | None), counts)
     pending, room = counts.get((PENDING, ""), 0), period.room(counts)
     ends_at = None
     if progress.complete and (pending or progress.ends_at):
@@ -113,7 +115,7 @@ def periods_for(count: int, warm_up: WarmUp, limit: float) -> int:
     return periods + ceil(max(0, count) / round(limit))
 
 
-def _end(warm_up: WarmUp, period: Period, left: int) -> datetime | None:
+def _end(warm_up: WarmUp, period: WarmUpStep, left: int) -> datetime | None:
     """The beginning of the last period, if so many notifications are left after this one."""
     periods = periods_for(left, warm_up, _capped(period.limit * warm_up.growth, warm_up))
     length = LENGTHS[period.per]

@@ -9,7 +9,7 @@ from prometheus_client import Counter
 
 from tidings.contracts.broadcasts import NewBroadcast
 from tidings.contracts.codes import Reason, Status
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.counts import read_counts
 from tidings.gateway.sending.broadcasts.rules import unfinished
 from tidings.gateway.sending.broadcasts.store import BY_KEY, pause
@@ -38,9 +38,9 @@ log = structlog.get_logger(__name__)
 class RefusalWatch:
     """Watches the first and the latest notifications of each running broadcast."""
 
-    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
 
     async def look(self) -> None:
         """Pause the broadcasts whose limit is exceeded."""
@@ -65,7 +65,7 @@ class RefusalWatch:
             is_complete = await connection.fetchval(_LOCK, broadcast_id)
             if is_complete and not unfinished((await read_counts(connection, [broadcast_id]))[broadcast_id]):
                 return
-            if await pause_automatically(connection, self._outbox, broadcast_id, because):
+            if await pause_automatically(connection, self._recorder, broadcast_id, because):
                 # If a person resumes it, failures no longer pause it.
                 await connection.execute(_UNWATCH, broadcast_id)
 
@@ -76,10 +76,10 @@ def _are_too_many(refused: int, tried: int, share: float) -> bool:
 
 
 async def pause_automatically(
-    connection: Connection, outbox: CallbackOutbox, broadcast_id: UUID, because: str
+    connection: Connection, recorder: CallbackRecorder, broadcast_id: UUID, because: str
 ) -> bool:
     """Pause a broadcast so that operators are alerted; returns whether it was scheduled or running."""
-    is_paused = await pause(connection, outbox, broadcast_id, because, actor=ACTOR)
+    is_paused = await pause(connection, recorder, broadcast_id, because, actor=ACTOR)
     if is_paused:
         PAUSED.inc()
         log.warning("broadcast_paused", broadcast_id=str(broadcast_id), because=because)

@@ -13,7 +13,7 @@ from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.history.search.search import Search
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.fallbacks import First
 from tidings.gateway.notifications.states import follow, with_fallbacks
 from tidings.gateway.notifications.storage.id_spans import span_of
@@ -173,9 +173,9 @@ class CurrentState:
 class CancelStore:
     """Cancels notifications in PostgreSQL."""
 
-    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
 
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
         """Select the notifications of a request: waiting ones first, then the oldest first."""
@@ -219,7 +219,7 @@ class CancelStore:
             late = [row["id"] for row in rows if row["id"] in barred and not row["waiting"]]
             if late and terms.reason:
                 await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
-        self._outbox.announce()
+        self._recorder.announce()
         moved = {row["id"] for row in moving}
         return {row["id"]: _standing(row, moved) for row in rows}
 
@@ -235,7 +235,7 @@ class CancelStore:
             StatusEvent(notification_id=one, status=Status.CANCELLED, at=moment, detail=terms.reason)
             for one in span.ids
         ]
-        await self._outbox.record(connection, moves=[*moves, *followed])
+        await self._recorder.record(connection, moves=[*moves, *followed])
         if terms.actor is not None:
             # Without the reason: it may name a person, and the audit log is never erased.
             detail = {"cancelled": len(rows)}

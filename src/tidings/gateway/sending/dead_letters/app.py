@@ -1,8 +1,8 @@
 """Puts the recording, the replays and the API of dead letters together."""
 
 from tidings.gateway.history.search.store import SearchStore
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
-from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.dead_letters.consumer import DeadLetterRecorder
 from tidings.gateway.sending.dead_letters.editor import DeadLetterEditor
@@ -15,10 +15,13 @@ from tidings.kit.database import Database
 
 
 def build_dead_letters(
-    database: Database, dispatcher: Dispatcher, outbox: CallbackOutbox, resolver: RequestResolver
+    database: Database,
+    dispatcher: NotificationDispatcher,
+    recorder: CallbackRecorder,
+    resolver: RequestResolver,
 ) -> tuple[DeadLetterRecorder, ReplayWorker, list[object]]:
     """The two workers, and the objects that the routes need."""
-    letters, replays = DeadLetterStore(database, outbox), ReplayStore(database)
+    letters, replays = DeadLetterStore(database, recorder), ReplayStore(database)
     replayer = Replayer(letters, replays, resolver, dispatcher)
     worker = ReplayWorker(replays, replayer)
     reader, editor = DeadLetterReader(letters, SearchStore(database)), DeadLetterEditor(letters, resolver)

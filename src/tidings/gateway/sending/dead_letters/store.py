@@ -14,7 +14,7 @@ from tidings.contracts.codes import Channel, Status
 from tidings.contracts.dead_letters import DeadLetter, DeadLetterEdits, DeadLetterFilter, DeadLetterGroup
 from tidings.contracts.decoding import known
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.fallbacks import First
 from tidings.gateway.notifications.states import follow, with_fallbacks
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
@@ -66,9 +66,9 @@ class StoredDeadLetter:
 class DeadLetterStore:
     """Dead letters with their notifications. `only_tests`: include only those sent with test keys."""
 
-    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
 
     async def record(self, letters: Sequence[FailedMessage]) -> None:
         """Store dead letters, and mark notifications of unreported ones as failed.
@@ -102,8 +102,8 @@ class DeadLetterStore:
                 if row["fallback_id"]
             ]
             moves += await follow(connection, firsts)
-            await self._outbox.record(connection, moves=moves)
-        self._outbox.announce()
+            await self._recorder.record(connection, moves=moves)
+        self._recorder.announce()
 
     async def note_providers(self, *, before: datetime, limit: int) -> int:
         """Store the last provider of dead letters from before a time, so that searches need not look it up.

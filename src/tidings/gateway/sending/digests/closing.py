@@ -15,8 +15,8 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.users import Category, Contact
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
-from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.fallbacks import First
 from tidings.gateway.notifications.states import follow
@@ -25,7 +25,7 @@ from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.contents import digests_of
 from tidings.gateway.sending.digests.holding import category_of, needs_fallback
-from tidings.gateway.sending.digests.store import Held
+from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.gateway.sending.digests.timing import open_until
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now
@@ -48,14 +48,14 @@ _LEFT_OUT = {
 class _Plan:
     """The decisions about due events. `digests` has the id of each digest's template, and its events."""
 
-    left_out: dict[Held, Reason] = field(default_factory=dict)
-    postponed: dict[Held, datetime] = field(default_factory=dict)
-    alone: list[Held] = field(default_factory=list)
-    digests: list[tuple[str, list[Held]]] = field(default_factory=list)
+    left_out: dict[HeldNotification, Reason] = field(default_factory=dict)
+    postponed: dict[HeldNotification, datetime] = field(default_factory=dict)
+    alone: list[HeldNotification] = field(default_factory=list)
+    digests: list[tuple[str, list[HeldNotification]]] = field(default_factory=list)
 
     def add(
         self,
-        events: Sequence[Held],
+        events: Sequence[HeldNotification],
         category: Category | None,
         contact: Contact | None,
         read: Container[UUID],
@@ -85,11 +85,15 @@ class DigestCloser:
     """Closes digests. While the user service is down, they wait, because only it knows what was muted."""
 
     def __init__(
-        self, database: Database, users: UsersClient, outbox: CallbackOutbox, dispatcher: Dispatcher
+        self,
+        database: Database,
+        users: UsersClient,
+        recorder: CallbackRecorder,
+        dispatcher: NotificationDispatcher,
     ) -> None:
         self._database = database
         self._users = users
-        self._outbox = outbox
+        self._recorder = recorder
         self._dispatcher = dispatcher
 
     async def close_due(self) -> bool:
@@ -109,7 +113,7 @@ class DigestCloser:
                 for together in _due_by_address(events, contact):
                     plan.add(together, category, contact, read)
             dispatches = await self._apply(connection, plan)
-        self._outbox.announce()
+        self._recorder.announce()
         for dispatch in dispatches:
             self._dispatcher.hand_over(dispatch)
         EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
@@ -122,7 +126,7 @@ class DigestCloser:
             await store.reschedule(connection, plan.postponed)
         rows = await _add_digests(connection, plan.digests) if plan.digests else []
         dispatches = [Dispatch.of(row) for row in rows if row]
-        digest_ids: dict[Held, UUID] = {}
+        digest_ids: dict[HeldNotification, UUID] = {}
         for row, (_, events) in zip(rows, plan.digests, strict=True):
             if row:
                 digest_ids |= dict.fromkeys(events, row.message.notification_id)
@@ -139,11 +143,13 @@ class DigestCloser:
                 for event, ending in endings.items()
                 if event.fallback_id
             ]
-            await self._outbox.record(connection, moves=[*moves, *await follow(connection, firsts)])
+            await self._recorder.record(connection, moves=[*moves, *await follow(connection, firsts)])
         return dispatches
 
 
-def _due_by_address(events: Sequence[Held], contact: Contact | None) -> list[list[Held]]:
+def _due_by_address(
+    events: Sequence[HeldNotification], contact: Contact | None
+) -> list[list[HeldNotification]]:
     """The events of a key for each address that has a due one. Those that name none go to the user's own."""
     kind, moment = CHANNELS[Channel(events[0].channel)].single_kind, now()
     own = (getattr(contact, kind.name) or "") if kind and contact else ""
@@ -154,7 +160,7 @@ def _due_by_address(events: Sequence[Held], contact: Contact | None) -> list[lis
 
 
 async def _add_digests(
-    connection: Connection, digests: Sequence[tuple[str, list[Held]]]
+    connection: Connection, digests: Sequence[tuple[str, list[HeldNotification]]]
 ) -> Sequence[NewRow | None]:
     """Store digests. None stands for one that its events make impossible. It must not stop all others."""
     wanted = [(template_id, [one.id for one in events]) for template_id, events in digests]
@@ -170,10 +176,14 @@ async def _add_digests(
     return rows
 
 
-def _endings(left_out: Mapping[Held, Reason], digest_ids: Mapping[Held, UUID]) -> dict[Held, StatusEvent]:
+def _endings(
+    left_out: Mapping[HeldNotification, Reason], digest_ids: Mapping[HeldNotification, UUID]
+) -> dict[HeldNotification, StatusEvent]:
     moment = now()
 
-    def ending(event: Held, reason: Reason, status: Status, detail: str | None = None) -> StatusEvent:
+    def ending(
+        event: HeldNotification, reason: Reason, status: Status, detail: str | None = None
+    ) -> StatusEvent:
         return StatusEvent(notification_id=event.id, status=status, at=moment, reason=reason, detail=detail)
 
     return {one: ending(one, reason, *_LEFT_OUT[reason]) for one, reason in left_out.items()} | {

@@ -11,7 +11,7 @@ from tidings.contracts.digests import Frequency
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.holding import category_of, key_prefix
-from tidings.gateway.sending.digests.store import Held
+from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.gateway.sending.digests.timing import due_time, open_until, period_of
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now
@@ -65,7 +65,9 @@ class DigestRescheduler:
                 return
 
 
-def _new_time(event: Held, category: Category | None, contact: Contact | None, moment: datetime) -> datetime:
+def _new_time(
+    event: HeldNotification, category: Category | None, contact: Contact | None, moment: datetime
+) -> datetime:
     if event.send_at <= moment:
         return event.send_at
     period = period_of(category, contact)

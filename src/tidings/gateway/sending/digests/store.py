@@ -30,7 +30,7 @@ WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"  # noqa: S608 -
 _WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].address is None]
 
 
-class Held(msgspec.Struct, frozen=True, gc=False):
+class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     """A notification that waits for a digest. Only a fallback has an `earliest` time."""
 
     id: UUID
@@ -52,26 +52,26 @@ async def due_keys(connection: Connection) -> dict[bytes, str]:
     return {row["digest_key"]: row["user_id"] for row in await connection.fetch(_DUE, now(), MOST_KEYS)}
 
 
-async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list[Held]]:
+async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list[HeldNotification]]:
     """Lock the events of some of these keys. Keys that another gateway has taken are left out."""
     # This is a statement of its own, so that the next one sees what the last holder of a key has done.
     mine = await connection.fetchval(_LOCK_KEYS, list(keys))
     rows = await connection.fetch(_OF_KEYS, mine, MOST_EVENTS)
     if len(rows) == MOST_EVENTS and rows[0]["digest_key"] != (cut := rows[-1]["digest_key"]):
         rows = [row for row in rows if row["digest_key"] != cut]
-    by_key: defaultdict[bytes, list[Held]] = defaultdict(list)
+    by_key: defaultdict[bytes, list[HeldNotification]] = defaultdict(list)
     for event in await lock(connection, rows):
         by_key[event.key].append(event)
     return list(by_key.values())
 
 
-async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[Held]:
+async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[HeldNotification]:
     """Lock notifications with their fallbacks, in the order of ids; returns those that are still held."""
     span = span_of(one for row in rows for one in (row["id"], row["fallback_id"]) if one)
-    return [Held(*row[1:]) for row in await connection.fetch(_LOCK, *span) if row[0]]
+    return [HeldNotification(*row[1:]) for row in await connection.fetch(_LOCK, *span) if row[0]]
 
 
-async def already_seen(connection: Connection, events: Sequence[Held]) -> set[UUID]:
+async def already_seen(connection: Connection, events: Sequence[HeldNotification]) -> set[UUID]:
     """The events that their user has seen on a channel without an address, such as the inbox."""
     span = span_of(one.id for one in events if one.has_siblings)
     seen = [Reason.DISPLAYED, Reason.CLICKED]
@@ -87,7 +87,7 @@ async def end(connection: Connection, endings: Sequence[StatusEvent], digests: M
     await connection.execute(_END, ids, first, last, *columns, [digests.get(one) for one in ids], now())
 
 
-async def release(connection: Connection, events: Sequence[Held]) -> list[Dispatch]:
+async def release(connection: Connection, events: Sequence[HeldNotification]) -> list[Dispatch]:
     """Have locked events sent as themselves; returns those to publish after the commit.
 
     A fallback whose own time has not come waits for that time.
@@ -102,7 +102,7 @@ async def release(connection: Connection, events: Sequence[Held]) -> list[Dispat
     return [Dispatch.leased(row, until) for row in rows]
 
 
-async def reschedule(connection: Connection, times: Mapping[Held, datetime]) -> None:
+async def reschedule(connection: Connection, times: Mapping[HeldNotification, datetime]) -> None:
     """Give locked events other times. Their fallbacks keep their distance."""
     shifts = {one: at - event.send_at for event, at in times.items() for one in (event.id, event.fallback_id)}
     span = span_of(one for one in shifts if one)

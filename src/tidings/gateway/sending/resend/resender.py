@@ -21,7 +21,7 @@ from tidings.contracts.secrets import (
 )
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.search.store import NOTIFICATION
-from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
@@ -44,7 +44,11 @@ class Resender:
     """Rebuilds notifications, to show their content or to send them again."""
 
     def __init__(
-        self, store: ResendStore, resolver: RequestResolver, dispatcher: Dispatcher, channels: ChannelServices
+        self,
+        store: ResendStore,
+        resolver: RequestResolver,
+        dispatcher: NotificationDispatcher,
+        channels: ChannelServices,
     ) -> None:
         self._store = store
         self._resolver = resolver

@@ -12,7 +12,7 @@ from functools import lru_cache
 from itertools import product
 from typing import NamedTuple
 
-from tidings.gateway.sending.schedules.rule import Frequency, Rule
+from tidings.gateway.sending.schedules.rule import Rule, RuleFrequency
 from tidings.kit.wall_clock import moment_of
 
 HORIZON = timedelta(days=5 * 366)
@@ -39,7 +39,7 @@ class Recurrence:
 
     def __init__(self, rule: Rule, start: datetime, *, began_at: datetime | None = None) -> None:
         self._minutes = sorted(rule.minutes)
-        self._counts_hours = rule.frequency is Frequency.HOURLY and not rule.hours
+        self._counts_hours = rule.frequency is RuleFrequency.HOURLY and not rule.hours
         self._rule = _completed(rule, start)
         self._start = start.replace(microsecond=0)
         self._began_at = began_at
@@ -123,7 +123,7 @@ class Recurrence:
         first, interval = self._period(self._start), self._rule.interval
         skipped = (self._period(begin) - first) // interval
         numbers = range(first + skipped * interval, self._period(end) + 1, interval)
-        return self._hours(numbers) if self._rule.frequency is Frequency.HOURLY else iter(numbers)
+        return self._hours(numbers) if self._rule.frequency is RuleFrequency.HOURLY else iter(numbers)
 
     def _hours(self, numbers: range) -> Iterator[int]:
         """The hours that may have an occurrence. Days without one are skipped as a whole."""
@@ -142,27 +142,27 @@ class Recurrence:
         """The number of the period that a time falls into, counted from the year 0."""
         days = wall.toordinal()
         match self._rule.frequency:
-            case Frequency.YEARLY:
+            case RuleFrequency.YEARLY:
                 return wall.year
-            case Frequency.MONTHLY:
+            case RuleFrequency.MONTHLY:
                 return wall.year * 12 + wall.month - 1
-            case Frequency.WEEKLY:
+            case RuleFrequency.WEEKLY:
                 return (days - 1 - self._rule.week_start) // 7
-            case Frequency.DAILY:
+            case RuleFrequency.DAILY:
                 return days
         return days * 24 + wall.hour
 
     def _days(self, period: int) -> range:
         """The days of a period, as ordinals."""
         match self._rule.frequency:
-            case Frequency.YEARLY:
+            case RuleFrequency.YEARLY:
                 return range(date(period, 1, 1).toordinal(), date(period + 1, 1, 1).toordinal())
-            case Frequency.MONTHLY:
+            case RuleFrequency.MONTHLY:
                 return range(_first_of_month(period).toordinal(), _first_of_month(period + 1).toordinal())
-            case Frequency.WEEKLY:
+            case RuleFrequency.WEEKLY:
                 monday = period * 7 + 1
                 return range(monday + self._rule.week_start, monday + self._rule.week_start + 7)
-            case Frequency.DAILY:
+            case RuleFrequency.DAILY:
                 return range(period, period + 1)
         return range(period // 24, period // 24 + 1)
 
@@ -183,7 +183,7 @@ class Recurrence:
         return sorted(position for position in positions if 0 <= position < count)
 
     def _times(self, period: int) -> list[time]:
-        hours = {period % 24} if self._rule.frequency is Frequency.HOURLY else self._rule.hours
+        hours = {period % 24} if self._rule.frequency is RuleFrequency.HOURLY else self._rule.hours
         second = self._start.second
         return [
             time(hour, minute, second) for hour, minute in product(sorted(hours), sorted(self._rule.minutes))
@@ -231,15 +231,15 @@ def _counted(
 def _completed(rule: Rule, start: datetime) -> Rule:
     """The rule, with missing parts taken from its start."""
     if not (rule.week_numbers or rule.year_days or rule.month_days or rule.weekdays):
-        if rule.frequency is Frequency.YEARLY:
+        if rule.frequency is RuleFrequency.YEARLY:
             rule = replace(rule, months=rule.months or frozenset({start.month}))
-        if rule.frequency <= Frequency.MONTHLY:
+        if rule.frequency <= RuleFrequency.MONTHLY:
             rule = replace(rule, month_days=frozenset({start.day}))
-        elif rule.frequency is Frequency.WEEKLY:
+        elif rule.frequency is RuleFrequency.WEEKLY:
             rule = replace(rule, weekdays=frozenset({(0, start.weekday())}))
     elif rule.week_numbers and not (rule.year_days or rule.month_days or rule.weekdays):
         rule = replace(rule, weekdays=frozenset({(0, start.weekday())}))
-    if rule.frequency is not Frequency.HOURLY:
+    if rule.frequency is not RuleFrequency.HOURLY:
         rule = replace(rule, hours=rule.hours or frozenset({start.hour}))
     return replace(rule, minutes=rule.minutes or frozenset({start.minute}))
 
@@ -279,7 +279,7 @@ def _weekday_in(rule: Rule, day: date) -> bool:
     if (0, weekday) in rule.weekdays:
         return True
     # The position counts within the year, unless the rule names months.
-    in_year = rule.frequency is Frequency.YEARLY and not rule.months
+    in_year = rule.frequency is RuleFrequency.YEARLY and not rule.months
     position, count = (
         (_position_in_year(day), _days_in_year(day)) if in_year else (day.day, _days_in_month(day))
     )

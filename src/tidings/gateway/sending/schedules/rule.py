@@ -13,7 +13,7 @@ MAX_COUNT = 1_000
 MAX_CHARACTERS = 1_000
 
 
-class Frequency(IntEnum):
+class RuleFrequency(IntEnum):
     """The length of a rule's period, from the longest to the shortest."""
 
     YEARLY = 0
@@ -31,7 +31,7 @@ class Rule:
     `until` is the last time, in UTC or, without a time zone, in local time.
     """
 
-    frequency: Frequency
+    frequency: RuleFrequency
     interval: int = 1
     count: int | None = None
     until: datetime | None = None
@@ -84,13 +84,13 @@ def _misfits(rule: Rule) -> Iterator[str]:
     placed = any(place for place, _ in rule.weekdays)
     if rule.count is not None and rule.until is not None:
         yield "COUNT and UNTIL cannot be combined"
-    if rule.week_numbers and frequency is not Frequency.YEARLY:
+    if rule.week_numbers and frequency is not RuleFrequency.YEARLY:
         yield "BYWEEKNO only works with FREQ=YEARLY"
-    if rule.year_days and frequency not in {Frequency.YEARLY, Frequency.HOURLY}:
+    if rule.year_days and frequency not in {RuleFrequency.YEARLY, RuleFrequency.HOURLY}:
         yield "BYYEARDAY only works with FREQ=YEARLY and FREQ=HOURLY"
-    if rule.month_days and frequency is Frequency.WEEKLY:
+    if rule.month_days and frequency is RuleFrequency.WEEKLY:
         yield "BYMONTHDAY does not work with FREQ=WEEKLY"
-    if placed and (frequency > Frequency.MONTHLY or rule.week_numbers):
+    if placed and (frequency > RuleFrequency.MONTHLY or rule.week_numbers):
         yield (
             "Positions in BYDAY, such as 2MO, only work with FREQ=MONTHLY and FREQ=YEARLY, without BYWEEKNO"
         )
@@ -103,10 +103,10 @@ def _chooses(rule: Rule) -> bool:
     return bool(days or rule.hours or rule.minutes)
 
 
-def _frequency(name: str, value: str) -> Frequency:
-    if value not in Frequency.__members__:
+def _frequency(name: str, value: str) -> RuleFrequency:
+    if value not in RuleFrequency.__members__:
         raise ValueError(f"{name}={value}: use YEARLY, MONTHLY, WEEKLY, DAILY or HOURLY")
-    return Frequency[value]
+    return RuleFrequency[value]
 
 
 def _number(name: str, value: str, *, least: int = 1, most: int, signed: bool = False) -> int:

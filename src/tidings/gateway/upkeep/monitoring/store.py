@@ -62,7 +62,7 @@ class MonitoringStore:
 
 
 # The order of the index on states: the oldest come first, whatever else waits. A scheduled notification that
-# is due stays in the outbox, leased for less than a minute at a time, until the broker has it.
+# is due stays in the table, leased for less than a minute at a time, until the broker has it.
 _WAITS = """
 with waiting as (
     (select channel, message, send_at, accepted_at from notifications

@@ -8,7 +8,7 @@ from tidings.contracts.broadcasts import Broadcast, BroadcastStatus
 from tidings.contracts.cancels import MAX_CANCELS
 from tidings.contracts.schedules import Schedule, ScheduleStatus
 from tidings.gateway.history.events.store import EventStore
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.sending.broadcasts.store import BroadcastStore, pause
@@ -47,20 +47,20 @@ async def hold_work(database: Database) -> HeldWork:
     """Pause all broadcasts that have not ended, and overdue schedules. Repeating this changes nothing."""
     subscriptions = Subscriptions(EndpointStore(database))
     await subscriptions.refresh()
-    outbox = CallbackOutbox(subscriptions, lambda: None)
+    recorder = CallbackRecorder(subscriptions, lambda: None)
     async with database.transaction() as connection:
         for row in await connection.fetch(_ACTIVE):
-            await pause(connection, outbox, row["id"], BECAUSE, actor=ACTOR)
+            await pause(connection, recorder, row["id"], BECAUSE, actor=ACTOR)
         await pause_overdue(connection, BECAUSE, actor=ACTOR)
         gateway_runs = await connection.fetchval(_GATEWAY_RUNS)
     # Workers may be sending them if a gateway runs. It cancels them itself, through the delivery ledger.
     if not gateway_runs:
-        await _cancel_unsent(database, outbox)
+        await _cancel_unsent(database, recorder)
     await leave_out_restored_steps(database)
     async with database.connection() as connection:
         overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
     return HeldWork(
-        broadcasts=await _paused_broadcasts(BroadcastStore(database, outbox)),
+        broadcasts=await _paused_broadcasts(BroadcastStore(database, recorder)),
         schedules=await _held_schedules(ScheduleStore(database)),
         overdue=overdue,
         gateway_runs=gateway_runs,
@@ -75,10 +75,10 @@ async def leave_out_restored_steps(database: Database) -> None:
         pass
 
 
-async def _cancel_unsent(database: Database, outbox: CallbackOutbox) -> None:
+async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None:
     """Cancel the notifications of halted broadcasts, which a starting gateway would publish first."""
     ids = [row["id"] for row in await database.fetch(_UNSENT, WAITING)]
-    store = CancelStore(database, outbox)
+    store = CancelStore(database, recorder)
     for start in range(0, len(ids), MAX_CANCELS):
         some = ids[start : start + MAX_CANCELS]
         await store.cancel(some, set(some), CANCELLING)

@@ -14,7 +14,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.users import Erasure
-from tidings.gateway.notifications.callbacks.recorder import CallbackOutbox
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.redaction import ERASED, redact, redact_destinations, redact_letters
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
@@ -57,9 +57,9 @@ class Applied:
 class HistoryErasures:
     """SQL that erases the history of users."""
 
-    def __init__(self, database: Database, outbox: CallbackOutbox) -> None:
+    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
         self._database = database
-        self._outbox = outbox
+        self._recorder = recorder
 
     async def last_received(self) -> int:
         """The number of the last erasure that was received."""
@@ -108,7 +108,7 @@ class HistoryErasures:
             applied = Applied(row["user_id"], len(scheduled), len(redacted), chosen.whole, first)
             again = _next_look(row["erased_at"], applied, unsettled_after if unsettled else None)
             await _note(connection, row, applied, again)
-        self._outbox.announce()
+        self._recorder.announce()
         return applied
 
     async def _cancel(self, connection: Connection, ids: Sequence[UUID]) -> None:
@@ -120,7 +120,7 @@ class HistoryErasures:
             StatusEvent(notification_id=one, status=Status.CANCELLED, at=moment, reason=Reason.USER_ERASED)
             for one in ids
         ]
-        await self._outbox.record(connection, moves=moves)
+        await self._recorder.record(connection, moves=moves)
 
 
 @dataclass(frozen=True, slots=True)

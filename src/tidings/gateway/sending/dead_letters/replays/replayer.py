@@ -10,7 +10,7 @@ import structlog
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Status
-from tidings.gateway.notifications.dispatch.dispatcher import Dispatcher
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.sending.accept.resolver import RequestResolver
@@ -57,7 +57,7 @@ class Replayer:
         letters: DeadLetterStore,
         replays: ReplayStore,
         resolver: RequestResolver,
-        dispatcher: Dispatcher,
+        dispatcher: NotificationDispatcher,
     ) -> None:
         self._letters = letters
         self._replays = replays
