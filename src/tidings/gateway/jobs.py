@@ -23,12 +23,12 @@ from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispat
 from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.storage.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
+from tidings.gateway.sending.broadcasts.corrections.replacing import NEXT_REPLACING
+from tidings.gateway.sending.broadcasts.corrections.retrying import NEXT_RETRY
 from tidings.gateway.sending.broadcasts.counts import CountStore
-from tidings.gateway.sending.broadcasts.dry_runs import NEXT_DRY_RUN
-from tidings.gateway.sending.broadcasts.receivers import NEXT_COPY
-from tidings.gateway.sending.broadcasts.replacing import NEXT_REPLACING
-from tidings.gateway.sending.broadcasts.retrying import NEXT_RETRY
-from tidings.gateway.sending.broadcasts.watching import RefusalWatch
+from tidings.gateway.sending.broadcasts.dry_runs.complete import NEXT_DRY_RUN
+from tidings.gateway.sending.broadcasts.listing.receivers import NEXT_COPY
+from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
 from tidings.gateway.sending.broadcasts.worker import (
     NEXT_HALTING,
     NEXT_LISTING,

@@ -37,9 +37,9 @@ from tidings.gateway.notifications.callbacks.examples import WEBHOOKS
 from tidings.gateway.notifications.storage.attachments import read_attachment
 from tidings.gateway.sending.accept import api as accept
 from tidings.gateway.sending.batches import api as batches
-from tidings.gateway.sending.broadcasts import api as broadcasts
-from tidings.gateway.sending.broadcasts import correction_api as broadcast_corrections
-from tidings.gateway.sending.broadcasts import dry_run_api as broadcast_dry_runs
+from tidings.gateway.sending.broadcasts.api import broadcasts
+from tidings.gateway.sending.broadcasts.api import corrections as broadcast_corrections
+from tidings.gateway.sending.broadcasts.api import dry_runs as broadcast_dry_runs
 from tidings.gateway.sending.cancel import api as cancel
 from tidings.gateway.sending.dead_letters import api as dead_letters
 from tidings.gateway.sending.dead_letters.replays import api as replays

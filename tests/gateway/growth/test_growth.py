@@ -22,7 +22,7 @@ from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore, forget_recipient, take_due
-from tidings.gateway.sending.broadcasts.watching import RefusalWatch
+from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
 from tidings.gateway.sending.broadcasts.worker import NEXT_HALTING, NEXT_LISTING, NEXT_SENDING, WHILE_RUNNING
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore

@@ -17,7 +17,7 @@ from tidings.contracts.codes import Reason, Status
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
-from tidings.gateway.sending.broadcasts.listing import AudienceLister
+from tidings.gateway.sending.broadcasts.listing.lister import AudienceLister
 
 TOMORROW = (datetime.now(UTC) + timedelta(days=1)).isoformat()
 START = "update broadcasts set listing_at = now() where id = $1"

@@ -18,8 +18,8 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.senders import NewSender, SendingDomains
 from tidings.contracts.users import Categories, NewCategory
 from tidings.gateway.access.credentials.store import KeyStore
-from tidings.gateway.sending.broadcasts.needs import BroadcastNeeds
-from tidings.gateway.sending.broadcasts.receivers import ReceiverCopier
+from tidings.gateway.sending.broadcasts.listing.needs import BroadcastNeeds
+from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.digests.templates import REMEDY, unfit_for_digests
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Unavailable, invalid_field

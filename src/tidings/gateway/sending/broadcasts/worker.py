@@ -3,13 +3,13 @@
 from dataclasses import dataclass, field
 from typing import Final
 
-from tidings.gateway.sending.broadcasts.dry_runs import CompleteDryRuns
-from tidings.gateway.sending.broadcasts.halting import BroadcastHalter
-from tidings.gateway.sending.broadcasts.listing import AudienceLister
-from tidings.gateway.sending.broadcasts.receivers import ReceiverCopier
-from tidings.gateway.sending.broadcasts.replacing import RevisionReplacer
-from tidings.gateway.sending.broadcasts.retrying import BroadcastRetrier
-from tidings.gateway.sending.broadcasts.sending import BroadcastSender
+from tidings.gateway.sending.broadcasts.corrections.replacing import RevisionReplacer
+from tidings.gateway.sending.broadcasts.corrections.retrying import BroadcastRetrier
+from tidings.gateway.sending.broadcasts.dry_runs.complete import CompleteDryRuns
+from tidings.gateway.sending.broadcasts.listing.lister import AudienceLister
+from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
+from tidings.gateway.sending.broadcasts.running.halting import BroadcastHalter
+from tidings.gateway.sending.broadcasts.running.sender import BroadcastSender
 from tidings.kit.jobs import Wakeup
 
 NEXT_LISTING: Final = """

@@ -24,9 +24,7 @@ from tidings.gateway.notifications.storage.short_rows import short_rows
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.acceptance import Acceptance
 from tidings.gateway.sending.broadcasts.addresses import settle_addresses
-from tidings.gateway.sending.broadcasts.checks import RunningChecks, Unfit
 from tidings.gateway.sending.broadcasts.counts import change_counts, read_counts
-from tidings.gateway.sending.broadcasts.ending import UNCHECKED_SECONDS, BroadcastEnding
 from tidings.gateway.sending.broadcasts.recipients import next_due, take_due, without_details
 from tidings.gateway.sending.broadcasts.rules import (
     CREATED,
@@ -38,9 +36,11 @@ from tidings.gateway.sending.broadcasts.rules import (
     unfinished,
     untried,
 )
-from tidings.gateway.sending.broadcasts.speed import WorkerSpeed
+from tidings.gateway.sending.broadcasts.running.checks import RunningChecks, Unfit
+from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastEnding
+from tidings.gateway.sending.broadcasts.running.speed import WorkerSpeed
+from tidings.gateway.sending.broadcasts.running.watching import WATCHED, pause_automatically
 from tidings.gateway.sending.broadcasts.warm_up import read_room
-from tidings.gateway.sending.broadcasts.watching import WATCHED, pause_automatically
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now

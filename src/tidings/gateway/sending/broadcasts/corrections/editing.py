@@ -12,8 +12,8 @@ from tidings.contracts.broadcast_changes import MAX_REVISIONS, BroadcastPatch
 from tidings.contracts.broadcasts import BroadcastStatus, NewBroadcast
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.sending.accept.fingerprints import storable
+from tidings.gateway.sending.broadcasts.corrections.retrying import can_still_send
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
-from tidings.gateway.sending.broadcasts.retrying import can_still_send
 from tidings.gateway.sending.broadcasts.store import stored_request
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.auth import Principal

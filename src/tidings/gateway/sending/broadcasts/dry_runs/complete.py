@@ -9,7 +9,7 @@ import msgspec
 
 from tidings.contracts.base import given
 from tidings.contracts.broadcast_dry_runs import BroadcastDryRun, DryRunStatus
-from tidings.gateway.sending.broadcasts.counting import AudienceCounter, Tally
+from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter, Tally
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
 from tidings.kit.database import Database
 from tidings.kit.errors import Conflict, Unprocessable

@@ -8,8 +8,8 @@ from litestar.params import FromPath, JSONBody
 from tidings.contracts.broadcast_changes import BroadcastPatch, BroadcastRetry
 from tidings.contracts.broadcasts import Broadcast
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.gateway.sending.broadcasts import examples
-from tidings.gateway.sending.broadcasts.api import (
+from tidings.gateway.sending.broadcasts.api import examples
+from tidings.gateway.sending.broadcasts.api.broadcasts import (
     AWAY,
     CONTENT,
     TOO_LARGE,
@@ -18,7 +18,7 @@ from tidings.gateway.sending.broadcasts.api import (
     find_broadcast,
     shown_to,
 )
-from tidings.gateway.sending.broadcasts.editing import BroadcastEditor
+from tidings.gateway.sending.broadcasts.corrections.editing import BroadcastEditor
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.gateway.sending.broadcasts.worker import BroadcastWorkers
 from tidings.kit.auth import AuthenticatedRequest, requires

@@ -8,9 +8,9 @@ from tidings.contracts.broadcast_dry_runs import BroadcastDryRun, DryRunStatus
 from tidings.contracts.broadcasts import NewBroadcast
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.gateway.sending.broadcasts import examples
-from tidings.gateway.sending.broadcasts.api import AWAY, CONTENT, DOWN, TOO_LARGE
-from tidings.gateway.sending.broadcasts.dry_runs import CompleteDryRuns
+from tidings.gateway.sending.broadcasts.api import examples
+from tidings.gateway.sending.broadcasts.api.broadcasts import AWAY, CONTENT, DOWN, TOO_LARGE
+from tidings.gateway.sending.broadcasts.dry_runs.complete import CompleteDryRuns
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of

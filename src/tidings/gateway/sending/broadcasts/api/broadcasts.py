@@ -29,10 +29,10 @@ from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.sending.accept.acceptance import Acceptance, Submission
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
-from tidings.gateway.sending.broadcasts import examples
-from tidings.gateway.sending.broadcasts.conditions import with_newer_template, with_outages
-from tidings.gateway.sending.broadcasts.counting import AudienceCounter
-from tidings.gateway.sending.broadcasts.export import RecipientAddresses
+from tidings.gateway.sending.broadcasts.api import examples
+from tidings.gateway.sending.broadcasts.api.conditions import with_newer_template, with_outages
+from tidings.gateway.sending.broadcasts.api.export import RecipientAddresses
+from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, fingerprint_of
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
 from tidings.gateway.sending.broadcasts.store import BroadcastStore, StoredBroadcast, has_ended

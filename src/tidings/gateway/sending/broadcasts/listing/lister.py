@@ -20,9 +20,9 @@ from tidings.contracts.audiences import AudienceDefinition, AudienceSlice, Audie
 from tidings.contracts.broadcasts import PERSON, NewBroadcast
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.counts import change_counts
-from tidings.gateway.sending.broadcasts.receivers import ReceiverCopier
+from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
-from tidings.gateway.sending.broadcasts.watching import pause_automatically
+from tidings.gateway.sending.broadcasts.running.watching import pause_automatically
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
 LEASE_SECONDS: Final = 10.0

@@ -10,8 +10,8 @@ from uuid import UUID
 from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.counts import read_counts
-from tidings.gateway.sending.broadcasts.ending import BroadcastEnding
 from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
+from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
 from tidings.gateway.sending.broadcasts.store import finish
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import WAITING

@@ -1,0 +1,1 @@
+"""The HTTP API for broadcasts, their corrections and their dry runs."""

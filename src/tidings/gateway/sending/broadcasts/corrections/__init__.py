@@ -1,0 +1,1 @@
+"""Corrections: new revisions of a broadcast, and retries for the recipients who failed."""

@@ -1,0 +1,1 @@
+"""Dry runs count who would get a broadcast."""
