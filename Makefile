@@ -65,6 +65,7 @@ check: $(READY_TO_TEST) $(TYPESCRIPT_BUILT) $(MERMAID)
 	$(BIN)/mypy
 	$(BIN)/mypy scripts/site
 	$(BIN)/lint-imports
+	$(BIN)/python scripts/check_lengths.py
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint --ignore=$(SHARING_NAMES) src tests
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint $(TYPESCRIPT)
 	$(FORMAT_TYPESCRIPT) --check

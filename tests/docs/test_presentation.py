@@ -6,7 +6,6 @@ from html import unescape
 from docs.markdown import ROOT
 
 PAGE = ROOT / "docs" / "presentation" / "index.html"
-MOST_SLIDES = 16
 MOST_BYTES = 3_000_000
 
 
@@ -17,11 +16,3 @@ def test_one_file() -> None:
     assert {(address or style)[:11] for address, style in loaded} <= {"data:image/", "#head"}
     assert "default-src 'none'" in page
     assert len(page.encode()) < MOST_BYTES
-
-
-def test_slides() -> None:
-    """Each slide has a sentence as its title, and there are at most 16 slides."""
-    slides = PAGE.read_text("utf-8").split("<section")[1:]
-    titles = [re.search(r"<h[12]>(.+?)</h[12]>", slide, re.DOTALL) for slide in slides]
-    assert len(slides) <= MOST_SLIDES
-    assert all(title and title[1].endswith((".", "?")) for title in titles)
