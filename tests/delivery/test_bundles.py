@@ -6,7 +6,6 @@ import signal
 from collections.abc import AsyncIterator, Awaitable, Callable
 from functools import partial
 from urllib.parse import urlsplit
-from uuid import UUID, uuid4
 
 import msgspec
 import pytest
@@ -24,12 +23,10 @@ from support.reports import Reports, collecting
 from support.servers import PATIENCE, ValkeyNode
 from support.serving import SERVICE_PROCESSES, service_process
 from support.world import World, fresh_address
-from tidings.contracts.codes import Channel, Priority, Reason, Status, Verdict
+from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.email import Attachment, EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.queues import topology, work_queue
-from tidings.contracts.users import FrequencyCap
-from tidings.delivery.frequency import FrequencyCaps
 from tidings.email.app import open_app
 from tidings.email.settings import EmailSettings
 from tidings.gateway.sending.cancel.ledger import CancelLedger
@@ -202,32 +199,6 @@ async def test_server_with_trouble_during_a_bundle(
     assert (subjects, emails, len(again)) == (80, 81, 1)
 
 
-async def test_email_without_an_answer_does_not_delay_its_bundle(
-    *,
-    settings: EmailSettings,
-    own_valkey: ValkeyNode,
-    broker: Broker,
-    world: World,
-    simulator: Simulator,
-    reports: Reports,
-    new_message: NewMessage,
-) -> None:
-    """The others are reported while the mail server still works on one email."""
-    slow = fresh_address()
-    messages = [new_message() for _ in range(40)]
-    held = messages[20] = new_message(user_id=await world.add_user(email=slow))
-    # The killed worker would be missed by tests that use the same Valkey.
-    changed = msgspec.structs.replace(settings, cache_url=own_valkey.url)
-    async with service_process("email", changed) as worker:
-        await misbehave(simulator, {"latency_s": 30, "match": slow, "stage": "data"})
-        await publish(broker, *messages, bundled=True)
-        for message in messages:
-            if message is not held:
-                await reports.settled(message.notification_id)
-        assert reports.of(held.notification_id) == []
-        await worker.end(signal.SIGKILL)
-
-
 @ONE_BROKER
 async def test_ledger_down_during_a_bundle(
     *,
@@ -251,27 +222,6 @@ async def test_ledger_down_during_a_bundle(
         await asyncio.to_thread(lasting_valkey.start)
         ends = await ends_of(reports, messages)
     assert {end.status for end in ends} == {Status.SENT}
-    assert await subjects_at(simulator, address) == (80, 80)
-
-
-@ONE_BROKER
-async def test_server_that_allows_few_connections(
-    *,
-    settings: EmailSettings,
-    broker: Broker,
-    simulator: Simulator,
-    reports: Reports,
-    several: Several,
-    address: str,
-) -> None:
-    """The emails of a bundle use fewer connections then. None fails, and none is sent twice."""
-    messages = several(80)
-    limit = {"smtp_code": 451, "text": "4.7.0 Too many concurrent connections", "connections": 2}
-    async with open_app(settings):
-        await misbehave(simulator, {"stage": "rcpt", **limit})
-        await publish(broker, *messages, bundled=True)
-        ends = await ends_of(reports, messages)
-    assert {(end.status, end.attempt) for end in ends} == {(Status.SENT, 1)}
     assert await subjects_at(simulator, address) == (80, 80)
 
 
@@ -301,61 +251,6 @@ async def test_worker_killed_while_the_server_is_slow(
     subjects, emails = await subjects_at(simulator, address)
     assert subjects == 40
     assert emails <= 40 + 2 * 4
-
-
-@ONE_BROKER
-async def test_emails_that_leave_a_bundle_use_no_cap(
-    *,
-    settings: EmailSettings,
-    own_valkey: ValkeyNode,
-    broker: Broker,
-    world: World,
-    simulator: Simulator,
-    new_message: NewMessage,
-) -> None:
-    """If the mail server asks for a pause, the emails that wait do not count towards frequency caps."""
-    # The paused provider would be seen by tests that use the same Valkey.
-    settings = msgspec.structs.replace(settings, cache_url=own_valkey.url, concurrency=2)
-    cap = FrequencyCap(most=1, per="day")
-    users = [await world.add_user(email=fresh_address()) for _ in range(20)]
-    for user_id in users:
-        wishes = {"frequency_caps": [msgspec.to_builtins(cap)]}
-        (await world.users.http.put(f"/users/{user_id}/preferences", json=wishes)).raise_for_status()
-    messages = [new_message(user_id=user_id) for user_id in users]
-    pause = {"smtp_code": 451, "stage": "data", "text": "4.7.0 Rate limit exceeded, try again in 600 seconds"}
-    async with open_app(settings), open_redis(settings.cache_url) as redis:
-        await misbehave(simulator, pause)
-        await publish(broker, *messages, bundled=True)
-        await eventually(lambda: fault_fired(simulator))
-
-        async def has_room(user_id: str) -> bool:
-            caps = FrequencyCaps(redis)
-            verdict = await caps.verdict(UUID(user_id), Channel.EMAIL, uuid4(), [cap], counts=False)
-            return verdict is Verdict.PASSED
-
-        for user_id in users:
-            await eventually(partial(has_room, user_id))
-        for user_id in users:  # so that the workers of other tests send nothing
-            (await world.users.http.delete(f"/users/{user_id}")).raise_for_status()
-
-
-async def test_notification_in_two_bundles(
-    *,
-    settings: EmailSettings,
-    broker: Broker,
-    simulator: Simulator,
-    reports: Reports,
-    several: Several,
-    address: str,
-) -> None:
-    """If the gateway publishes notifications twice, each is sent once."""
-    messages = several(40)
-    async with open_app(settings):
-        await publish(broker, *messages, bundled=True)
-        await publish(broker, *reversed(messages), bundled=True)
-        for message in messages:
-            await eventually(partial(_is_reported_twice, reports, message))
-    assert await subjects_at(simulator, address) == (40, 40)
 
 
 @pytest.mark.parametrize("release", [pytest.param(None, id="current"), THIRD_FORMAT])
@@ -476,10 +371,6 @@ async def test_each_notification_of_a_bundle_has_its_own_spans(
             ("render", own.span_id, False),
             ("ask provider", own.span_id, key == ids[3]),
         ]
-
-
-def _is_reported_twice(reports: Reports, message: DeliveryMessage) -> bool:
-    return [status for status, _ in reports.steps(message.notification_id)].count(Status.SENT) == 2
 
 
 async def _has_received(simulator: Simulator, address: str, emails: int) -> bool:

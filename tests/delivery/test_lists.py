@@ -233,15 +233,18 @@ async def test_attempts_of_a_list_are_separate(*, handler, world, simulator, rep
     assert await subjects_at(simulator, address) == (4, 5)
 
 
-async def test_pause_stops_the_rest_of_a_list(*, ways, simulator, several, address):
-    """After a server has asked for a pause, it gets no further email of the list. None loses an attempt."""
+async def test_pause_stops_the_rest_of_a_list(*, ways, simulator, second, new_message, to_new_user):
+    """After a server has asked for a pause, it gets no further email. None uses an attempt or a cap."""
     await misbehave(simulator, {"smtp_code": 452, "text": "4.3.1 Try again in 60 seconds", "stage": "data"})
-    messages = several(30)
+    messages, addresses = zip(*[await to_new_user() for _ in range(20)], strict=True)
     async with open_handler(ways(smtp("one", simulator, connections=2))) as handler:
         settlements = await deliver_all(handler, messages)
     assert all(one == Acknowledge() or not one.counted for one in settlements), settlements
     assert await times_fired(simulator) <= 2 * 2
-    assert await emails_to(simulator, address) == []
+    async with open_handler(ways(smtp("two", second))) as handler:
+        await deliver_all(handler, [new_message(user_id=one.user_id) for one in messages])
+    for address in addresses:
+        assert (len(await emails_to(simulator, address)), len(await emails_to(second, address))) == (0, 1)
 
 
 async def test_budget_ends_within_a_list(*, ways, simulator, several, address):
