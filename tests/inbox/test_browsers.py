@@ -6,9 +6,12 @@ import httpx
 import jwt
 import msgspec
 import pytest
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 
 from inbox.conftest import TEST_API_KEY
 from support.polling import eventually
+from support.servers import SERVICE_SECRET, open_schema
+from tidings.kit.encryption import unseal
 
 OWN_ROUTES = (
     ("GET", "/v1/inbox"),
@@ -101,20 +104,28 @@ async def test_credentials_that_open_no_inbox(installation):
             assert (denied.status_code, denied.json()["code"]) == (403, "missing_scope")
 
 
-async def test_expired_token(installation):
-    """A token stops working after its time, and so does a stream that it opened."""
+async def test_stream_ends_with_its_token(installation):
+    """A stream ends when the token that opened it expires."""
     token = await installation.token_for("customer-4", seconds=1)
-    async with installation.browser(token) as browser:
-        async with browser.stream("GET", "/v1/inbox/stream") as stream:
-            assert stream.status_code == httpx.codes.OK
-            async for _ in stream.aiter_lines():
-                pass  # until the gateway ends it
+    async with installation.browser(token) as browser, browser.stream("GET", "/v1/inbox/stream") as stream:
+        assert stream.status_code == httpx.codes.OK
+        async for _ in stream.aiter_lines():
+            pass  # until the gateway ends it
 
-        async def is_refused():
-            answer = await browser.get("/v1/inbox")
-            return answer.status_code == httpx.codes.UNAUTHORIZED and answer.json()["code"] == "expired_token"
 
-        await eventually(is_refused)
+async def test_expired_token(installation, gateway_settings):
+    """A token that the gateway's key has signed stops working after its time."""
+    token = await installation.token_for("customer-4")
+    header, claims = jwt.get_unverified_header(token), jwt.decode(token, options={"verify_signature": False})
+    async with open_schema(gateway_settings.database_url, "gateway") as schema, schema.connection() as sql:
+        sealed = await sql.fetchval(
+            "select sealed_private_key from signing_keys where id = $1", header["kid"]
+        )
+    key = Ed25519PrivateKey.from_private_bytes(unseal([SERVICE_SECRET], header["kid"], sealed))
+    expired = jwt.encode(claims | {"exp": claims["iat"] - 60}, key, algorithm="EdDSA", headers=header)
+    async with installation.browser(expired) as browser:
+        answer = await browser.get("/v1/inbox")
+    assert (answer.status_code, answer.json()["code"]) == (httpx.codes.UNAUTHORIZED, "expired_token")
 
 
 async def test_revoked_key(installation):

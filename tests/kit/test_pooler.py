@@ -61,7 +61,10 @@ async def test_many_connections_share_few_sessions(database: Database, direct_ur
 
 
 FIND = "select id from books where id = $1"
-SESSIONS_OF_POOL = "select count(*) from pg_stat_activity where application_name = 'tidings-bookshop'"
+SESSIONS_OF_POOL = """
+select count(*) from pg_stat_activity
+where datname = current_database() and application_name = 'tidings-bookshop'
+"""
 
 
 async def test_sessions_without_search_path_delay_start(direct_url: str, pooled_url: str) -> None:
