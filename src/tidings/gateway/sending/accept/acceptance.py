@@ -10,7 +10,6 @@ import msgspec
 from prometheus_client import Counter
 
 from tidings.contracts.codes import Channel, Status
-from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import Accepted, AcceptedBeside, NewNotification
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.limits.usage import (
@@ -30,6 +29,7 @@ from tidings.gateway.sending.accept.recipients import UserTurns
 from tidings.gateway.sending.accept.resolver import RequestResolver, no_channel
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.warnings import OTHER_RECIPIENT
+from tidings.gateway.sending.removals.worker import Removals
 from tidings.kit.auth import Principal
 from tidings.kit.errors import ContentTooLarge, TooManyRequests, Unavailable, Unprocessable, invalid_field
 from tidings.kit.ids import in_one_form
@@ -108,7 +108,7 @@ class Acceptance:
     """Admits, resolves and commits requests, and hands what is due now to the dispatcher.
 
     Requests that take a step together share its round trips. Each has its own outcome, and a common key goes
-    to the earliest. `catch_up` cancels committed events for followers who were removed meanwhile.
+    to the earliest. `removals` cancels committed events for followers who were removed meanwhile.
     """
 
     def __init__(
@@ -116,9 +116,9 @@ class Acceptance:
         store: NotificationStore,
         dispatcher: NotificationDispatcher,
         resolver: RequestResolver,
-        catch_up: Callable[[Sequence[DeliveryMessage]], Awaitable[None]],
+        removals: Removals,
     ) -> None:
-        self._catch_up = catch_up
+        self._removals = removals
         self._store = store
         self._dispatcher = dispatcher
         self._resolver = resolver
@@ -256,7 +256,7 @@ class Acceptance:
                 elif len(ready) == len(submissions):
                     await self._commit_together(ready, resolved)
             if events := [one.first for one in resolved if one.reach and one.first.topic]:
-                await self._catch_up(events)
+                await self._removals.catch_up(events)
         finally:
             for one in submissions:
                 made = one.receipt.stored or one.resolved if one.receipt and one.receipt.made else None

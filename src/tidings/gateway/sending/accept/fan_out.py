@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import Final, Protocol
+from typing import Final
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -17,27 +17,14 @@ from tidings.contracts.users import Contact
 from tidings.gateway.notifications.storage.id_spans import GROUP_BITS
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.accept.ids import sibling_id
-from tidings.gateway.sending.accept.recipients import (
-    DEFAULT_ZONE,
-    Participant,
-    People,
-    RecipientFinder,
-    zone_in,
-)
+from tidings.gateway.sending.accept.recipients import Participant, People, RecipientFinder
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.timing import Timing, timing_of
+from tidings.gateway.sending.digests.holding import DigestHolds
+from tidings.gateway.sending.time_zones import DEFAULT_ZONE, zone_in
 
 AT_ONCE: Final = 200
 """How many people get their notifications before other requests get a turn: that takes about 5 ms."""
-
-
-class Holds(Protocol):
-    """Decides which new notifications wait for a digest."""
-
-    async def hold(
-        self, rows: Sequence[NewRow], category_id: str | None, contacts: Mapping[str, Contact]
-    ) -> Sequence[NewRow]:
-        """The same rows in the same order, with a `digest_key` on those that wait."""
 
 
 @dataclass(slots=True)
@@ -45,7 +32,7 @@ class FanOut:
     """Builds the notifications of one event. `build` makes the rows of one person, with the group's id."""
 
     recipients: RecipientFinder
-    holds: Holds
+    holds: DigestHolds
     build: Callable[[Sequence[DeliveryMessage], Timing, UUID], list[NewRow]]
     request: NewNotification
     category_id: str | None

@@ -19,6 +19,7 @@ from tidings.contracts.notifications import LeftOut, NewNotification
 from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, Contact, ExternalId
+from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import (
@@ -30,9 +31,6 @@ from tidings.kit.errors import (
     invalid_fields,
 )
 from tidings.kit.ids import id_text, in_one_form
-from tidings.kit.wall_clock import zone_named
-
-DEFAULT_ZONE = ZoneInfo("UTC")
 
 AT_ONCE = 100
 """How many entries of a list are looked up together, and how many actors."""
@@ -271,15 +269,6 @@ class UserTurns:
         external_id = request.to.external_id if isinstance(request.to, Recipient) else None
         async with self._locks.get(external_id or "") or nullcontext():
             return await work
-
-
-def zone_in(contact: Contact) -> ZoneInfo:
-    """The time zone of a contact; UTC if it is not known."""
-    try:
-        return zone_named(contact.time_zone) if contact.time_zone else DEFAULT_ZONE
-    except ValueError:
-        log.warning("unknown_time_zone", time_zone=contact.time_zone)
-        return DEFAULT_ZONE
 
 
 def _found(contact: Contact | None, user_id: str) -> Contact:

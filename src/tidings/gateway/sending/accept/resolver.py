@@ -23,15 +23,17 @@ from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
 from tidings.gateway.notifications.storage.resolved import NewRow, Reach, ResolvedRequest
 from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, parts_for
-from tidings.gateway.sending.accept.fan_out import FanOut, Holds
+from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
 from tidings.gateway.sending.accept.inline_content import check_content, content_for
-from tidings.gateway.sending.accept.recipients import RecipientFinder, zone_in
+from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.sending.accept.timing import Timing, timing_of
 from tidings.gateway.sending.accept.warnings import UNKNOWN_ACTOR, content_warnings
+from tidings.gateway.sending.digests.holding import DigestHolds
+from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable, invalid_field
 from tidings.kit.ids import new_id, now
@@ -67,7 +69,7 @@ class RequestResolver:
         recipients: RecipientFinder,
         templates: TemplateChecks,
         senders: SenderChecks,
-        holds: Holds,
+        holds: DigestHolds,
         *,
         absent: Container[Channel] = (),
     ) -> None:

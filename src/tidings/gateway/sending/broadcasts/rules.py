@@ -22,7 +22,7 @@ from tidings.contracts.broadcasts import (
     SkipReason,
 )
 from tidings.contracts.codes import Reason, Status
-from tidings.gateway.sending.accept.recipients import DEFAULT_ZONE
+from tidings.gateway.sending.time_zones import DEFAULT_ZONE
 from tidings.kit.ids import now
 from tidings.kit.wall_clock import coming_moment_of, zone_named
 

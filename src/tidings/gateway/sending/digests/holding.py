@@ -12,6 +12,7 @@ import structlog
 from msgspec.structs import replace
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.templates import TemplatesClient
 from tidings.client.internal.users import SHARED_SECONDS, UsersClient
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority
@@ -20,7 +21,6 @@ from tidings.contracts.email import EmailParts
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.sending.accept.templates import TemplateChecks
 from tidings.gateway.sending.digests.timing import due_time, period_of
 
 REFRESH_LIMIT: Final = 0.25
@@ -35,7 +35,7 @@ log = structlog.get_logger(__name__)
 class DigestHolds:
     """Holds notifications. If the user service is down, the last known default of their category counts."""
 
-    def __init__(self, users: UsersClient, templates: TemplateChecks) -> None:
+    def __init__(self, users: UsersClient, templates: TemplatesClient) -> None:
         self._users = users
         self._templates = templates
         self._fresh_until = 0.0
@@ -55,9 +55,7 @@ class DigestHolds:
         category = self._users.categories.get(category_id) or await self._new_category(category_id)
         if category is None or category.digest is None or category.required:
             return rows
-        # If the template is missing, the digest becomes a dead letter, which can be replayed.
-        template = await self._templates.newest(category.digest.template_id)
-        channels = {one for one in (template.variables if template else Channel) if CHANNELS[one].address}
+        channels = await self._channels_of(category.digest)
         known = await self._contacts(rows, contacts)
         held = {row.message.notification_id: row for row in rows}
         for row in rows:
@@ -101,6 +99,13 @@ class DigestHolds:
             with suppress(RemoteUnavailable, RemoteProblem):
                 return await self._users.category(category_id)
         return None
+
+    async def _channels_of(self, digest: Digest) -> set[Channel]:
+        """The channels that have digests. Without its template, a digest becomes a dead letter to replay."""
+        template = None
+        with suppress(RemoteUnavailable, RemoteProblem):
+            template = await self._templates.newest(digest.template_id)
+        return {one for one in (template.variables if template else Channel) if CHANNELS[one].address}
 
     async def _contacts(self, rows: Sequence[NewRow], known: Mapping[str, Contact]) -> Mapping[str, Contact]:
         missing = list({row.message.user_id for row in rows} - known.keys())
