@@ -23,19 +23,7 @@ from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispat
 from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.storage.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
-from tidings.gateway.sending.broadcasts.corrections.replacing import NEXT_REPLACING
-from tidings.gateway.sending.broadcasts.corrections.retrying import NEXT_RETRY
-from tidings.gateway.sending.broadcasts.counts import CountStore
-from tidings.gateway.sending.broadcasts.dry_runs.complete import NEXT_DRY_RUN
-from tidings.gateway.sending.broadcasts.listing.receivers import NEXT_COPY
-from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
-from tidings.gateway.sending.broadcasts.worker import (
-    NEXT_HALTING,
-    NEXT_LISTING,
-    NEXT_SENDING,
-    WHILE_RUNNING,
-    BroadcastWorkers,
-)
+from tidings.gateway.sending.broadcasts.app import BroadcastParts
 from tidings.gateway.sending.dead_letters.consumer import DeadLetterRecorder
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY
 from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
@@ -69,7 +57,7 @@ class Workers:
     digests: DigestCloser
     digest_times: DigestRescheduler
     removals: Removals
-    broadcasts: BroadcastWorkers
+    broadcasts: BroadcastParts
     callbacks: Callbacks
     changes: ChangeFollower
     dead_letters: DeadLetterRecorder
@@ -198,32 +186,8 @@ def _digests(workers: Workers) -> list[Job]:
 
 
 def _broadcasts(database: Database, workers: Workers) -> list[Job]:
-    broadcasts, watch = workers.broadcasts, RefusalWatch(database, workers.callbacks.recorder)
     return [
-        *(
-            Job(name, step, due=due, wakeup=wakeup, waits=f"{name}_waits", failed=f"{name}_failed")
-            for name, step, due, wakeup in (
-                ("broadcast_listing", broadcasts.lister.work, NEXT_LISTING, broadcasts.listing),
-                ("broadcast_sending", broadcasts.sender.work, NEXT_SENDING, broadcasts.sending),
-                ("broadcast_halting", broadcasts.halter.work, NEXT_HALTING, broadcasts.halting),
-                ("broadcast_dry_run", broadcasts.dry_runs.work, NEXT_DRY_RUN, broadcasts.dry_runs.wakeup),
-                ("broadcast_replacing", broadcasts.replacer.work, NEXT_REPLACING, broadcasts.replacing),
-                ("broadcast_retrying", broadcasts.retrier.work, NEXT_RETRY, broadcasts.retrying),
-            )
-        ),
-        Job(
-            "broadcast_counts",
-            CountStore(database).add_up,
-            due=WHILE_RUNNING,
-            pause=1,
-            every=30,
-            retry=1,
-            waits="broadcast_counts_wait",
-        ),
-        Job(
-            "broadcast_receivers", broadcasts.receivers.work, due=NEXT_COPY, waits="broadcast_receivers_wait"
-        ),
-        Job("broadcast_watch", watch.look, due=WHILE_RUNNING, pause=2, waits="broadcast_watch_waits"),
+        *workers.broadcasts.jobs,
         Job(
             "whole_rows", ShortRowStore(database).make_whole, due=NEXT_TO_MAKE_WHOLE, waits="whole_rows_wait"
         ),

@@ -21,9 +21,11 @@ from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET
+from tidings.gateway.sending.broadcasts.listing.lister import NEXT_LISTING
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore, forget_recipient, take_due
+from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING
+from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING
 from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
-from tidings.gateway.sending.broadcasts.worker import NEXT_HALTING, NEXT_LISTING, NEXT_SENDING, WHILE_RUNNING
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.removals.store import NEXT_REMOVAL, FollowerRemoval, RemovalStore

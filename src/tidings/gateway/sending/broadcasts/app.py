@@ -1,4 +1,7 @@
-"""Sets up broadcasts in a gateway: the objects for the API, and the workers."""
+"""Sets up broadcasts in a gateway: their jobs, and the objects that routes and other parts need."""
+
+from dataclasses import dataclass
+from functools import partial
 
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.history.providers.client import ProviderReader
@@ -7,22 +10,36 @@ from tidings.gateway.sending.accept.acceptance import Acceptance
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.broadcasts.api.export import RecipientAddresses
 from tidings.gateway.sending.broadcasts.corrections.editing import BroadcastEditor
-from tidings.gateway.sending.broadcasts.corrections.replacing import RevisionReplacer
-from tidings.gateway.sending.broadcasts.corrections.retrying import BroadcastRetrier
-from tidings.gateway.sending.broadcasts.dry_runs.complete import CompleteDryRuns
+from tidings.gateway.sending.broadcasts.corrections.replacing import NEXT_REPLACING, RevisionReplacer
+from tidings.gateway.sending.broadcasts.corrections.retrying import NEXT_RETRY, BroadcastRetrier
+from tidings.gateway.sending.broadcasts.counts import add_up_counts
+from tidings.gateway.sending.broadcasts.dry_runs.complete import NEXT_DRY_RUN, CompleteDryRuns
 from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter
-from tidings.gateway.sending.broadcasts.listing.lister import AudienceLister
-from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
+from tidings.gateway.sending.broadcasts.listing.lister import NEXT_LISTING, AudienceLister
+from tidings.gateway.sending.broadcasts.listing.needs import BroadcastNeeds
+from tidings.gateway.sending.broadcasts.listing.receivers import NEXT_COPY, ReceiverCopier
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
-from tidings.gateway.sending.broadcasts.running.halting import BroadcastHalter
-from tidings.gateway.sending.broadcasts.running.sender import BroadcastSender
+from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING, BroadcastHalter
+from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING, BroadcastSender
+from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
-from tidings.gateway.sending.broadcasts.worker import BroadcastWorkers
+from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.database import Database
+from tidings.kit.jobs import Job
+
+
+@dataclass(frozen=True, slots=True)
+class BroadcastParts:
+    """`provides` is for the routes of broadcasts. Changes of audiences and senders use the last two."""
+
+    jobs: list[Job]
+    provides: list[object]
+    needs: BroadcastNeeds
+    receivers: ReceiverCopier
 
 
 def build_broadcasts(
@@ -34,27 +51,53 @@ def build_broadcasts(
     recorder: CallbackRecorder,
     users: UsersClient,
     providers: ProviderReader,
-) -> tuple[BroadcastWorkers, list[object]]:
-    """The workers, and the objects that the routes need."""
-    ending = BroadcastEnding(users, recorder)
-    counter = AudienceCounter(users, resolver.templates, providers)
-    workers = BroadcastWorkers(
-        AudienceLister(database, users, recorder),
-        BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, recorder),
-        BroadcastHalter(database, canceller, ending, recorder),
-        CompleteDryRuns(database, counter),
-        RevisionReplacer(database, canceller),
-        BroadcastRetrier(database),
-        ReceiverCopier(database, users),
-    )
+) -> BroadcastParts:
+    """All parts of broadcasts. Any gateway can do the work that is due."""
     planner = BroadcastPlanner(resolver, users)
-    return workers, [
+    counter = AudienceCounter(users, resolver.templates, providers)
+    dry_runs = CompleteDryRuns(database, counter)
+    lister = AudienceLister(database, users, recorder)
+    receivers = ReceiverCopier(database, users)
+    ending = BroadcastEnding(users, recorder)
+    sender = BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, recorder)
+    halter = BroadcastHalter(database, canceller, ending, recorder)
+    watch = RefusalWatch(database, recorder)
+    replacer = RevisionReplacer(database, canceller)
+    retrier = BroadcastRetrier(database)
+    wakeups = BroadcastWakeups()
+    jobs = [
+        *(
+            Job(name, step, due=due, wakeup=wakeup, waits=f"{name}_waits", failed=f"{name}_failed")
+            for name, step, due, wakeup in (
+                ("broadcast_listing", lister.work, NEXT_LISTING, wakeups.add()),
+                ("broadcast_sending", sender.work, NEXT_SENDING, wakeups.add()),
+                ("broadcast_halting", halter.work, NEXT_HALTING, wakeups.add()),
+                ("broadcast_dry_run", dry_runs.work, NEXT_DRY_RUN, dry_runs.wakeup),
+                ("broadcast_replacing", replacer.work, NEXT_REPLACING, wakeups.add()),
+                ("broadcast_retrying", retrier.work, NEXT_RETRY, wakeups.add()),
+            )
+        ),
+        Job(
+            "broadcast_counts",
+            partial(add_up_counts, database),
+            due=WHILE_RUNNING,
+            pause=1,
+            every=30,
+            retry=1,
+            waits="broadcast_counts_wait",
+        ),
+        Job("broadcast_receivers", receivers.work, due=NEXT_COPY, waits="broadcast_receivers_wait"),
+        Job("broadcast_watch", watch.look, due=WHILE_RUNNING, pause=2, waits="broadcast_watch_waits"),
+    ]
+    provides = [
         BroadcastStore(database, recorder),
         RecipientStore(database),
         RecipientAddresses(database, users),
+        BroadcastEditor(database, planner),
         planner,
         counter,
-        workers.dry_runs,
-        BroadcastEditor(database, planner),
-        workers,
+        dry_runs,
+        retrier,
+        wakeups,
     ]
+    return BroadcastParts(jobs, provides, BroadcastNeeds(database), receivers)

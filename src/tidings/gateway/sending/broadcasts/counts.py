@@ -5,13 +5,11 @@ A trigger writes most changes (migrations/0045_counts_by_statement.sql).
 
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from typing import Final
 from uuid import UUID
 
+from tidings.gateway.history.statistics.store import add_up_in_steps
 from tidings.gateway.sending.broadcasts.rules import Counts
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
-
-BATCH: Final = 10_000
+from tidings.kit.database import Connection, Database
 
 
 async def read_counts(connection: Connection, ids: Sequence[UUID]) -> Mapping[UUID, Counts]:
@@ -29,20 +27,9 @@ async def change_counts(connection: Connection, broadcast_id: UUID, changes: Cou
         await connection.execute(_CHANGE, broadcast_id, *map(list, zip(*changed, strict=True)))
 
 
-class CountStore:
-    """Adds up the changes."""
-
-    def __init__(self, database: Database) -> None:
-        self._database = database
-
-    async def add_up(self) -> None:
-        """Add recent changes to the numbers. If another gateway is doing it, this does nothing."""
-        taken = BATCH if await self._database.fetchval(_ANY_CHANGES, limit=BACKGROUND_TIMEOUT) else 0
-        while taken == BATCH:
-            async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-                if not await connection.fetchval(_ALONE):
-                    return
-                taken = await connection.fetchval(_ADD_UP, BATCH)
+async def add_up_counts(database: Database) -> None:
+    """Add recent changes to the numbers. If another gateway is doing it, this does nothing."""
+    await add_up_in_steps(database, "broadcast_changes", _ADD_UP, lock="broadcast_counts")
 
 
 # One statement reads both tables, so that changes that are being added are counted once.
@@ -58,8 +45,6 @@ _CHANGE = """
 insert into broadcast_changes (broadcast_id, status, reason, change)
 select $1, * from unnest($2::text[], $3::text[], $4::integer[])
 """
-_ANY_CHANGES = "select exists (select from broadcast_changes)"
-_ALONE = "select pg_try_advisory_xact_lock(hashtext(current_schema || '.broadcast_counts'))"
 # The broadcast may have been deleted.
 _ADD_UP = """
 with taken as (

@@ -36,7 +36,7 @@ from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, fingerprint_of
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
 from tidings.gateway.sending.broadcasts.store import BroadcastStore, StoredBroadcast, has_ended
-from tidings.gateway.sending.broadcasts.worker import BroadcastWorkers
+from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
@@ -118,7 +118,7 @@ async def send_broadcast(
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
-    broadcast_workers: NamedDependency[BroadcastWorkers],
+    broadcast_wakeups: NamedDependency[BroadcastWakeups],
     audience_counter: NamedDependency[AudienceCounter],
     idempotency_key: Key = None,
 ) -> Response[Broadcast | BroadcastPlan]:
@@ -143,7 +143,7 @@ async def send_broadcast(
         planned = await broadcast_planner.plan(data, key, request.user)
         earlier, added = await broadcasts.add(planned, request.user)
         if added:
-            broadcast_workers.wake()
+            broadcast_wakeups.wake()
             return _accepted(earlier.broadcast, request.user)
     _check_repeated(earlier, data, key)
     return _accepted(earlier.broadcast, request.user, replayed=True)
@@ -270,7 +270,7 @@ async def pause_broadcast(
     broadcast_id: FromPath[str],
     request: AuthenticatedRequest,
     broadcasts: Store,
-    broadcast_workers: NamedDependency[BroadcastWorkers],
+    broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Stops sending within a few seconds, until you resume the broadcast. Pausing it twice is not an error.
 
@@ -278,7 +278,7 @@ async def pause_broadcast(
     """
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if await broadcasts.pause(found.id, actor=request.user.owner):
-        broadcast_workers.wake()
+        broadcast_wakeups.wake()
     return await _going_on(broadcasts, broadcast_id, request.user)
 
 
@@ -294,14 +294,14 @@ async def resume_broadcast(
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
-    broadcast_workers: NamedDependency[BroadcastWorkers],
+    broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Continues with the recipients who have not got the notification yet."""
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if request.user.senders and (message := await broadcasts.message(found.id)):
         await broadcast_planner.check_sender(message, request.user)
     if await broadcasts.resume(found.id, actor=request.user.owner):
-        broadcast_workers.wake()
+        broadcast_wakeups.wake()
     return await _going_on(broadcasts, broadcast_id, request.user)
 
 
@@ -316,12 +316,12 @@ async def stop_broadcast(
     broadcast_id: FromPath[str],
     request: AuthenticatedRequest,
     broadcasts: Store,
-    broadcast_workers: NamedDependency[BroadcastWorkers],
+    broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Stops a broadcast permanently, and cancels waiting notifications. Stopping it twice is not an error."""
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if await broadcasts.stop(found.id, actor=request.user.owner):
-        broadcast_workers.wake()
+        broadcast_wakeups.wake()
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if found.status is BroadcastStatus.FINISHED:
         raise Conflict(f"The broadcast {broadcast_id} has already finished", code="broadcast_ended")

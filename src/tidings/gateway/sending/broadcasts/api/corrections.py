@@ -19,8 +19,9 @@ from tidings.gateway.sending.broadcasts.api.broadcasts import (
     shown_to,
 )
 from tidings.gateway.sending.broadcasts.corrections.editing import BroadcastEditor
+from tidings.gateway.sending.broadcasts.corrections.retrying import BroadcastRetrier
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
-from tidings.gateway.sending.broadcasts.worker import BroadcastWorkers
+from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.examples import example_of
@@ -53,7 +54,7 @@ async def edit_broadcast(
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_editor: NamedDependency[BroadcastEditor],
-    broadcast_workers: NamedDependency[BroadcastWorkers],
+    broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Changes the notification, the speed or the name, for the recipients who have not got the broadcast.
 
@@ -62,7 +63,7 @@ async def edit_broadcast(
     """
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     await broadcast_editor.edit(found.id, data, request.user)
-    broadcast_workers.wake()
+    broadcast_wakeups.wake()
     return shown_to(await find_broadcast(broadcasts, broadcast_id, request.user), request.user)
 
 
@@ -79,7 +80,8 @@ async def retry_broadcast(
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
-    broadcast_workers: NamedDependency[BroadcastWorkers],
+    broadcast_retrier: NamedDependency[BroadcastRetrier],
+    broadcast_wakeups: NamedDependency[BroadcastWakeups],
     dry_run: DryRunFlag = False,
 ) -> BroadcastRetry:
     """Sends the current revision to the recipients who failed, except after a hard bounce or unknown outcome.
@@ -90,9 +92,9 @@ async def retry_broadcast(
     if request.user.senders and (message := await broadcasts.message(found.id)):
         await broadcast_planner.check_sender(message, request.user)
     if dry_run or is_dry_run(request):
-        return await broadcast_workers.retrier.count(found.id)
-    started = await broadcast_workers.retrier.start(found.id, actor=request.user.owner)
-    broadcast_workers.wake()
+        return await broadcast_retrier.count(found.id)
+    started = await broadcast_retrier.start(found.id, actor=request.user.owner)
+    broadcast_wakeups.wake()
     return started
 
 

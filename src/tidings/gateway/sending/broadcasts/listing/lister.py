@@ -25,6 +25,10 @@ from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRec
 from tidings.gateway.sending.broadcasts.running.watching import pause_automatically
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
+NEXT_LISTING: Final = """
+select min(listing_at) from broadcasts
+where status in ('scheduled', 'running') or status = 'paused' and started_at is not null
+"""
 LEASE_SECONDS: Final = 10.0
 """After this time, another gateway reads a part of an audience that was not stored."""
 UNKNOWN_AUDIENCE: Final = "unknown_audience"

@@ -17,6 +17,7 @@ from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import WAITING
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
+NEXT_HALTING: Final = "select min(due_at) from broadcasts where status in ('paused', 'stopped')"
 LEASE_SECONDS: Final = 10.0
 AGAIN_SECONDS: Final = 1.0
 """The delay before the next check of notifications that a worker is sending."""

@@ -46,6 +46,10 @@ from tidings.kit.errors import Unavailable
 from tidings.kit.ids import new_id, now
 from tidings.kit.telemetry import trace_headers
 
+NEXT_SENDING: Final = "select min(due_at) from broadcasts where status = 'running'"
+WHILE_RUNNING: Final = """
+select now() from broadcasts where status = 'running' and due_at is not null order by due_at limit 1
+"""
 BATCH_TIMEOUT: Final = 20.0
 """The time for a step, including its requests to other services."""
 PAGES: Final = 29
