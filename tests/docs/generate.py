@@ -1,7 +1,11 @@
-"""Writes all generated files in docs/. `make reference` runs it."""
+"""Writes all generated files in docs/, and each `schema.sql`. `make reference` runs it."""
+
+import asyncio
 
 from docs import asyncapi_page, commands_page, openapi_page, settings_page
 from docs.api_pages import api_pages
+from docs.schema_files import schema_files
+from support.postgres import PostgresNode
 
 if __name__ == "__main__":
     openapi_page.PAGE.write_text(openapi_page.openapi_page(), "utf-8")
@@ -10,3 +14,10 @@ if __name__ == "__main__":
     commands_page.PAGE.write_text(commands_page.commands_page(), "utf-8")
     for page, text in api_pages().items():
         page.write_text(text, "utf-8")
+    postgres = PostgresNode()
+    try:
+        postgres.start()
+        for file, text in asyncio.run(schema_files(postgres.admin_dsn)).items():
+            file.write_text(text, "utf-8")
+    finally:
+        postgres.remove()

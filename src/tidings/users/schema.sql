@@ -1,0 +1,705 @@
+-- The schema `users` of a new installation: tables with their indexes and triggers, then functions.
+-- Partitions are left out. This file is only for reading. `make reference` writes it from migrations/.
+
+
+CREATE TABLE address_salt (
+    salt bytea NOT NULL
+);
+
+
+CREATE TABLE alembic_version (
+    version_num character varying(32) NOT NULL,
+    CONSTRAINT alembic_version_pkc PRIMARY KEY (version_num)
+);
+
+
+CREATE TABLE audience_members (
+    audience bigint NOT NULL,
+    user_id uuid NOT NULL,
+    CONSTRAINT audience_members_pkey PRIMARY KEY (audience, user_id)
+);
+CREATE INDEX audience_members_by_user ON audience_members (user_id);
+
+
+CREATE TABLE audiences (
+    id text NOT NULL,
+    number bigint NOT NULL,
+    name text NOT NULL,
+    filter json,
+    CONSTRAINT audiences_number_key UNIQUE (number),
+    CONSTRAINT audiences_pkey PRIMARY KEY (id)
+);
+ALTER TABLE audiences ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
+
+
+CREATE TABLE audit_log (
+    id uuid NOT NULL,
+    at timestamptz NOT NULL,
+    actor text NOT NULL,
+    action text NOT NULL,
+    subject text NOT NULL,
+    detail jsonb NOT NULL,
+    correlation_id text,
+    CONSTRAINT audit_log_pkey PRIMARY KEY (id)
+);
+CREATE INDEX audit_log_by_action ON audit_log (action, id);
+CREATE INDEX audit_log_by_actor ON audit_log (actor, id);
+CREATE INDEX audit_log_by_correlation ON audit_log (correlation_id, id);
+CREATE INDEX audit_log_by_subject ON audit_log (subject, id);
+CREATE INDEX audit_log_by_time ON audit_log (at);
+CREATE TRIGGER audit_log_is_append_only BEFORE DELETE OR UPDATE OR TRUNCATE ON audit_log
+    FOR EACH STATEMENT
+    EXECUTE FUNCTION refuse_change_of_audit_log();
+CREATE TRIGGER opt_outs_of_the_first_release AFTER INSERT ON audit_log
+    FOR EACH ROW
+    WHEN (((new.action = 'preferences.changed') AND (new.actor = 'recipient') AND (NOT (new.detail ?
+        'refused'))))
+    EXECUTE FUNCTION note_opt_outs();
+
+
+CREATE TABLE broadcast_lists (
+    broadcast_id uuid NOT NULL,
+    number bigint DEFAULT nextval('audiences_number_seq'::regclass) NOT NULL,
+    updated_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT broadcast_lists_pkey PRIMARY KEY (broadcast_id)
+);
+
+
+CREATE TABLE categories (
+    id text NOT NULL,
+    name text NOT NULL,
+    description text NOT NULL,
+    required boolean NOT NULL,
+    email boolean NOT NULL,
+    push boolean NOT NULL,
+    translations jsonb DEFAULT '{}'::jsonb NOT NULL,
+    channels jsonb DEFAULT '{}'::jsonb NOT NULL,
+    sender text,
+    digest jsonb,
+    CONSTRAINT categories_pkey PRIMARY KEY (id)
+);
+
+
+CREATE TABLE deleted_audiences (
+    number bigint NOT NULL,
+    CONSTRAINT deleted_audiences_pkey PRIMARY KEY (number)
+);
+
+
+CREATE TABLE destination_news (
+    id uuid NOT NULL,
+    user_id uuid NOT NULL,
+    destination jsonb NOT NULL,
+    reason text NOT NULL,
+    removed_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT destination_news_pkey PRIMARY KEY (id)
+);
+CREATE INDEX destination_news_by_user ON destination_news (user_id);
+
+
+CREATE TABLE destinations (
+    id uuid NOT NULL,
+    user_id uuid NOT NULL,
+    provider text NOT NULL,
+    name text,
+    shown text NOT NULL,
+    key text NOT NULL,
+    sealed text NOT NULL,
+    sealed_with bytea NOT NULL,
+    created_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT destinations_pkey PRIMARY KEY (id),
+    CONSTRAINT destinations_user_id_key_key UNIQUE (user_id, key),
+    CONSTRAINT destinations_user_id_fkey FOREIGN KEY (user_id) REFERENCES users(id) ON DELETE CASCADE
+);
+CREATE INDEX destinations_by_key ON destinations (key);
+
+
+CREATE TABLE erasures (
+    number bigint NOT NULL,
+    user_id uuid NOT NULL,
+    erased_at timestamptz NOT NULL,
+    CONSTRAINT erasures_pkey PRIMARY KEY (number)
+);
+ALTER TABLE erasures ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
+CREATE TRIGGER forget_member AFTER INSERT ON erasures FOR EACH ROW EXECUTE FUNCTION forget_member();
+CREATE TRIGGER forget_topics AFTER INSERT ON erasures FOR EACH ROW EXECUTE FUNCTION forget_topics();
+
+
+CREATE TABLE followers (
+    topic text NOT NULL COLLATE pg_catalog."C",
+    user_id uuid NOT NULL,
+    since timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT followers_pkey PRIMARY KEY (topic, user_id)
+);
+CREATE INDEX followers_by_user ON followers (user_id, topic);
+
+
+CREATE TABLE migrations (
+    number text NOT NULL,
+    run_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT migrations_pkey PRIMARY KEY (number)
+);
+
+
+CREATE TABLE moves (
+    user_id uuid NOT NULL,
+    number bigint NOT NULL,
+    CONSTRAINT moves_number_key UNIQUE (number),
+    CONSTRAINT moves_pkey PRIMARY KEY (user_id)
+);
+ALTER TABLE moves ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
+
+
+CREATE TABLE mutes (
+    user_id uuid NOT NULL,
+    topic text NOT NULL COLLATE pg_catalog."C",
+    category text NOT NULL COLLATE pg_catalog."C",
+    channel text NOT NULL COLLATE pg_catalog."C",
+    CONSTRAINT mutes_pkey PRIMARY KEY (user_id, topic, category, channel)
+);
+
+
+CREATE TABLE opt_outs (
+    subject bytea NOT NULL,
+    channel text NOT NULL,
+    category text DEFAULT '' NOT NULL,
+    said_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT opt_outs_pkey PRIMARY KEY (subject, channel, category)
+);
+
+
+CREATE TABLE opt_outs_to_spread (
+    user_id uuid NOT NULL,
+    CONSTRAINT opt_outs_to_spread_pkey PRIMARY KEY (user_id)
+);
+
+
+CREATE TABLE placeholders (
+    user_id uuid NOT NULL,
+    CONSTRAINT placeholders_pkey PRIMARY KEY (user_id)
+);
+
+
+CREATE TABLE push_tokens (
+    id uuid NOT NULL,
+    user_id uuid NOT NULL,
+    provider text NOT NULL,
+    token text NOT NULL,
+    token_sha256 bytea NOT NULL,
+    platform text,
+    moved_from uuid,
+    created_at timestamptz DEFAULT now() NOT NULL,
+    registered_at timestamptz DEFAULT now() NOT NULL,
+    subscription jsonb,
+    locale text,
+    time_zone text,
+    CONSTRAINT push_tokens_pkey PRIMARY KEY (id),
+    CONSTRAINT push_tokens_provider_token_sha256_key UNIQUE (provider, token_sha256),
+    CONSTRAINT push_tokens_user_id_fkey FOREIGN KEY (user_id) REFERENCES users(id) ON DELETE CASCADE
+);
+CREATE INDEX push_tokens_by_user ON push_tokens (user_id);
+CREATE TRIGGER normalise_token BEFORE INSERT ON push_tokens
+    FOR EACH ROW
+    WHEN ((new.provider <> 'webpush'))
+    EXECUTE FUNCTION normalise_token();
+
+
+CREATE TABLE removed_destinations (
+    id uuid NOT NULL,
+    user_id uuid NOT NULL,
+    provider text NOT NULL,
+    name text,
+    shown text NOT NULL,
+    reason text,
+    removed_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT removed_destinations_pkey PRIMARY KEY (id),
+    CONSTRAINT removed_destinations_user_id_fkey FOREIGN KEY (user_id) REFERENCES users(id) ON DELETE CASCADE
+);
+CREATE INDEX removed_destinations_by_removal ON removed_destinations (removed_at);
+CREATE INDEX removed_destinations_by_user ON removed_destinations (user_id);
+
+
+CREATE TABLE removed_push_tokens (
+    id uuid NOT NULL,
+    user_id uuid NOT NULL,
+    provider text NOT NULL,
+    token text NOT NULL,
+    platform text,
+    reason text,
+    created_at timestamptz NOT NULL,
+    removed_at timestamptz DEFAULT now() NOT NULL,
+    CONSTRAINT removed_push_tokens_pkey PRIMARY KEY (id),
+    CONSTRAINT removed_push_tokens_user_id_fkey FOREIGN KEY (user_id) REFERENCES users(id) ON DELETE CASCADE
+);
+CREATE INDEX removed_push_tokens_by_removal ON removed_push_tokens (removed_at);
+CREATE INDEX removed_push_tokens_by_user ON removed_push_tokens (user_id);
+
+
+CREATE TABLE replies (
+    id uuid NOT NULL,
+    digest bytea,
+    phone text,
+    "to" text,
+    text text,
+    provider text NOT NULL,
+    user_id uuid,
+    received_at timestamptz NOT NULL,
+    deleted_at timestamptz,
+    pending boolean DEFAULT true NOT NULL,
+    CONSTRAINT replies_digest_key UNIQUE (digest),
+    CONSTRAINT replies_pkey PRIMARY KEY (id)
+);
+CREATE INDEX replies_by_phone ON replies (phone, id);
+CREATE INDEX replies_by_time ON replies (received_at) WHERE (deleted_at IS NULL);
+CREATE INDEX replies_by_user ON replies (user_id);
+CREATE INDEX replies_deleted ON replies (deleted_at) WHERE (deleted_at IS NOT NULL);
+CREATE INDEX replies_pending ON replies (id) WHERE pending;
+CREATE TRIGGER empty_reply BEFORE UPDATE OF deleted_at ON replies FOR EACH ROW EXECUTE FUNCTION empty_reply();
+
+
+CREATE TABLE senders (
+    id text NOT NULL,
+    address text NOT NULL,
+    name text NOT NULL,
+    reply_to text,
+    logo_url text,
+    color text,
+    sms jsonb DEFAULT '{}'::jsonb NOT NULL,
+    CONSTRAINT senders_pkey PRIMARY KEY (id)
+);
+
+
+CREATE TABLE suppressed_destinations (
+    id uuid NOT NULL,
+    destination text NOT NULL,
+    key text NOT NULL,
+    reason text NOT NULL,
+    source text NOT NULL,
+    created_at timestamptz NOT NULL,
+    expires_at timestamptz,
+    CONSTRAINT suppressed_destinations_key_reason_key UNIQUE (key, reason),
+    CONSTRAINT suppressed_destinations_pkey PRIMARY KEY (id)
+);
+CREATE INDEX suppressed_destinations_by_reason ON suppressed_destinations (reason, id);
+
+
+CREATE TABLE suppressed_phones (
+    id uuid NOT NULL,
+    phone text NOT NULL,
+    reason text NOT NULL,
+    source text NOT NULL,
+    created_at timestamptz NOT NULL,
+    expires_at timestamptz,
+    CONSTRAINT suppressed_phones_phone_reason_key UNIQUE (phone, reason),
+    CONSTRAINT suppressed_phones_pkey PRIMARY KEY (id)
+);
+CREATE INDEX suppressed_phones_by_reason ON suppressed_phones (reason, id);
+
+
+CREATE TABLE suppressions (
+    id uuid NOT NULL,
+    email text,
+    token text,
+    token_sha256 bytea,
+    reason text NOT NULL,
+    source text NOT NULL,
+    created_at timestamptz NOT NULL,
+    expires_at timestamptz,
+    CONSTRAINT suppressions_check CHECK ((num_nonnulls(email, token) = 1)),
+    CONSTRAINT suppressions_check1 CHECK (((token IS NULL) = (token_sha256 IS NULL))),
+    CONSTRAINT suppressions_pkey PRIMARY KEY (id),
+    CONSTRAINT suppressions_token_sha256_reason_key UNIQUE (token_sha256, reason)
+);
+CREATE UNIQUE INDEX suppressions_by_email ON suppressions (lower(email), reason);
+CREATE INDEX suppressions_by_reason ON suppressions (reason, id);
+CREATE TRIGGER normalise_token BEFORE INSERT ON suppressions
+    FOR EACH ROW
+    WHEN ((new.token IS NOT NULL))
+    EXECUTE FUNCTION normalise_token();
+
+
+CREATE TABLE users (
+    id uuid NOT NULL,
+    external_id text,
+    name text,
+    email text,
+    locale text,
+    time_zone text,
+    attributes jsonb DEFAULT '{}'::jsonb NOT NULL,
+    preferences jsonb DEFAULT '{}'::jsonb NOT NULL,
+    created_at timestamptz DEFAULT now() NOT NULL,
+    updated_at timestamptz DEFAULT now() NOT NULL,
+    erased_at timestamptz,
+    phone text,
+    readings jsonb DEFAULT '{}'::jsonb NOT NULL,
+    CONSTRAINT users_external_id_key UNIQUE (external_id),
+    CONSTRAINT users_pkey PRIMARY KEY (id)
+);
+CREATE INDEX users_by_age ON users (created_at DESC, id DESC) WHERE (erased_at IS NULL);
+CREATE INDEX users_by_beginning_of_email ON users (search_form(email) text_pattern_ops)
+    WHERE (erased_at IS NULL);
+CREATE INDEX users_by_beginning_of_name ON users (search_form(name) text_pattern_ops)
+    WHERE (erased_at IS NULL);
+CREATE INDEX users_by_email ON users (lower(email), created_at DESC, id DESC) WHERE (erased_at IS NULL);
+CREATE INDEX users_by_end_of_phone ON users (reverse(phone) text_pattern_ops)
+    WHERE ((erased_at IS NULL) AND (phone IS NOT NULL));
+CREATE INDEX users_by_fourth_name ON users ("substring"(search_form(name), '^\S+\s+\S+\s+\S+\s+(\S.*)$')
+        text_pattern_ops)
+    WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+\S+\s+\S+\s+(\S.*)$') IS NOT
+        NULL));
+CREATE INDEX users_by_locale ON users (locale, created_at DESC, id DESC) WHERE (erased_at IS NULL);
+CREATE INDEX users_by_phone ON users (phone text_pattern_ops, created_at DESC, id DESC)
+    WHERE ((erased_at IS NULL) AND (phone IS NOT NULL));
+CREATE INDEX users_by_second_name ON users ("substring"(search_form(name), '^\S+\s+(\S.*)$') text_pattern_ops)
+    WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+(\S.*)$') IS NOT NULL));
+CREATE INDEX users_by_third_name ON users ("substring"(search_form(name), '^\S+\s+\S+\s+(\S.*)$')
+        text_pattern_ops)
+    WHERE ((erased_at IS NULL) AND ("substring"(search_form(name), '^\S+\s+\S+\s+(\S.*)$') IS NOT NULL));
+CREATE TRIGGER drop_outdated_readings BEFORE UPDATE OF name, attributes, readings ON users
+    FOR EACH ROW
+    WHEN ((new.readings <> '{}'::jsonb))
+    EXECUTE FUNCTION drop_outdated_readings();
+CREATE TRIGGER erase_destination_news AFTER UPDATE OF erased_at ON users
+    FOR EACH ROW
+    WHEN ((new.erased_at IS NOT NULL))
+    EXECUTE FUNCTION erase_destination_news();
+CREATE TRIGGER erase_destinations AFTER UPDATE OF erased_at ON users
+    FOR EACH ROW
+    WHEN ((new.erased_at IS NOT NULL))
+    EXECUTE FUNCTION erase_destinations();
+CREATE TRIGGER erase_phone BEFORE UPDATE OF erased_at ON users
+    FOR EACH ROW
+    WHEN (((new.erased_at IS NOT NULL) AND (new.phone IS NOT NULL)))
+    EXECUTE FUNCTION erase_phone();
+CREATE TRIGGER erase_replies AFTER UPDATE OF erased_at ON users
+    FOR EACH ROW
+    WHEN ((new.erased_at IS NOT NULL))
+    EXECUTE FUNCTION erase_replies();
+CREATE TRIGGER keep_frequencies BEFORE UPDATE OF preferences ON users
+    FOR EACH ROW
+    EXECUTE FUNCTION keep_frequencies();
+CREATE CONSTRAINT TRIGGER note_frequency AFTER UPDATE OF preferences ON users DEFERRABLE INITIALLY DEFERRED
+    FOR EACH ROW
+    WHEN ((frequencies_in(old.preferences) IS DISTINCT FROM frequencies_in(new.preferences)))
+    EXECUTE FUNCTION note_move();
+CREATE CONSTRAINT TRIGGER note_move AFTER UPDATE OF time_zone ON users DEFERRABLE INITIALLY DEFERRED
+    FOR EACH ROW
+    WHEN ((old.time_zone IS DISTINCT FROM new.time_zone))
+    EXECUTE FUNCTION note_move();
+
+
+CREATE FUNCTION boolean_in(value jsonb, reading jsonb) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    select case
+        when reading ? 'cell' then (reading -> 'boolean')::boolean
+        when lower(value #>> '{}') in ('true', 'false') then lower(value #>> '{}') = 'true'
+    end
+$$;
+
+
+CREATE FUNCTION drop_outdated_readings() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    if new.name is distinct from old.name then
+        new.attributes := new.attributes - array(
+            select key from jsonb_each(old.readings)
+            where value ? 'name' and new.attributes -> key = value -> 'cell'
+                and strpos(lower(old.name), lower(value ->> 'cell')) > 0
+                and not coalesce(
+                    regexp_split_to_array(lower(new.name), '[\s,]+')
+                        @> regexp_split_to_array(lower(value ->> 'cell'), '[\s,]+'),
+                    false
+                )
+        );
+    end if;
+    new.readings := (
+        select coalesce(jsonb_object_agg(key, value), '{}') from jsonb_each(new.readings)
+        where new.attributes -> key = value -> 'cell'
+    );
+    return new;
+end
+$$;
+
+
+CREATE FUNCTION empty_reply() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    new.digest := null;
+    new.phone := null;
+    new."to" := null;
+    new.text := null;
+    new.user_id := null;
+    new.pending := true;
+    return new;
+end
+$$;
+
+
+CREATE FUNCTION erase_destination_news() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    delete from destination_news where user_id = old.id;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION erase_destinations() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    delete from destinations where user_id = old.id;
+    delete from removed_destinations where user_id = old.id;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION erase_phone() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    new.phone := null;
+    return new;
+end
+$$;
+
+
+CREATE FUNCTION erase_replies() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    update replies set deleted_at = now() where user_id = old.id or phone = old.phone;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION forget_member() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    delete from audience_members where user_id = new.user_id;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION forget_topics() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    delete from followers where user_id = new.user_id;
+    delete from mutes where user_id = new.user_id;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION frequencies_in(preferences jsonb) RETURNS jsonb
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    select jsonb_object_agg(key, value -> 'every') from jsonb_each(preferences -> 'categories')
+    where value ->> 'every' is not null
+$$;
+
+
+CREATE FUNCTION has_item(items jsonb, texts jsonb, numbers jsonb) RETURNS boolean
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+declare
+    item jsonb;
+begin
+    for place in 0 .. jsonb_array_length(items) - 1 loop
+        item := items -> place;
+        if texts ? (item #>> '{}') then
+            return true;
+        elsif jsonb_typeof(item) = 'number' then
+            if numbers ? trim_scale(item::numeric)::text then
+                return true;
+            end if;
+        end if;
+    end loop;
+    return false;
+end
+$$;
+
+
+CREATE FUNCTION has_value(value jsonb, reading jsonb) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    select coalesce(value not in ('null', '""', '[]', '{}'), false)
+        and reading -> 'nothing' is null and reading -> 'tags' is distinct from '[]'
+$$;
+
+
+CREATE FUNCTION keep_frequencies() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+declare
+    chosen record;
+begin
+    for chosen in select * from jsonb_each(frequencies_in(old.preferences)) loop
+        if not new.preferences -> 'categories' -> chosen.key ? 'every' then
+            new.preferences = jsonb_set(new.preferences, array['categories', chosen.key, 'every'], chosen.value);
+        end if;
+    end loop;
+    return new;
+end
+$$;
+
+
+CREATE FUNCTION merged_name(said text, said_attributes jsonb, kept text, kept_attributes jsonb) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    select case
+        when said is null then kept
+        when kept is null or said_attributes ?& array['first_name', 'last_name'] then said
+        when said = said_attributes ->> 'first_name' then case
+            when kept_attributes ->> 'last_name' <> '' then said || ' ' || (kept_attributes ->> 'last_name')
+            when kept = kept_attributes ->> 'first_name' then said
+            else kept
+        end
+        when said = said_attributes ->> 'last_name' then case
+            when kept_attributes ->> 'first_name' <> '' then (kept_attributes ->> 'first_name') || ' ' || said
+            when kept = kept_attributes ->> 'last_name' then said
+            else kept
+        end
+        else said
+    end
+$$;
+
+
+CREATE FUNCTION normal_token(written text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    select case
+        when length(written) >= 32 and written !~ '[^0-9A-Fa-f\s-]'
+        then lower(regexp_replace(written, '\s+', '', 'g'))
+        else regexp_replace(written, '\s+', '', 'g')
+    end
+$$;
+
+
+CREATE FUNCTION normalise_token() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    new.token := normal_token(new.token);
+    new.token_sha256 := token_digest(new.token);
+    return new;
+end
+$$;
+
+
+CREATE FUNCTION note_move() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    -- Held until the commit, which comes next, so that no number appears below one that is there.
+    perform pg_advisory_xact_lock(hashtext(current_schema || '.moves'));
+    delete from moves where user_id = new.id;
+    insert into moves (user_id) values (new.id);
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION note_opt_outs() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    insert into opt_outs (subject, channel, category)
+    select uuid_send(users.id), refused.channel, refused.category
+    from users, refusals_in(preferences) as refused
+    where id = new.subject::uuid
+    on conflict do nothing;
+    insert into opt_outs_to_spread values (new.subject::uuid) on conflict do nothing;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION number_in(value jsonb, reading jsonb) RETURNS numeric
+    LANGUAGE sql IMMUTABLE
+    AS $_$
+    select case
+        when reading ? 'number' then (reading -> 'number')::numeric
+        when value #>> '{}' ~ '^-?[0-9]{1,100}(\.[0-9]{1,100})?$' then (value #>> '{}')::numeric
+    end
+$_$;
+
+
+CREATE FUNCTION refusals_in(preferences jsonb) RETURNS TABLE(channel text, category text)
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    select key, '' from jsonb_each(preferences) where value = 'false'
+    union all
+    select choice.key, kind.key
+    from jsonb_each(preferences -> 'categories') as kind, jsonb_each(kind.value) as choice
+    where choice.value = 'false'
+$$;
+
+
+CREATE FUNCTION refuse_change_of_audit_log() RETURNS trigger
+    LANGUAGE plpgsql
+    AS $$
+begin
+    raise exception 'audit_log is append only';
+end
+$$;
+
+
+CREATE FUNCTION search_form(written text) RETURNS text
+    LANGUAGE sql IMMUTABLE PARALLEL SAFE
+    AS $$
+    select left(lower(regexp_replace(normalize(written, NFD), '[\u0300-\u036f]', '', 'g')), 100)
+$$;
+
+
+CREATE FUNCTION time_in(value jsonb, reading jsonb) RETURNS timestamp without time zone
+    LANGUAGE plpgsql IMMUTABLE
+    AS $_$
+declare
+    said text := coalesce(reading ->> 'date', value #>> '{}');
+    day date;
+begin
+    if said ~ '^(?!0000)[0-9]{4}-(0[1-9]|1[0-2])-(0[1-9]|[12][0-9]|3[01])([^0-9]|$)' then
+        day := make_date(left(said, 4)::int, substr(said, 6, 2)::int, 1) + (substr(said, 9, 2)::int - 1);
+        if extract(day from day) <> substr(said, 9, 2)::int then
+            return null;
+        end if;
+        said := upper(substr(said, 11));
+        if said !~ '^[T ]([01][0-9]|2[0-3]):[0-5][0-9](:[0-5][0-9](\.[0-9]{1,9})?)? ?(Z|UTC|[-+](0[0-9]|1[0-5])(:?[0-5][0-9])?)?$' then
+            return day;
+        elsif said ~ '[-+]' then
+            return (day + substr(said, 2)::timetz) at time zone 'UTC';
+        end if;
+        return day + substr(said, 2)::time;
+    elsif said ~ '^([1-9][0-9]{8,9}(\.[0-9]{1,9})?|1[0-9]{12})$' and (reading -> 'cell' is null or reading ? 'number') then
+        return to_timestamp(left(said, 10)::float8) at time zone 'UTC';
+    end if;
+    return null;
+end
+$_$;
+
+
+CREATE FUNCTION token_digest(token text) RETURNS bytea
+    LANGUAGE sql IMMUTABLE
+    AS $$
+    select sha256(convert_to(token, 'UTF8'))
+$$;
