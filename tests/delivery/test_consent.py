@@ -77,6 +77,13 @@ def test_muted_topic() -> None:
     assert decide(person, SECURITY, topic="team:4/issue:1") is None
 
 
+def test_mute_without_final_slash_covers_only_its_topic() -> None:
+    """Topics that merely begin with the muted name are sent."""
+    person = msgspec.structs.replace(contact(), mutes=[StoredMute(topic="issue:1")])
+    assert reason(decide(person, topic="issue:1")) is Reason.TOPIC_MUTED
+    assert decide(person, topic="issue:17") is decide(person, topic="issue:1/comment:2") is None
+
+
 def test_category_that_is_off_by_default() -> None:
     """Only users who have turned the category on get its notifications."""
     rare = Category(id="surveys", name="Surveys", email=False)

@@ -148,6 +148,28 @@ async def test_first_deliveries_continue_without_redis(
     assert len(await emails_to(simulator, address)) == 2
 
 
+async def test_repeated_message_waits_if_its_claim_fails(
+    *,
+    handler_on_own_valkey: EmailHandler,
+    own_valkey: ValkeyNode,
+    simulator: Simulator,
+    new_message: NewMessage,
+    address: str,
+) -> None:
+    """A full Redis returns the history, but rejects the claim. The message waits until it can be claimed."""
+    message = new_message()
+    async with open_redis(own_valkey.url) as redis:
+        await redis.config_set("maxmemory", "1")
+        waiting = await handler_on_own_valkey.deliver(message, redelivered=True)
+        await redis.config_set("maxmemory", "0")
+    assert await emails_to(simulator, address) == []
+    assert isinstance(waiting, Delay)
+    assert (waiting.counted, waiting.redelivered) == (False, True)
+
+    assert await handler_on_own_valkey.deliver(message, redelivered=True) == Acknowledge()
+    assert len(await emails_to(simulator, address)) == 1
+
+
 async def test_send_is_remembered_if_redis_is_lost_meanwhile(
     ways: Ways, own_valkey: ValkeyNode, new_message: NewMessage
 ) -> None:

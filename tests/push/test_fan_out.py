@@ -104,6 +104,18 @@ async def test_many_devices_with_dead_ones(
     assert Counter([len(await pushes_to(simulator, each)) for each in alive]) == {1: 10}
 
 
+async def test_push_counts_towards_cap_despite_a_dead_device(
+    broker: Broker, reports: Reports, world: World, user_id: str
+) -> None:
+    """A notification counts for the frequency cap if any of the user's devices gets it."""
+    await add(world, user_id, "fcm", f"unregistered-{uuid4()}")
+    cap = {"frequency_caps": [{"most": 1, "per": "day"}]}
+    (await world.users.http.put(f"/users/{user_id}/preferences", json=cap)).raise_for_status()
+    first, second = [await end_of(reports, await publish(broker, user_id)) for _ in range(2)]
+    assert (first.status, second.status) == (Status.SENT, Status.SUPPRESSED)
+    assert second.reason is Reason.FREQUENCY_CAPPED
+
+
 async def test_trace_names_each_provider_once(broker: Broker, reports: Reports, world: World) -> None:
     """This holds for any number of devices. The trace contains no token."""
     user_id = await world.add_user()

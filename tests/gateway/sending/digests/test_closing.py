@@ -121,6 +121,16 @@ async def test_digests_are_kept_apart(site):
     assert "sender" not in plain["variables"]
 
 
+@pytest.mark.parametrize(("older", "shown"), [("Bo", "Bo"), ("Ada", None), (None, None)])
+async def test_digest_has_a_from_name_only_if_all_events_do(comments, older, shown):
+    """The comments of several users do not seem to come from the last of them."""
+    events = await comments.send(email={"from_name": older})
+    events += await comments.send(email={"from_name": "Bo"})
+    await comments.close(events[0])
+    [digest] = await comments.digests()
+    assert (digest["variables"]["count"], digest["email"].get("from_name")) == (2, shown)
+
+
 async def test_one_mailbox_has_one_digest(comments):
     """Events share a digest whether they name the user's address, in any case, or no address."""
     address = fresh_address()

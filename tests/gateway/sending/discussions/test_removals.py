@@ -7,6 +7,7 @@ from urllib.parse import quote
 import asyncpg
 import pytest
 
+from gateway.conftest import TEST_API_KEY
 from support.polling import eventually
 from tidings.kit.ids import now
 
@@ -53,6 +54,18 @@ async def test_removal_from_a_prefix(discussion):
     assert (changed["removed"], changed["cancelled"]) == (1, 3)
     assert await discussion.states(*gone, *kept) == ["cancelled"] * 3 + ["scheduled"] * 2
     assert "removed from the topic" in (await discussion.read(gone[0], "/explain"))["summary"]
+
+
+async def test_removal_with_a_test_key_keeps_live_notifications(discussion, monkeypatch):
+    """A test key only cancels the notifications of test keys."""
+    ada = await discussion.person("1")
+    live = await discussion.comment("1")
+    with monkeypatch.context() as changes:
+        changes.setitem(discussion.gateway.headers, "Authorization", f"Bearer {TEST_API_KEY}")
+        test = await discussion.comment("1")
+        changed = await leave(discussion, ada)
+    assert await discussion.states(live, test) == ["scheduled", "cancelled"]
+    assert (changed["removed"], changed["cancelled"]) == (1, 1)
 
 
 async def test_removal_is_repeated_after_a_crash(discussion):
