@@ -149,11 +149,11 @@ class NotificationStore:
 
     async def _take_at_once(self, ordered: Sequence[ResolvedRequest]) -> Sequence[ResolvedRequest]:
         """Commit all requests with a free key in one statement, if none needs steps; returns the rest."""
-        if any(one.files or one.claims or one.keeps_response for one in ordered):
+        if any(one.files or one.dedupe_key or one.keeps_response for one in ordered):
             return ordered
         requests = _by_turn(ordered)
         # The first rows come first, so that each stands beside its key.
-        rows = [one.rows[0] for one in requests] + [row for one in requests for row in one.rows[1:]]
+        rows = [one.first_row for one in requests] + [row for one in requests for row in one.rows[1:]]
         keys, fingerprints = [one.key for one in requests], [one.fingerprint for one in requests]
         columns = _notification_columns(rows)
         refused = set(await self._database.fetchval(_TAKE, *columns, keys, fingerprints, self.lifetime))
@@ -180,7 +180,7 @@ class NotificationStore:
         made, late, kept = [], [], {}
         for one in new:
             holders = one.holders_in(folded)
-            if holders and one.reach is None:
+            if holders and not one.is_event:
                 late.append(one)
                 continue
             made.append(stored := one.without(holders, "deduplicated"))
@@ -198,11 +198,7 @@ class NotificationStore:
             await add_notifications(connection, rows[start : start + step])
         if files := [pair for one in made if one.files for pair in one.kept_files()]:
             await add_files(connection, files)
-        unsent = {
-            one.first.notification_id: one.reach.left_out_in_words()
-            for one in made
-            if one.rows and one.reach and not one.reach.places
-        }
+        unsent = {one.first.notification_id: one.left_out_in_words() for one in made if one.unsent}
         if unsent:
             at, reason = now(), Reason.NO_RECIPIENTS
             span = span_of(unsent)
@@ -221,12 +217,14 @@ def is_large(count: int, size: int) -> bool:
 
 def _time_for(request: ResolvedRequest) -> float:
     """How long the commit of a request may take."""
-    rows = request.rows
-    if request.reach is not None and len(request.reach.places) > 1:
-        size = len(rows) * max(len(row.body) for row in request.first_rows)
-        if is_large(len(rows), size):
+    if len(request.recipients) > 1:
+        # The rows of the first recipient stand for those of all others.
+        rows = request.recipients[0].rows
+        count = len(request.recipients) * len(rows)
+        size = count * max(len(row.body) for row in rows)
+        if is_large(count, size):
             return LARGE_TIMEOUT
-        if len(rows) > FEW_ROWS or size > 64 * 1024:
+        if count > FEW_ROWS or size > 64 * 1024:
             return ATTACHMENTS_TIMEOUT
     return ATTACHMENTS_TIMEOUT if request.files else DATABASE_TIMEOUT
 
@@ -240,7 +238,7 @@ async def add_notifications(connection: Connection, rows: Sequence[NewRow]) -> N
 
 
 def _keys_of(request: ResolvedRequest) -> set[str]:
-    return {request.key, request.claims[0].dedupe_key} if request.claims else {request.key}
+    return {request.key, request.dedupe_key} if request.dedupe_key else {request.key}
 
 
 async def _earlier_receipts(

@@ -1,9 +1,9 @@
 """Requests that are ready to be committed, and their receipts."""
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from datetime import datetime
-from typing import Literal, NamedTuple, Self
+from typing import Literal, Self
 from uuid import UUID
 
 import msgspec
@@ -12,13 +12,15 @@ from msgspec.structs import replace
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import MOST_IN_LIST, Accepted, AcceptedBeside, LeftOut
-from tidings.contracts.users import Contact
+from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.attachments import KeptFile
 from tidings.gateway.notifications.storage.business_keys import (
     BusinessKeyClaim,
     DedupeHolder,
 )
+
+LeftOutReason = Literal["actor", "muted", "repeated", "deduplicated", "unknown_user", "rate_limited"]
 
 _LEFT_OUT = {
     "actor": ("is the actor", "are the actor"),
@@ -57,70 +59,100 @@ class NewRow(msgspec.Struct, frozen=True, kw_only=True):
     digest_key: bytes | None = None
 
 
-class Reach(NamedTuple):
-    """The recipients of an event, each with their index in `to`, and the people who are left out."""
+class ResolvedRecipient(msgspec.Struct, frozen=True):
+    """A user that a request is for. An unknown entry of a list has an empty `user_id`, and is left out.
 
-    places: Mapping[str, int | None]
-    left_out: Sequence[LeftOut]
+    `index` is their position in `to`. `named` has the addresses that the request names and, only in a dry
+    run, the contact that it would store. `rows` has their notification on each channel: the first is on the
+    request's own channel, a fallback is last. `claim` is their claim to the business key.
+    """
+
+    user_id: str
+    index: int | None = None
+    named: FoundRecipient = FoundRecipient()
+    rows: Sequence[NewRow] = ()
+    claim: BusinessKeyClaim | None = None
+
+
+def leave_out(
+    recipients: Iterable[ResolvedRecipient], reason_for: Callable[[ResolvedRecipient], LeftOutReason | None]
+) -> tuple[list[ResolvedRecipient], list[LeftOut]]:
+    """The recipients who stay, and the others with their reasons. Both keep their order."""
+    staying, left_out = [], []
+    for one in recipients:
+        if reason := reason_for(one):
+            left_out.append(LeftOut(reason=reason, user_id=one.user_id or None, index=one.index))
+        else:
+            staying.append(one)
+    return staying, left_out
+
+
+class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
+    """A request with its recipients, channels, content and times found and checked, ready to be committed.
+
+    Only an event can have several `recipients`, or none, and users who are `left_out`. If it was resolved for
+    no one, `unsent` has the row that records it. `files` go with the emails. With `keeps_response`, the
+    response does not follow from the request, so it is stored.
+    """
+
+    owner: str
+    key: str
+    fingerprint: bytes
+    recipients: Sequence[ResolvedRecipient]
+    dedupe_key: str | None = None
+    files: tuple[KeptFile, ...] = ()
+    warnings: Sequence[RequestWarning] = ()
+    keeps_response: bool = False
+    is_event: bool = False
+    left_out: Sequence[LeftOut] = ()
+    unsent: Sequence[NewRow] = ()
+
+    @property
+    def rows(self) -> Sequence[NewRow]:
+        """All rows to store, for one recipient after the other."""
+        if len(self.recipients) == 1:
+            return self.recipients[0].rows
+        return [row for one in self.recipients for row in one.rows] or self.unsent
+
+    @property
+    def first_row(self) -> NewRow:
+        """The notification that the idempotency key belongs to. It is on the request's own channel."""
+        return self.recipients[0].rows[0] if self.recipients else self.unsent[0]
+
+    @property
+    def first(self) -> DeliveryMessage:
+        """The message of the first row."""
+        return self.first_row.message
+
+    @property
+    def channels(self) -> list[Channel]:
+        """The channels of each recipient."""
+        return [row.message.channel for row in self.recipients[0].rows] if self.recipients else []
+
+    @property
+    def user_ids(self) -> list[str]:
+        """The ids of the recipients, in order."""
+        return [one.user_id for one in self.recipients]
+
+    @property
+    def claims(self) -> list[BusinessKeyClaim]:
+        """The claims to the business key: one for each recipient, or none."""
+        return [one.claim for one in self.recipients if one.claim]
+
+    def without(self, user_ids: Collection[str], reason: LeftOutReason) -> Self:
+        """The request without some of its recipients."""
+        if not user_ids:
+            return self
+        staying, left_out = leave_out(
+            self.recipients, lambda one: reason if one.user_id in user_ids else None
+        )
+        return replace(self, recipients=staying, left_out=[*self.left_out, *left_out])
 
     def left_out_in_words(self) -> str | None:
         """How many people are left out for each reason; None if no one is."""
         counts = Counter(one.reason for one in self.left_out)
         parts = (f"{count:,} {_LEFT_OUT[reason][count > 1]}" for reason, count in counts.items())
         return ", ".join(parts) or None
-
-
-class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
-    """A request with its recipients, channels, content and times found and checked, ready to be committed.
-
-    `rows` has a notification on each channel for one recipient after the other: the first is on the request's
-    own channel, a fallback is last. `files` go with the emails. `claims` are those of each recipient to the
-    business key. Only a dry run has `contacts`: those that would be stored with the request. Only an event
-    has a `reach`. With `keeps_response`, the response does not follow from the request, so it is stored.
-    """
-
-    owner: str
-    key: str
-    fingerprint: bytes
-    rows: tuple[NewRow, ...]
-    files: tuple[KeptFile, ...] = ()
-    claims: Sequence[BusinessKeyClaim] = ()
-    contacts: Mapping[str, Contact] = {}
-    warnings: Sequence[RequestWarning] = ()
-    reach: Reach | None = None
-    keeps_response: bool = False
-
-    @property
-    def first(self) -> DeliveryMessage:
-        """The message on the request's own channel."""
-        return self.rows[0].message
-
-    @property
-    def first_rows(self) -> Sequence[NewRow]:
-        """The notifications of the first recipient. The row of an event for no one is not among them."""
-        if self.reach is None:
-            return self.rows
-        return self.rows[: len(self.rows) // len(self.reach.places)] if self.reach.places else ()
-
-    @property
-    def channels(self) -> list[Channel]:
-        """The channels of each recipient."""
-        return [row.message.channel for row in self.first_rows]
-
-    def without(self, user_ids: Collection[str], reason: Literal["deduplicated", "rate_limited"]) -> Self:
-        """An event without some of its recipients."""
-        if self.reach is None or not user_ids:
-            return self
-        places, left_out = self.reach
-        return replace(
-            self,
-            rows=tuple(row for row in self.rows if row.message.user_id not in user_ids),
-            claims=[one for one in self.claims if one.user_id not in user_ids],
-            reach=Reach(
-                {user_id: place for user_id, place in places.items() if user_id not in user_ids},
-                [*left_out, *(LeftOut(reason=reason, user_id=one, index=places[one]) for one in user_ids)],
-            ),
-        )
 
     def holders_in(self, found: Mapping[UUID, DedupeHolder]) -> dict[str, DedupeHolder]:
         """The earlier notifications with the business key, by recipient."""
@@ -130,7 +162,8 @@ class ResolvedRequest(msgspec.Struct, frozen=True, kw_only=True):
 
     def kept_files(self) -> Iterator[tuple[UUID, KeptFile]]:
         """Each file with the id of the email that it goes with."""
-        emails = (row.message for row in self.rows if row.message.channel is Channel.EMAIL)
+        messages = (row.message for one in self.recipients for row in one.rows)
+        emails = (message for message in messages if message.channel is Channel.EMAIL)
         return ((email.notification_id, file) for email in emails for file in self.files)
 
 
@@ -161,14 +194,15 @@ class AcceptReceipt(msgspec.Struct, frozen=True):
 
 def fresh_receipt(one: ResolvedRequest) -> AcceptReceipt:
     """The receipt of a request that was committed as it is."""
-    message = one.first
+    row = one.first_row
+    message = row.message
     return AcceptReceipt(
         message.notification_id,
         message.request_id,
         message.accepted_at,
         one.fingerprint,
         fresh=True,
-        scheduled=one.rows[0].send_at is not None,
+        scheduled=row.send_at is not None,
     )
 
 
@@ -182,9 +216,10 @@ def kept_receipt(
             channel=row.message.channel,
             status=Status.SCHEDULED if row.send_at else Status.ACCEPTED,
         )
-        for row in stored.first_rows
+        for one in stored.recipients[:1]
+        for row in one.rows
     ]
-    message = wanted.first
+    message, is_duplicate = wanted.first, not (stored.recipients or stored.unsent)
     if others:
         first_id, status = others[0].id, others[0].status
     elif holders:
@@ -197,19 +232,18 @@ def kept_receipt(
         status=status,
         accepted_at=message.accepted_at,
         others=others[1:],
-        deduplicated=not stored.rows,
+        deduplicated=is_duplicate,
         warnings=list(stored.warnings),
     )
-    if stored.reach is not None:
-        places, left_out = stored.reach
+    if stored.is_event:
         response = replace(
             response,
-            group_id=stored.rows[0].group_id if stored.rows else None,
-            recipients=len(places),
-            left_out=list(left_out[:MOST_IN_LIST]),
-            left_out_count=len(left_out),
+            group_id=None if is_duplicate else stored.first_row.group_id,
+            recipients=len(stored.recipients),
+            left_out=list(stored.left_out[:MOST_IN_LIST]),
+            left_out_count=len(stored.left_out),
         )
     receipt = fresh_receipt(wanted)
     return replace(
-        receipt, notification_id=first_id, deduplicated=not stored.rows, response=response, stored=stored
+        receipt, notification_id=first_id, deduplicated=is_duplicate, response=response, stored=stored
     )

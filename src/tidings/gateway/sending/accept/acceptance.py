@@ -20,7 +20,7 @@ from tidings.gateway.access.limits.usage import (
 )
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
-from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
+from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, ResolvedRequest
 from tidings.gateway.notifications.store import ROWS_AT_ONCE, KeyTaken, NotificationStore
 from tidings.gateway.sending.accept.email_options import Enclosed
 from tidings.gateway.sending.accept.fingerprints import fingerprint_as_written, fingerprint_of
@@ -84,8 +84,8 @@ class Submission:
         if self.resolved is None:
             user_id = self.request.user_id if self.request.is_explicit else None
             return self.usage, user_id and in_one_form(user_id), self.request.channels
-        reach = self.resolved.reach
-        user_id = self.resolved.first.user_id if reach is None or len(reach.places) == 1 else None
+        recipients = self.resolved.recipients
+        user_id = recipients[0].user_id if len(recipients) == 1 else None
         return self.usage, user_id, self.resolved.channels
 
     def identify(self, digests: msgspec.Raw | None = None) -> None:
@@ -246,8 +246,8 @@ class Acceptance:
         try:
             await self._count(submissions)
             for one in submissions:
-                if one.resolved and one.resolved.reach and one.is_open:
-                    await _count_event(one, one.resolved, one.resolved.reach)
+                if one.resolved and len(one.resolved.recipients) > 1 and one.is_open:
+                    await _count_event(one, one.resolved)
             ready = _open(submissions)
             resolved = [one.resolved for one in ready if one.resolved]
             with span("commit"):
@@ -255,7 +255,7 @@ class Acceptance:
                     await _add_receipts(ready, self._store.commit(resolved))
                 elif len(ready) == len(submissions):
                     await self._commit_together(ready, resolved)
-            if events := [one.first for one in resolved if one.reach and one.first.topic]:
+            if events := [one.first for one in resolved if one.is_event and one.first.topic]:
                 await self._removals.catch_up(events)
         finally:
             for one in submissions:
@@ -263,7 +263,7 @@ class Acceptance:
                 if one.counted_event is not None:
                     await self._settle_event(one, one.counted_event, made)
                 elif made is not None:
-                    self.hand_over(made.first_rows)
+                    self.hand_over(made.rows if made.recipients else ())
                 elif one.counted is not None:
                     one.counted.refund()
 
@@ -275,10 +275,8 @@ class Acceptance:
         for start in range(0, len(rows), ROWS_AT_ONCE):
             self.hand_over(rows[start : start + ROWS_AT_ONCE])
             await asyncio.sleep(0)
-        wanted, reached = (
-            found.reach.places if found and found.reach else {} for found in (one.resolved, made)
-        )
-        await counted.refund(wanted.keys() - reached.keys())
+        wanted, reached = (set(found.user_ids if found else ()) for found in (one.resolved, made))
+        await counted.refund(wanted - reached)
 
     async def _commit_together(
         self, submissions: Sequence[Submission], resolved: Sequence[ResolvedRequest]
@@ -355,15 +353,14 @@ async def _add_receipts(
             one.error = error
 
 
-async def _count_event(one: Submission, resolved: ResolvedRequest, reach: Reach) -> None:
+async def _count_event(one: Submission, resolved: ResolvedRequest) -> None:
     """Count the notifications to several people, and leave out those whose own limit is used up."""
-    if len(reach.places) > 1:
-        try:
-            one.counted_event = await one.usage.count_event(list(reach.places), resolved.channels)
-        except (TooManyRequests, ContentTooLarge) as error:
-            one.error = error
-        else:
-            one.resolved = resolved.without(one.counted_event.limited, "rate_limited")
+    try:
+        one.counted_event = await one.usage.count_event(resolved.user_ids, resolved.channels)
+    except (TooManyRequests, ContentTooLarge) as error:
+        one.error = error
+    else:
+        one.resolved = resolved.without(one.counted_event.limited, "rate_limited")
 
 
 def _open(submissions: Sequence[Submission]) -> list[Submission]:

@@ -15,7 +15,12 @@ from tidings.contracts.notifications import MOST_IN_LIST, NewNotification
 from tidings.contracts.users import Contact
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.history.explain.explanation import INLINE, step_of
-from tidings.gateway.notifications.storage.resolved import AcceptReceipt, NewRow, Reach, ResolvedRequest
+from tidings.gateway.notifications.storage.resolved import (
+    AcceptReceipt,
+    NewRow,
+    ResolvedRecipient,
+    ResolvedRequest,
+)
 from tidings.gateway.notifications.store import NotificationStore
 from tidings.gateway.sending.accept.acceptance import key_of
 from tidings.gateway.sending.accept.client import ChannelServices
@@ -132,14 +137,12 @@ class DryRuns:
             )
         except Unavailable as error:
             return _stopped(steps, Step.REQUEST, error.detail, code=error.code, verdict=Verdict.UNKNOWN)
-        if resolved.contacts:
+        if any(one.named.contact for one in resolved.recipients):
             message = "The user would be stored or updated with the details in `to`"
             steps.append(ExplainedStep(step=Step.CONTACT, verdict=Verdict.PASSED, detail=message))
-        if resolved.reach is not None and resolved.reach.places:
+        if resolved.is_event and resolved.recipients:
             try:
-                counted = await usage.count_event(
-                    list(resolved.reach.places), resolved.channels, dry_run=True
-                )
+                counted = await usage.count_event(resolved.user_ids, resolved.channels, dry_run=True)
             except TooManyRequests as error:
                 return _stopped(steps, Step.LIMITS, error.detail, code=error.code)
             resolved = resolved.without(counted.limited, "rate_limited")
@@ -153,32 +156,31 @@ class DryRuns:
 
     async def _committed(self, resolved: ResolvedRequest, steps: list[ExplainedStep]) -> DryRun:
         """The outcome from the commit on."""
-        if due := resolved.rows[0].send_at:
-            waits = Step.DIGEST if resolved.rows[0].digest_key else Step.SCHEDULE
+        if due := resolved.first_row.send_at:
+            waits = Step.DIGEST if resolved.first_row.digest_key else Step.SCHEDULE
             steps.append(ExplainedStep(step=waits, verdict=Verdict.WAITS, until=due))
         if resolved.claims:
             holders = await self._keys.holders(resolved)
-            is_duplicate = len(holders) == len(resolved.claims)
             resolved = resolved.without(holders, "deduplicated")
-            if is_duplicate:
+            if not resolved.recipients:
                 earlier, is_other = next(iter(holders.values()))
                 message = f"An earlier notification has this `dedupe_key`: {earlier}"
                 stopped = _stopped(steps, Step.DEDUPE, message, replay_of=earlier)
-                warnings = [OTHER_RECIPIENT] if is_other and resolved.reach is None else []
+                warnings = [OTHER_RECIPIENT] if is_other and not resolved.is_event else []
                 return _with_people(msgspec.structs.replace(stopped, warnings=warnings), resolved)
             steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
-        if resolved.reach is not None:
-            detail = _count_of(resolved.reach)
-            if not resolved.reach.places:
+        if resolved.is_event:
+            detail = _count_of(resolved)
+            if not resolved.recipients:
                 stopped = _stopped(steps, Step.RECIPIENTS, detail)
                 return _with_people(msgspec.structs.replace(stopped, reason=Reason.NO_RECIPIENTS), resolved)
             steps.append(ExplainedStep(step=Step.RECIPIENTS, verdict=Verdict.PASSED, detail=detail))
-        return _with_people(taken(steps, await self._outlooks(resolved)), resolved)
+        return _with_people(taken(steps, await self._outlooks(resolved.recipients[0])), resolved)
 
-    async def _outlooks(self, resolved: ResolvedRequest) -> list[ChannelOutlook]:
+    async def _outlooks(self, recipient: ResolvedRecipient) -> list[ChannelOutlook]:
         outlooks: list[ChannelOutlook] = []
-        contact = resolved.contacts.get(resolved.first.user_id)
-        for row in resolved.first_rows:
+        contact = recipient.named.contact
+        for row in recipient.rows:
             # A fallback is due immediately if the first notification fails.
             at_once = row.fallback_of is not None and outlooks[0].would is Would.NOT_SEND
             outlooks.append(await self._outlook(row, None if at_once else row.send_at, contact))
@@ -252,22 +254,21 @@ def _within_limits(usage: RateLimitUsage) -> ExplainedStep:
 def _with_people(outcome: DryRun, resolved: ResolvedRequest) -> DryRun:
     """The outcome with the warnings of the request, and with the people of an event."""
     outcome = msgspec.structs.replace(outcome, warnings=[*outcome.warnings, *resolved.warnings])
-    if resolved.reach is None:
+    if not resolved.is_event:
         return outcome
-    places, left_out = resolved.reach
     return msgspec.structs.replace(
         outcome,
-        recipients=len(places),
-        user_ids=list(places)[:MOST_IN_LIST],
-        left_out=list(left_out[:MOST_IN_LIST]),
-        left_out_count=len(left_out),
+        recipients=len(resolved.recipients),
+        user_ids=resolved.user_ids[:MOST_IN_LIST],
+        left_out=list(resolved.left_out[:MOST_IN_LIST]),
+        left_out_count=len(resolved.left_out),
     )
 
 
-def _count_of(reach: Reach) -> str:
-    reasons = Counter(one.reason for one in reach.left_out)
+def _count_of(event: ResolvedRequest) -> str:
+    reasons = Counter(one.reason for one in event.left_out)
     left_out = ", ".join(f"{count:,} {reason}" for reason, count in reasons.items())
-    return f"Recipients: {len(reach.places):,}. Left out: {left_out or 'no one'}"
+    return f"Recipients: {len(event.recipients):,}. Left out: {left_out or 'no one'}"
 
 
 def _template(message: DeliveryMessage) -> ExplainedStep:

@@ -1,10 +1,8 @@
-"""Builds the notifications of an event for each of its people, except those who have muted it."""
+"""Decides which people get an event, and copies its messages for each of them."""
 
-import asyncio
-from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
-from typing import Final
-from uuid import UUID
+from collections.abc import Mapping, Sequence
+from itertools import count
+from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
 import msgspec
@@ -12,112 +10,130 @@ from msgspec.structs import replace
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.messages import DeliveryMessage
-from tidings.contracts.notifications import LeftOut, NewNotification
+from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import Contact
-from tidings.gateway.notifications.storage.id_spans import GROUP_BITS
-from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.sending.accept.ids import sibling_id
-from tidings.gateway.sending.accept.recipients import Participant, People, RecipientFinder
+from tidings.gateway.notifications.storage.resolved import LeftOutReason, ResolvedRecipient, leave_out
+from tidings.gateway.sending.accept.ids import group_id_of, sibling_id
+from tidings.gateway.sending.accept.recipients import People, RecipientFinder
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.timing import Timing, timing_of
-from tidings.gateway.sending.digests.holding import DigestHolds
 from tidings.gateway.sending.time_zones import DEFAULT_ZONE, zone_in
 
-AT_ONCE: Final = 200
-"""How many people get their notifications before other requests get a turn: that takes about 5 ms."""
+
+class Copy(NamedTuple):
+    """The messages of an event for one recipient, one for each channel, and their times."""
+
+    recipient: ResolvedRecipient
+    messages: Sequence[DeliveryMessage]
+    timing: Timing
 
 
-@dataclass(slots=True)
 class FanOut:
-    """Builds the notifications of one event. `build` makes the rows of one person, with the group's id."""
+    """One event on its way from its `common` messages to a copy for each recipient.
 
-    recipients: RecipientFinder
-    holds: DigestHolds
-    build: Callable[[Sequence[DeliveryMessage], Timing, UUID], list[NewRow]]
-    request: NewNotification
-    category_id: str | None
+    `everyone` is without the actor, repeats and the unknown users of a list. `left_out` begins with those.
+    """
 
-    async def rows(
-        self, common: Sequence[DeliveryMessage], people: People, room: Room | None, *, heed_mutes: bool
-    ) -> list[NewRow]:
-        """A copy of the `common` messages for each person. If no one is left, one row records the event.
+    def __init__(
+        self,
+        finder: RecipientFinder,
+        request: NewNotification,
+        category_id: str | None,
+        common: Sequence[DeliveryMessage],
+        people: People,
+    ) -> None:
+        self._finder = finder
+        self._request = request
+        self._category_id = category_id
+        self._common = [replace(one, actor_id=people.actor_id) for one in common]
+        self._may_have_muted = people.may_have_muted
+        self._numbers = count()
+        self.group_id = group_id_of(common[0].notification_id)
+        firsts: dict[str, ResolvedRecipient] = {}
+
+        def reason_for(one: ResolvedRecipient) -> LeftOutReason | None:
+            if not one.user_id:
+                return "unknown_user"
+            if one.user_id == people.actor_id:
+                return "actor"
+            return None if firsts.setdefault(one.user_id, one) is one else "repeated"
+
+        self.everyone, self.left_out = leave_out(people.named, reason_for)
+
+    async def enter(self, room: Room) -> None:
+        """Take room for the copies for everyone.
 
         Raises:
-            ProblemError: the `room` is too small, or the times do not fit or cannot be found.
+            ProblemError: as `Room.take`.
         """
-        group_id = UUID(int=common[0].notification_id.int & ~GROUP_BITS)
-        common = [replace(one, actor_id=people.actor_id) for one in common]
-        everyone = list(people.wanted.values())
-        if room is not None:
-            await room.take(len(everyone) * len(common), len(everyone) * len(msgspec.json.encode(common)))
-        rows: list[NewRow] = []
-        for start in range(0, len(everyone), AT_ONCE):
-            part = everyone[start : start + AT_ONCE]
-            contacts = {one.user_id: one.named.contact for one in part if one.named.contact}
-            if heed_mutes and (self.request.topic or self.request.send_at_local):
-                await self._read_contacts(part, people, contacts)
-                part = [one for one in part if one.user_id in people.wanted]
-            built = await self._rows(common, part, contacts, group_id, first=len(rows) // len(common))
-            rows += await self.holds.hold(built, self.category_id, contacts)
-            if len(everyone) > AT_ONCE:
-                await asyncio.sleep(0)
-        if rows:
-            return rows
-        await self._timing(None, {})
-        unsent = replace(common[0], notification_id=group_id)
-        return self.build([unsent], Timing(None, None), group_id)
+        people = len(self.everyone)
+        await room.take(people * len(self._common), people * len(msgspec.json.encode(self._common)))
 
-    async def _read_contacts(
-        self, part: Sequence[Participant], people: People, contacts: dict[str, Contact]
-    ) -> None:
+    async def without_muted(
+        self, part: Sequence[ResolvedRecipient], contacts: dict[str, Contact]
+    ) -> Sequence[ResolvedRecipient]:
         """Add the missing `contacts`, and leave out those who have muted the event or were just erased."""
-        needed = (one.user_id for one in part if one.may_have_muted or self.request.send_at_local)
-        stored = await self.recipients.contacts([one for one in needed if one not in contacts])
+        request = self._request
+        if not (request.topic or request.send_at_local):
+            return part
+        unread = (one.user_id for one in part if one.user_id not in contacts)
+        stored = await self._finder.contacts(
+            [one for one in unread if one in self._may_have_muted or request.send_at_local]
+        )
         contacts |= {user_id: contact for user_id, contact in stored.items() if contact}
-        for one in part:
+
+        def reason_for(one: ResolvedRecipient) -> LeftOutReason | None:
             contact = contacts.get(one.user_id)
-            if contact is None and one.user_id in stored:
-                people.leave_out(LeftOut(reason="unknown_user", user_id=one.user_id, index=one.place))
-            elif contact is not None and contact.mutes and self._has_muted(contact):
-                people.leave_out(LeftOut(reason="muted", user_id=one.user_id, index=one.place))
+            if contact is None:
+                return "unknown_user" if one.user_id in stored else None
+            return "muted" if contact.mutes and self._has_muted(contact) else None
 
-    def _has_muted(self, contact: Contact) -> bool:
-        if self.category_id is None:  # the worker finds the template
-            return False
-        category = self.recipients.category(self.category_id)
-        return all(contact.has_muted(self.request.topic, category, one) for one in self.request.channels)
+        staying, left_out = leave_out(part, reason_for)
+        self.left_out += left_out
+        return staying
 
-    async def _rows(
-        self,
-        common: Sequence[DeliveryMessage],
-        part: Sequence[Participant],
-        contacts: Mapping[str, Contact],
-        group_id: UUID,
-        *,
-        first: int,
-    ) -> list[NewRow]:
-        rows, timing = [], None
-        for recipient, person in enumerate(part, start=first):
-            if timing is None or self.request.send_at_local:
-                timing = await self._timing(person.user_id, contacts)
+    async def copies(self, part: Sequence[ResolvedRecipient], contacts: Mapping[str, Contact]) -> list[Copy]:
+        """The copies for the next recipients.
+
+        Raises:
+            ProblemError: the times do not fit, or cannot be found.
+        """
+        copies, timing = [], None
+        for recipient in part:
+            if timing is None or self._request.send_at_local:
+                timing = await self._timing(recipient.user_id, contacts)
+            number = next(self._numbers)
             messages = [
                 replace(
                     one,
-                    notification_id=sibling_id(group_id, number, recipient),
-                    user_id=person.user_id,
-                    address=CHANNELS[one.channel].address_of(person.named),
+                    notification_id=sibling_id(self.group_id, channel, number),
+                    user_id=recipient.user_id,
+                    address=CHANNELS[one.channel].address_of(recipient.named),
                 )
-                for number, one in enumerate(common)
+                for channel, one in enumerate(self._common)
             ]
-            rows += self.build(messages, timing, group_id)
-        return rows
+            copies.append(Copy(recipient, messages, timing))
+        return copies
+
+    async def unsent(self) -> DeliveryMessage:
+        """The message that records the event if no one is left.
+
+        Raises:
+            Unprocessable: the times do not fit.
+        """
+        await self._timing(None, {})
+        return replace(self._common[0], notification_id=self.group_id)
+
+    def _has_muted(self, contact: Contact) -> bool:
+        if self._category_id is None:  # the worker finds the template
+            return False
+        category = self._finder.category(self._category_id)
+        return all(contact.has_muted(self._request.topic, category, one) for one in self._request.channels)
 
     async def _timing(self, user_id: str | None, contacts: Mapping[str, Contact]) -> Timing:
         async def find_zone() -> ZoneInfo:
             if user_id is None:
                 return DEFAULT_ZONE
-            return (
-                zone_in(contacts[user_id]) if user_id in contacts else await self.recipients.zone_of(user_id)
-            )
+            return zone_in(contacts[user_id]) if user_id in contacts else await self._finder.zone_of(user_id)
 
-        return await timing_of(self.request, find_zone)
+        return await timing_of(self._request, find_zone)

@@ -1,7 +1,13 @@
-"""The ids of the notifications of one request."""
+"""The ids of the notifications of one request.
+
+They follow from the first id, so the response to a repeated request needs only the stored key. The last digit
+numbers the channels of a recipient. It must stay so while gateways of the previous release can run beside
+this one: when they close a digest, they find a user's other notifications by that digit.
+"""
 
 from uuid import UUID
 
+from tidings.gateway.notifications.storage.id_spans import GROUP_BITS
 from tidings.kit.ids import new_id
 
 MOST_OTHERS = 0xF
@@ -14,11 +20,15 @@ def new_ids(count: int) -> list[UUID]:
     return [sibling_id(first, number) for number in range(count)]
 
 
+def group_id_of(unused: UUID) -> UUID:
+    """The first id of an event. It has the time of an `unused` id, and room for all recipients after it."""
+    return UUID(int=unused.int & ~GROUP_BITS)
+
+
 def sibling_id(first: UUID, number: int, recipient: int = 0) -> UUID:
     """The id of the notification on the channel `number` to a `recipient` of a request, both counted from 0.
 
-    It follows from the first id, so the response to a repeated request needs only the stored key. It is
-    greater, so locking rows in the order of their ids locks a first notification before its fallback. It only
-    differs in bits that are random in other ids.
+    It is not less than the first id, so locking rows in the order of their ids locks a first notification
+    before its fallback. It only differs in bits that are random in other ids, so it has the same time.
     """
     return UUID(int=first.int | recipient * (MOST_OTHERS + 1) | number)

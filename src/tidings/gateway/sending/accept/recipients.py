@@ -1,10 +1,9 @@
 """Finds the recipients of a request: the users in `user_id` or `to`, or the followers of its topic."""
 
 import asyncio
-from collections.abc import Awaitable, Iterable, Sequence
+from collections.abc import Awaitable, Container, Iterable, Sequence
 from contextlib import nullcontext
-from dataclasses import dataclass, field
-from typing import Literal, NamedTuple, TypeVar
+from typing import NamedTuple, TypeVar
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -15,10 +14,11 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.channels import CHANNELS, kind_of
 from tidings.contracts.followers import ParticipantQuery, Participants
-from tidings.contracts.notifications import LeftOut, NewNotification
+from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, Contact, ExternalId
+from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
 from tidings.kit.batching import Batcher
@@ -34,42 +34,21 @@ from tidings.kit.ids import id_text, in_one_form
 
 AT_ONCE = 100
 """How many entries of a list are looked up together, and how many actors."""
-_UNNAMED = FoundRecipient()
 
 T = TypeVar("T")
 
 log = structlog.get_logger(__name__)
 
 
-class Participant(NamedTuple):
-    """A recipient of an event, with their index in `to` and the addresses that it names."""
+class People(NamedTuple):
+    """The people of an event: everyone that it names, in order, and its actor.
 
-    user_id: str
-    place: int | None = None
-    named: FoundRecipient = _UNNAMED
-    may_have_muted: bool = True
+    `may_have_muted` has the ids of those whose contacts have to be read for their mutes.
+    """
 
-
-@dataclass(slots=True)
-class People:
-    """The people of an event: those who get it, in order and by id, and the others."""
-
+    named: Sequence[ResolvedRecipient]
     actor_id: str | None
-    wanted: dict[str, Participant] = field(default_factory=dict)
-    left_out: list[LeftOut] = field(default_factory=list)
-
-    def add(self, person: Participant) -> None:
-        """Add a person, unless they are the actor or were added before."""
-        if person.user_id in self.wanted or person.user_id == self.actor_id:
-            reason: Literal["actor", "repeated"] = "actor" if person.user_id == self.actor_id else "repeated"
-            self.left_out.append(LeftOut(reason=reason, user_id=person.user_id, index=person.place))
-        else:
-            self.wanted[person.user_id] = person
-
-    def leave_out(self, one: LeftOut) -> None:
-        """Take a person out again."""
-        del self.wanted[str(one.user_id)]
-        self.left_out.append(one)
+    may_have_muted: Container[str]
 
 
 class RecipientFinder:
@@ -111,7 +90,7 @@ class RecipientFinder:
         return str(found.user_id), found
 
     async def find_people(self, request: NewNotification, caller: Principal, *, dry_run: bool) -> People:
-        """The people of an event, without its actor, repeats and the unknown users of a list.
+        """The people of an event. No one is left out yet.
 
         Raises:
             ProblemError: as `find`.
@@ -119,29 +98,22 @@ class RecipientFinder:
         if request.is_for_several and request.to is None:
             query = ParticipantQuery(actor=request.actor, topic=request.topic)
             found = await _asked(self._users.participants(query), "the followers")
-            people = People(str(found.actor_id) if found.actor_id else None)
-            muting = set(found.muting)
+            named = []
             for number, user_id in enumerate(found.followers, start=1):
-                people.add(Participant(id_text(user_id), may_have_muted=user_id in muting))
+                named.append(ResolvedRecipient(id_text(user_id)))
                 if number % 1_000 == 0:
                     await asyncio.sleep(0)
-            return people
+            return People(named, _actor_in(found), set(map(id_text, found.muting)))
         if request.is_for_several:
             named = await self._find_listed(_wanted(request, caller), dry_run=dry_run)
         else:
             only, addresses = await self.find(request, caller, dry_run=dry_run)
-            named = [Participant(only, None, addresses)]
+            named = [ResolvedRecipient(only, None, addresses)]
         # After the recipients, because `to` may just have stored the actor.
         actor = (
             await _asked(self._actors.submit(request.actor), "the actor") if request.actor else Participants()
         )
-        people = People(str(actor.actor_id) if actor.actor_id else None)
-        for person in named:
-            if person.user_id:
-                people.add(person)
-            else:
-                people.left_out.append(LeftOut(reason="unknown_user", index=person.place))
-        return people
+        return People(named, _actor_in(actor), {one.user_id for one in named})
 
     async def contacts(self, user_ids: Sequence[str]) -> dict[str, Contact | None]:
         """The contacts by id, None for unknown users. Empty if the user service is not responding."""
@@ -179,7 +151,7 @@ class RecipientFinder:
         contact = await _asked(self._users.contact(user_id), "the recipient's time zone")
         return zone_in(_found(contact, user_id))
 
-    async def _find_listed(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[Participant]:
+    async def _find_listed(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[ResolvedRecipient]:
         """A person for each entry of a list. Unknown users have an empty id."""
         found: list[FoundRecipient] = []
         for start in range(0, len(wanted), AT_ONCE):
@@ -188,7 +160,7 @@ class RecipientFinder:
         if faults := [fault for index, one in enumerate(found) for fault in _faults(one, f"$.to[{index}]")]:
             raise invalid_fields(faults)
         return [
-            Participant(id_text(one.user_id) if one.user_id else "", index, one)
+            ResolvedRecipient(id_text(one.user_id) if one.user_id else "", index, one)
             for index, one in enumerate(found)
         ]
 
@@ -210,6 +182,10 @@ class RecipientFinder:
             *(self._users.participants(ParticipantQuery(actor=one)) for one in distinct)
         )
         return [found[distinct.index(one)] for one in actors]
+
+
+def _actor_in(found: Participants) -> str | None:
+    return str(found.actor_id) if found.actor_id else None
 
 
 def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient]:

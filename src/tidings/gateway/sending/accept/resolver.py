@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Container, Mapping, Sequence
 from datetime import timedelta
-from functools import partial
 from typing import NamedTuple
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -18,10 +17,9 @@ from tidings.contracts.notifications import NewNotification
 from tidings.contracts.recipients import FoundRecipient
 from tidings.contracts.secrets import CONTENT, VARIABLES
 from tidings.contracts.templates import DEFAULT_CATEGORY
-from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
-from tidings.gateway.notifications.storage.resolved import NewRow, Reach, ResolvedRequest
+from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient, ResolvedRequest
 from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, parts_for
 from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
@@ -42,6 +40,8 @@ from tidings.rendering.secrets import all_paths
 
 DEDUPE_SECONDS = 3_600
 """How long a business key applies, unless the request says otherwise."""
+PEOPLE_AT_ONCE = 200
+"""How many people get their notifications before other requests get a turn: that takes about 5 ms."""
 _AT_ONCE = Timing(None, None)
 
 
@@ -55,6 +55,15 @@ class _CheckedContent(NamedTuple):
     email: Enclosed
     template: CheckedTemplate
     by_template: bool
+
+
+class _Origin(msgspec.Struct, frozen=True):
+    """Where a request comes from. `key` is its idempotency key, and `batch_keys` are those of its batch."""
+
+    caller: Principal
+    key: str
+    batch_keys: frozenset[str]
+    schedule_id: UUID | None
 
 
 class RequestResolver:
@@ -116,48 +125,51 @@ class RequestResolver:
         # A request with a `user_id` should not have to wait for the user service.
         warnings = await self._warnings(request, content.template.category, cached=request.to is None)
         # Look up the recipients after the content, so that a rejected request stores no user.
-        reach = None
-        rows: Sequence[NewRow]
-        if request.is_event:
-            # The time of acceptance comes before the followers are read. So the removal of a follower finds
-            # the events that still have them.
-            common = _messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
-            people = await self.recipients.find_people(request, caller, dry_run=dry_run)
-            build = partial(_rows, request, owner=caller.owner, schedule_id=schedule_id)
-            fan_out = FanOut(self.recipients, self._holds, build, request, content.template.category)
-            # A schedule goes on while its topic is muted, and the worker suppresses each occurrence.
-            rows = await fan_out.rows(common, people, room, heed_mutes=schedule_id is None)
-            reach = Reach({one.user_id: one.place for one in people.wanted.values()}, people.left_out)
-            contacts = {one.user_id: one.named.contact for one in people.wanted.values() if one.named.contact}
-            if request.actor is not None and people.actor_id is None:
-                warnings.append(UNKNOWN_ACTOR)
-        else:
-            rows, contacts = await self._to_one(request, content, caller, key, schedule_id, dry_run=dry_run)
+        origin = _Origin(caller, key, batch_keys, schedule_id)
+        if not request.is_event:
+            recipients = await self._to_one(request, content, origin, dry_run=dry_run)
+            rows = recipients[0].rows
+            return ResolvedRequest(
+                owner=caller.owner,
+                key=key,
+                fingerprint=fingerprint,
+                recipients=recipients,
+                dedupe_key=request.dedupe_key,
+                files=content.email.files,
+                warnings=warnings,
+                keeps_response=len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows)),
+            )
+        # The time of acceptance comes before the followers are read. So the removal of a follower finds the
+        # events that still have them.
+        common = _messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
+        people = await self.recipients.find_people(request, caller, dry_run=dry_run)
+        if request.actor is not None and people.actor_id is None:
+            warnings.append(UNKNOWN_ACTOR)
+        event = FanOut(self.recipients, request, content.template.category, common, people)
+        if room is not None:
+            await event.enter(room)
+        recipients = await self._to_everyone(request, content, origin, event)
         return ResolvedRequest(
             owner=caller.owner,
             key=key,
             fingerprint=fingerprint,
-            rows=tuple(rows),
-            files=content.email.files if reach is None or reach.places else (),
-            claims=_claims(request, rows, key, batch_keys) if reach is None or reach.places else (),
-            contacts=contacts,
+            recipients=recipients,
+            dedupe_key=request.dedupe_key,
+            files=content.email.files,
             warnings=warnings,
-            reach=reach,
-            keeps_response=reach is not None
-            or (len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows))),
+            keeps_response=True,
+            is_event=True,
+            left_out=event.left_out,
+            unsent=()
+            if recipients
+            else _rows(request, origin, [await event.unsent()], _AT_ONCE, event.group_id),
         )
 
     async def _to_one(
-        self,
-        request: NewNotification,
-        content: _CheckedContent,
-        caller: Principal,
-        key: str,
-        schedule_id: UUID | None,
-        *,
-        dry_run: bool,
-    ) -> tuple[Sequence[NewRow], dict[str, Contact]]:
-        user_id, found = await self.recipients.find(request, caller, dry_run=dry_run)
+        self, request: NewNotification, content: _CheckedContent, origin: _Origin, *, dry_run: bool
+    ) -> Sequence[ResolvedRecipient]:
+        """The only recipient of a request, with their rows."""
+        user_id, found = await self.recipients.find(request, origin.caller, dry_run=dry_run)
         contact = found.contact
 
         async def find_zone() -> ZoneInfo:
@@ -165,11 +177,36 @@ class RequestResolver:
 
         has_times = request.send_at or request.send_at_local or request.expires_at or request.fallback
         timing = await timing_of(request, find_zone) if has_times else _AT_ONCE
-        messages = _messages(request, content, caller, key=key, user_id=user_id, named=found)
+        messages = _messages(request, content, origin.caller, key=origin.key, user_id=user_id, named=found)
         group_id = messages[0].notification_id if len(messages) > 1 else None
-        rows = _rows(request, messages, timing, group_id, owner=caller.owner, schedule_id=schedule_id)
+        rows = _rows(request, origin, messages, timing, group_id)
+        recipient = ResolvedRecipient(user_id, None, found, rows, _claim(request, origin, messages[0]))
         contacts = {} if contact is None else {user_id: contact}
-        return await self._holds.hold(rows, content.template.category, contacts), contacts
+        return await self._holds.hold((recipient,), content.template.category, contacts)
+
+    async def _to_everyone(
+        self, request: NewNotification, content: _CheckedContent, origin: _Origin, event: FanOut
+    ) -> Sequence[ResolvedRecipient]:
+        """The recipients of an event, with their rows."""
+        recipients: list[ResolvedRecipient] = []
+        for start in range(0, len(event.everyone), PEOPLE_AT_ONCE):
+            part: Sequence[ResolvedRecipient] = event.everyone[start : start + PEOPLE_AT_ONCE]
+            contacts = {one.user_id: one.named.contact for one in part if one.named.contact}
+            # A schedule goes on while its topic is muted, and the worker suppresses each occurrence.
+            if origin.schedule_id is None:
+                part = await event.without_muted(part, contacts)
+            with_rows = [
+                msgspec.structs.replace(
+                    recipient,
+                    rows=_rows(request, origin, messages, timing, event.group_id),
+                    claim=_claim(request, origin, messages[0]),
+                )
+                for recipient, messages, timing in await event.copies(part, contacts)
+            ]
+            recipients += await self._holds.hold(with_rows, content.template.category, contacts)
+            if len(event.everyone) > PEOPLE_AT_ONCE:
+                await asyncio.sleep(0)
+        return recipients
 
     async def _with_template_channels(
         self, request: NewNotification, template_id: str
@@ -242,8 +279,9 @@ class RequestResolver:
         email = shared if Channel.EMAIL in channels else None
         email = email or (Enclosed() if request.email is None else enclosed(request.email, channels))
         _check_fields(request, channels)
-        template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
-        if request.template_id is not None:
+        if request.template_id is None:
+            template = CheckedTemplate(INLINE_VERSION, [], request.category or DEFAULT_CATEGORY)
+        else:
             template = await self.templates.check(
                 request.template_id, request.variables, channels, version=version, fresh=fresh
             )
@@ -354,12 +392,10 @@ def _messages(
 
 def _rows(
     request: NewNotification,
+    origin: _Origin,
     messages: Sequence[DeliveryMessage],
     timing: Timing,
     group_id: UUID | None,
-    *,
-    owner: str,
-    schedule_id: UUID | None,
 ) -> list[NewRow]:
     """The notifications to one recipient as they are stored, each with its links to the others."""
     headers = trace_headers()
@@ -367,11 +403,11 @@ def _rows(
         NewRow(
             message=message,
             body=msgspec.json.encode(message),
-            owner=owner,
+            owner=origin.caller.owner,
             headers=headers,
             send_at=timing.send_at,
             group_id=group_id,
-            schedule_id=schedule_id,
+            schedule_id=origin.schedule_id,
         )
         for message in messages
     ]
@@ -386,23 +422,17 @@ def _rows(
     return rows
 
 
-def _claims(
-    request: NewNotification, rows: Sequence[NewRow], key: str, batch_keys: frozenset[str]
-) -> list[BusinessKeyClaim]:
-    """The claim of each recipient's first notification to the `dedupe_key`, if the request has one."""
+def _claim(request: NewNotification, origin: _Origin, first: DeliveryMessage) -> BusinessKeyClaim | None:
+    """The claim of a recipient's `first` notification to the `dedupe_key`, if the request has one."""
     if request.dedupe_key is None:
-        return []
-    period = timedelta(seconds=request.dedupe_seconds or DEDUPE_SECONDS)
-    return [
-        BusinessKeyClaim(
-            row.owner,
-            request.dedupe_key,
-            key,
-            row.message.notification_id,
-            row.message.accepted_at + period,
-            row.message.user_id,
-            row.message.address,
-            None if request.is_event else batch_keys,
-        )
-        for row in rows[:: len(request.channels)]
-    ]
+        return None
+    return BusinessKeyClaim(
+        origin.caller.owner,
+        request.dedupe_key,
+        origin.key,
+        first.notification_id,
+        first.accepted_at + timedelta(seconds=request.dedupe_seconds or DEDUPE_SECONDS),
+        first.user_id,
+        first.address,
+        None if request.is_event else origin.batch_keys,
+    )

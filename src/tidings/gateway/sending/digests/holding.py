@@ -1,7 +1,7 @@
 """Decides which new notifications wait for a digest, and until when."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Container, Mapping, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 from time import monotonic
@@ -20,7 +20,7 @@ from tidings.contracts.digests import BRAND, Digest, Frequency
 from tidings.contracts.email import EmailParts
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Category, Contact
-from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
 from tidings.gateway.sending.digests.timing import due_time, period_of
 
 REFRESH_LIMIT: Final = 0.25
@@ -42,45 +42,28 @@ class DigestHolds:
         self._refreshing = asyncio.Lock()
 
     async def hold(
-        self, rows: Sequence[NewRow], category_id: str | None, contacts: Mapping[str, Contact]
-    ) -> Sequence[NewRow]:
-        """The rows of one request, with a `digest_key` and a `send_at` on those that wait for a digest.
+        self,
+        recipients: Sequence[ResolvedRecipient],
+        category_id: str | None,
+        contacts: Mapping[str, Contact],
+    ) -> Sequence[ResolvedRecipient]:
+        """Recipients of one request, with a `digest_key` and a `send_at` on the rows that wait for a digest.
 
         `contacts` are those of the recipients that are known already.
         """
-        if category_id is None or not rows or not _may_wait(rows[0]):
-            return rows
+        if category_id is None or not recipients or not _may_wait(recipients[0].rows[0]):
+            return recipients
         if monotonic() >= self._fresh_until:
             await self._refresh()
         category = self._users.categories.get(category_id) or await self._new_category(category_id)
         if category is None or category.digest is None or category.required:
-            return rows
+            return recipients
         channels = await self._channels_of(category.digest)
-        known = await self._contacts(rows, contacts)
-        held = {row.message.notification_id: row for row in rows}
-        for row in rows:
-            message, contact = row.message, known.get(row.message.user_id)
-            first = held[row.fallback_of] if row.fallback_of else None
-            period = period_of(category, contact)
-            if first and first.digest_key and first.send_at and row.send_at:
-                # The first notification may be sent as itself, and its time only begins then.
-                later = first.send_at + (row.send_at - message.accepted_at)
-                held[message.notification_id] = replace(row, send_at=later)
-            elif (
-                period is not Frequency.NOW
-                and message.channel in channels
-                and _has_only_sender(message.email)
-                and not (row.fallback_id and contact and needs_fallback(category, contact, message.channel))
-            ):
-                if row.send_at:
-                    message = replace(message, due_at=row.send_at)
-                    row = replace(row, message=message, body=msgspec.json.encode(message))  # noqa: PLW2901 - the same row
-                held[message.notification_id] = replace(
-                    row,
-                    send_at=due_time(period, contact, message.accepted_at, message.due_at),
-                    digest_key=_key(row, category.id, category.digest),
-                )
-        return list(held.values())
+        known = await self._contacts(recipients, contacts)
+        return [
+            replace(one, rows=_held(one.rows, known.get(one.user_id), category, category.digest, channels))
+            for one in recipients
+        ]
 
     async def _refresh(self) -> None:
         async with self._refreshing:
@@ -107,8 +90,10 @@ class DigestHolds:
             template = await self._templates.newest(digest.template_id)
         return {one for one in (template.variables if template else Channel) if CHANNELS[one].address}
 
-    async def _contacts(self, rows: Sequence[NewRow], known: Mapping[str, Contact]) -> Mapping[str, Contact]:
-        missing = list({row.message.user_id for row in rows} - known.keys())
+    async def _contacts(
+        self, recipients: Sequence[ResolvedRecipient], known: Mapping[str, Contact]
+    ) -> Mapping[str, Contact]:
+        missing = [one.user_id for one in recipients if one.user_id not in known]
         try:
             found = await self._users.contacts(missing) if missing else []
         except (RemoteUnavailable, RemoteProblem) as error:
@@ -130,6 +115,43 @@ def key_prefix(category_id: str) -> bytes:
 def category_of(key: bytes) -> str:
     """The id of the category of a digest key."""
     return key.partition(b"/")[0].decode()
+
+
+def _held(
+    rows: Sequence[NewRow],
+    contact: Contact | None,
+    category: Category,
+    digest: Digest,
+    channels: Container[Channel],
+) -> list[NewRow]:
+    """The rows of one recipient. Those on the digest's `channels` wait, if the recipient wants that."""
+    period = period_of(category, contact)
+    held: list[NewRow] = []
+    for row in rows:
+        message, first = row.message, held[0] if row.fallback_of else None
+        if first and first.digest_key and first.send_at and row.send_at:
+            # The first notification may be sent as itself, and its time only begins then.
+            held.append(replace(row, send_at=first.send_at + (row.send_at - message.accepted_at)))
+        elif (
+            period is not Frequency.NOW
+            and message.channel in channels
+            and _has_only_sender(message.email)
+            and not (row.fallback_id and contact and needs_fallback(category, contact, message.channel))
+        ):
+            if row.send_at:
+                message = replace(message, due_at=row.send_at)
+            held.append(
+                replace(
+                    row,
+                    message=message,
+                    body=msgspec.json.encode(message) if row.send_at else row.body,
+                    send_at=due_time(period, contact, message.accepted_at, message.due_at),
+                    digest_key=_key(row, category.id, digest),
+                )
+            )
+        else:
+            held.append(row)
+    return held
 
 
 def _may_wait(first: NewRow) -> bool:

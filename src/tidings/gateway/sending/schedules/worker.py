@@ -88,7 +88,7 @@ class OccurrenceBuilder:
         # The limits come last, so that an occurrence that could not be sent is not counted.
         usage = RateLimitUsage(self._limits, caller, request_counted=True)
         counted = await usage.count_notifications(resolved.first.user_id, resolved.channels)
-        return replace(step, rows=resolved.rows, counted=counted)
+        return replace(step, rows=tuple(resolved.rows), counted=counted)
 
 
 def _planned(schedule: DueSchedule) -> Occurrence:
