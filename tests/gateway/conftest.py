@@ -31,7 +31,7 @@ TEST_API_KEY = "tdg_test_" + "k" * 32
 
 
 class Gateway(httpx.AsyncClient):
-    """A client of a gateway in this process, which can also run the jobs of `tidings.gateway.jobs`."""
+    """A client of a gateway in this process, which can also run its background jobs."""
 
     def __init__(self, app: Litestar, key: str = API_KEY) -> None:
         headers = {"Authorization": f"Bearer {key}"}

@@ -26,6 +26,7 @@ from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import DispatchStore
 from tidings.gateway.notifications.redaction import RedactionStore
 from tidings.gateway.notifications.secrets import SecretsStore
+from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.ids import MOST_OTHERS, sibling_id
@@ -80,14 +81,16 @@ async def opened(url: str) -> AsyncIterator[Stores]:
     """The stores, as two gateways under load would use them."""
     own = await provision(url, "gateway")
     async with open_schema(own, "gateway", pool_size=20) as database:
-        recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
+        states = NotificationStates(
+            database, CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
+        )
         yield Stores(
             database,
             DispatchStore(database),
-            TrackingStore(database, recorder),
-            CancelStore(database, recorder),
-            DeadLetterStore(database, recorder),
-            HistoryErasures(database, recorder),
+            TrackingStore(states),
+            CancelStore(database, states),
+            DeadLetterStore(database, states),
+            HistoryErasures(database, states),
             RedactionStore(database),
             SecretsStore(database),
         )

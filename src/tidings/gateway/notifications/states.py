@@ -1,100 +1,259 @@
-"""SQL for waiting fallbacks.
+"""Changes the states of notifications. No other module sets `notifications.status`.
 
-Code that changes the state of a first notification also decides about its fallback.
+| Verb | Change |
+|---|---|
+| `mark_queued` | the broker has confirmed the message |
+| `NotificationStates.advance` | workers and providers have reported events |
+| `NotificationStates.finish` | the gateway ends notifications, for example by a cancel or with a digest |
 
-Both happen in one transaction. A fallback that is still `scheduled` when it is due is therefore needed, and
-the sweeper sends it like any other notification. The first notifications and their fallbacks are locked
-together, in the order of their ids. All code that locks several notifications does so, which prevents
-deadlocks.
+The last two also write the timeline, decide about fallbacks and store callbacks, in the same transaction. So
+a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it like any other.
+
+Notifications are locked together with their fallbacks, in the order of their ids. All code that locks several
+notifications does so, which prevents deadlocks.
 """
 
-from collections.abc import Iterable
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager
+from datetime import datetime
+from functools import cache
+from operator import attrgetter
+from types import MappingProxyType
+from typing import Any, Final
 from uuid import UUID
 
-from tidings.contracts.codes import Reached, Status
+from tidings.contracts.codes import Reached, Reason, Status
+from tidings.contracts.decoding import known
 from tidings.contracts.messages import StatusEvent
+from tidings.gateway.notifications import timeline
+from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.fallbacks import AtOnce, First, NotSent, follows
+from tidings.gateway.notifications.progress import UNMARKED, LockedNotification, Progress, reason_of
 from tidings.gateway.notifications.storage.id_spans import Span, span_of
-from tidings.kit.database import Connection
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database, sparse
 from tidings.kit.ids import now
 
-SETTLED = [status for status in Status if status.settled]
+SETTLED: Final = [status for status in Status if status.settled]
+WAITING: Final = [status for status in Status if not status.settled]
+UNTOUCHED: Final = "status = 'scheduled' and dispatch_at = send_at"
+"""SQL for whether no sweeper has taken a notification yet, so that no worker can have it.
+
+The sweeper changes `dispatch_at` before it publishes a notification, also in earlier releases.
+"""
+HELD: Final = f"digest_key is not null and {UNTOUCHED}"
+"""SQL for whether a notification waits for a digest. Two indexes have this condition (indexes.sql)."""
+
+Locked = dict[UUID, LockedNotification]
 
 
-async def with_fallbacks(connection: Connection, ids: Iterable[UUID]) -> Span:
-    """The ids of notifications and their fallbacks, which have to be locked before any of them changes."""
+class NotificationStates:
+    """Changes states, with everything that follows from a change."""
+
+    def __init__(self, database: Database, callbacks: CallbackRecorder) -> None:
+        self._database = database
+        self._callbacks = callbacks
+
+    @asynccontextmanager
+    async def transaction(self, *, limit: float) -> AsyncIterator[Connection]:
+        """A transaction for `advance` and `finish`. Their callbacks are sent after its commit."""
+        async with self._database.transaction(limit=limit) as connection:
+            yield connection
+        self._callbacks.announce()
+
+    @asynccontextmanager
+    async def locking(self, ids: Iterable[UUID]) -> AsyncIterator[tuple[Connection, Locked]]:
+        """A `transaction` that begins with `lock`, and needs a statement less if there is no fallback.
+
+        Otherwise it starts again, because rows are locked in the order of ids.
+        """
+        span = span_of(ids)
+        while True:
+            async with self.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+                locked = await _lock(connection, span)
+                fallbacks = {one.fallback_id for one in locked.values() if one.fallback_id}
+                if not fallbacks or fallbacks.issubset(span.ids):
+                    yield connection, locked
+                    return
+            span = span_of([*span.ids, *fallbacks])
+
+    async def advance(self, connection: Connection, progress: Progress, labels: Mapping[UUID, str]) -> None:
+        """Store reports about locked notifications. Repeating it is harmless.
+
+        A notification that changes its state also gets its `labels` for the results, which saves an update.
+        """
+        await timeline.add_reports(connection, progress)
+        if progress.moves:
+            _, first, last = span_of(progress.locked)
+            columns = _advance_columns(progress, labels)
+            await connection.execute(_ADVANCE, *columns, now(), first, last, UNMARKED)
+        followed = await _follow(connection, progress.firsts())
+        moves = [*progress.moves, *followed]
+        await self._callbacks.record(connection, moves=moves, remarks=progress.remarks())
+
+    async def finish(
+        self,
+        connection: Connection,
+        endings: Sequence[StatusEvent],
+        *,
+        digests: Mapping[UUID, UUID] = MappingProxyType({}),
+    ) -> None:
+        """Give notifications their last state. Those that are finished already do not change.
+
+        Args:
+            connection: inside a `transaction` that has added the notifications, or has locked them with their
+                fallbacks.
+            endings: the last event of each notification.
+            digests: the digest of each notification that went into one.
+        """
+        ended, firsts = await _end(connection, endings, digests)
+        await self._callbacks.record(connection, moves=[*ended, *await _follow(connection, firsts)])
+
+
+async def mark_queued(database: Database, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
+    """Mark notifications that the broker got `at` these times or soon after."""
+    _, first, last = span_of(ids)
+    await database.execute(_MARK_QUEUED, ids, first, last, at, limit=BACKGROUND_TIMEOUT)
+
+
+async def lock(connection: Connection, ids: Iterable[UUID], *, only_tests: bool = False) -> Locked:
+    """Lock notifications and their fallbacks; returns both. With `only_tests`, those of test keys."""
     span = span_of(ids)
-    rows = await connection.fetch(_FALLBACKS, *span)
-    return span_of([*span.ids, *(row["fallback_id"] for row in rows)]) if rows else span
+    if fallbacks := [row["fallback_id"] for row in await connection.fetch(_FALLBACKS, *span)]:
+        span = span_of([*span.ids, *fallbacks])
+    return await _lock(connection, span, only_tests=only_tests)
 
 
-async def follow(connection: Connection, firsts: Iterable[First]) -> list[StatusEvent]:
-    """Cancel the fallbacks that are not needed, and make the needed ones due; returns the new states.
+async def _lock(connection: Connection, span: Span, *, only_tests: bool = False) -> Locked:
+    rows = await connection.fetch(_LOCK, *span, only_tests)
+    return {row[0]: LockedNotification(row[0], *_state(row[1], row[2]), *row[3:]) for row in rows}
+
+
+@cache
+def _state(status: str, reason: str | None) -> tuple[Status, Reason | None]:
+    return Status(status), known(reason, Reason)
+
+
+async def _end(
+    connection: Connection, endings: Sequence[StatusEvent], digests: Mapping[UUID, UUID]
+) -> tuple[list[StatusEvent], list[First]]:
+    """Write states and timelines; returns the endings that took place, and those with a fallback."""
+    by_id = {one.notification_id: one for one in endings}
+    if not by_id:
+        return [], []
+    span = span_of(by_id)
+    columns = [sparse([read(by_id[one]) for one in span.ids]) for read in _ENDING_COLUMNS]
+    digest_ids = sparse([digests.get(one) for one in span.ids])
+    rows = await connection.fetch(_END, *span, *columns, digest_ids, SETTLED)
+    fallbacks = {row["id"]: row["fallback_id"] for row in rows}
+    ended = [ending for one, ending in by_id.items() if one in fallbacks]
+    await timeline.add(connection, ended)
+    return ended, [
+        First.of(fallback_id, one.status, one.reason, ())
+        for one in ended
+        if (fallback_id := fallbacks[one.notification_id])
+    ]
+
+
+async def _follow(connection: Connection, firsts: Iterable[First]) -> list[StatusEvent]:
+    """Cancel the fallbacks that are not needed, and make the needed ones due; returns the cancellations.
 
     Repeating it is harmless: fallbacks that the sweeper has taken, or that are finished, do not change.
-
-    Args:
-        connection: inside the transaction that changed the first notifications and has locked them and their
-            fallbacks.
-        firsts: the first notifications with their new states.
     """
     deciding = {first.fallback_id: first for first in firsts if first.decides}
     if not deciding:
         return []
-    waiting = await connection.fetch(_READ_WAITING, *span_of(deciding))
+    waiting = await connection.fetch(_WAITING_FALLBACKS, *span_of(deciding))
     verdicts = {row["id"]: follows(deciding[row["id"]], Reached(row["fallback_unless"])) for row in waiting}
-    needed = [fallback_id for fallback_id, verdict in verdicts.items() if isinstance(verdict, AtOnce)]
     moment = now()
-    if needed:
+    if needed := [one for one, verdict in verdicts.items() if isinstance(verdict, AtOnce)]:
         await connection.execute(_MAKE_DUE, *span_of(needed), moment)
-    cancelled = [
+    endings = [
         StatusEvent(
-            notification_id=fallback_id,
-            status=Status.CANCELLED,
-            at=moment,
-            reason=verdict.reason,
-            detail=verdict.detail,
+            notification_id=one, status=Status.CANCELLED, at=moment, reason=why.reason, detail=why.detail
         )
-        for fallback_id, verdict in verdicts.items()
-        if isinstance(verdict, NotSent)
+        for one, why in verdicts.items()
+        if isinstance(why, NotSent)
     ]
-    if cancelled:
-        await _cancel(connection, cancelled)
+    cancelled, _ = await _end(connection, endings, {})  # a fallback has none of its own
     return cancelled
 
 
-async def _cancel(connection: Connection, events: list[StatusEvent]) -> None:
-    # The rows were read in the order of their ids, as in the span.
-    span = span_of(event.notification_id for event in events)
-    reasons, details = [event.reason for event in events], [event.detail for event in events]
-    await connection.execute(_CANCEL, *span, reasons, details, events[0].at)
+def _advance_columns(progress: Progress, labels: Mapping[UUID, str]) -> list[list[Any]]:
+    """For each changed notification: id, last state, reason, last provider, time of queueing, labels."""
+    moves, events = progress.moves, progress.events
+    last = {event.notification_id: event for event in moves}
+    # For a push notification to several devices, only the events of single devices name a provider.
+    providers = {event.notification_id: event.provider for event in [*events, *moves] if event.provider}
+    queued = {event.notification_id: event.at for event in reversed(moves)}
+    queued |= {event.notification_id: event.queued_at for event in events if event.queued_at}
+    return [
+        list(last),
+        [event.status for event in last.values()],
+        sparse([reason_of(event) for event in last.values()]),
+        [providers.get(one) for one in last],
+        [queued[one] for one in last],
+        [labels.get(one) for one in last],
+    ]
 
 
 _FALLBACKS = """
 select fallback_id from notifications
 where id = any($1::uuid[]) and id between $2 and $3 and fallback_id is not null
 """
-# The sweeper changes `dispatch_at` of a notification before it publishes it.
-_READ_WAITING = """
-select id, fallback_unless from notifications
-where id = any($1::uuid[]) and id between $2 and $3
-    and status = 'scheduled' and dispatch_at = send_at and fallback_of is not null
+_LOCK = f"""
+select id, status, reason, ({UNTOUCHED}) is true, fallback_id, redacted_at is not null, shared_part,
+    request_id, user_id, broadcast_id, channel, message ->> 'priority', coalesce(send_at, accepted_at)
+from notifications
+where id = any($1::uuid[]) and id between $2 and $3 and (not $4::boolean or (message ->> 'sandbox')::boolean)
 order by id for update
+"""  # noqa: S608
+# Notifications that a worker has reported are marked already. The commit does not wait for the disk, because
+# the commits of callers would wait for it, too. Marks that a power failure takes are written again.
+_MARK_QUEUED = """
+with locked as (
+    select id from notifications
+    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
+), unhurried as (
+    select set_config('synchronous_commit', 'off', true)
+)
+update notifications n
+set dispatch_at = null, queued_at = coalesce(n.queued_at, queued.at),
+    status = case when n.status in ('accepted', 'scheduled') then 'queued' else n.status end,
+    updated_at = case when n.queued_at is null then greatest(n.updated_at, queued.at) else n.updated_at end
+from unhurried, locked join unnest($1::uuid[], $4::timestamptz[]) as queued (id, at) using (id)
+where n.id = locked.id and n.id between $2 and $3
 """
+# If a worker reports a notification, it was queued, even if the gateway has not marked it yet.
+_ADVANCE = """
+update notifications n
+set status = moved.status, reason = moved.reason, provider = coalesce(moved.provider, n.provider),
+    updated_at = $7, queued_at = case when n.status = any($10::text[])
+        then coalesce(n.queued_at, greatest(n.accepted_at, least(moved.queued_at, $7))) else n.queued_at end,
+    dispatch_at = case when n.status = any($10::text[]) then null else n.dispatch_at end,
+    result_labels = coalesce(moved.labels, n.result_labels)
+from unnest($1::uuid[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::text[])
+    as moved (id, status, reason, provider, queued_at, labels)
+where n.id = moved.id and n.id between $8 and $9
+"""
+_ENDING_COLUMNS = [attrgetter(name) for name in ("status", "reason", "at", "queued_at")]
+_END = """
+update notifications n
+set status = ending.status, reason = ending.reason, updated_at = ending.at, dispatch_at = null,
+    queued_at = case when n.queued_at is null and ending.queued_at is not null
+        then greatest(n.accepted_at, ending.queued_at) else n.queued_at end,
+    digest_id = coalesce(ending.digest_id, n.digest_id)
+from unnest($1::uuid[], $4::text[], $5::text[], $6::timestamptz[], $7::timestamptz[], $8::uuid[])
+    as ending (id, status, reason, at, queued_at, digest_id)
+where n.id = ending.id and n.id between $2 and $3 and n.status <> all($9::text[])
+returning n.id, n.fallback_id
+"""
+_WAITING_FALLBACKS = f"""
+select id, fallback_unless from notifications
+where id = any($1::uuid[]) and id between $2 and $3 and {UNTOUCHED} and fallback_of is not null
+order by id for update
+"""  # noqa: S608
 # A fallback that waits for a digest keeps its time.
 _MAKE_DUE = """
 update notifications set send_at = $4, dispatch_at = $4, updated_at = $4
 where id = any($1::uuid[]) and id between $2 and $3 and send_at > $4 and digest_key is null
-"""
-_CANCEL = """
-with cancels as (
-    select * from unnest($1::uuid[], $4::text[], $5::text[]) as cancels (id, reason, detail)
-), moved as (
-    update notifications n
-    set status = 'cancelled', reason = cancels.reason, dispatch_at = null, updated_at = $6
-    from cancels where n.id = cancels.id and n.id between $2 and $3
-)
-insert into events (notification_id, attempt, status, at, reason, detail)
-select id, 0, 'cancelled', $6, reason, detail from cancels
-on conflict do nothing
 """

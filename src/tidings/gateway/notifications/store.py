@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Mapping, Sequence
 from datetime import timedelta
 from operator import attrgetter
-from typing import Any, Protocol
+from typing import Any
 
 import asyncpg
 import msgspec
@@ -13,13 +13,13 @@ from msgspec.structs import replace
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import Accepted
+from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import add_files
 from tidings.gateway.notifications.storage.business_keys import (
     DedupeHolder,
     find_holders,
     fold,
 )
-from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import (
     AcceptReceipt,
     NewRow,
@@ -55,24 +55,14 @@ class KeyTaken(Exception):
         self.receipt = receipt
 
 
-class StateListener(Protocol):
-    """Tells the callers' endpoints about new states."""
-
-    async def record(self, connection: Connection, *, moves: Sequence[StatusEvent]) -> None:
-        """Store events in the transaction that has changed the states."""
-
-    def announce(self) -> None:
-        """Have them sent, after the commit."""
-
-
 class NotificationStore:
     """New notifications and their idempotency keys, which are remembered for `lifetime`."""
 
     def __init__(
-        self, database: Database, callbacks: StateListener, *, lifetime: timedelta = timedelta(hours=24)
+        self, database: Database, states: NotificationStates, *, lifetime: timedelta = timedelta(hours=24)
     ) -> None:
         self._database = database
-        self._callbacks = callbacks
+        self._states = states
         self.lifetime = lifetime
         self._lines: dict[float, Batcher[ResolvedRequest, AcceptReceipt]] = {
             DATABASE_TIMEOUT: Batcher(self._commit),
@@ -107,13 +97,12 @@ class NotificationStore:
         """
         is_long = sum(len(one.rows) for one in requests) > ROWS_AT_ONCE
         limit = max(LARGE_TIMEOUT if is_long else ATTACHMENTS_TIMEOUT, *map(_time_for, requests))
-        async with self._database.transaction(limit=limit) as connection:
+        async with self._states.transaction(limit=limit) as connection:
             earlier = await self._take(connection, requests)
             for one in requests:
                 receipt = earlier.get((one.owner, one.key))
                 if receipt is not None and receipt.fingerprint != one.fingerprint:
                     raise KeyTaken(one.key, receipt)
-        self._callbacks.announce()
         return [earlier.get((one.owner, one.key)) or fresh_receipt(one) for one in requests]
 
     def receipt(self, owner: str, key: str) -> asyncio.Future[AcceptReceipt | None]:
@@ -163,10 +152,8 @@ class NotificationStore:
         self, ordered: Sequence[ResolvedRequest]
     ) -> dict[tuple[str, str], AcceptReceipt]:
         """Commit requests in one transaction; returns the receipts that do not follow from the requests."""
-        async with self._database.transaction(limit=max(map(_time_for, ordered))) as connection:
-            receipts = await self._take(connection, ordered)
-        self._callbacks.announce()
-        return receipts
+        async with self._states.transaction(limit=max(map(_time_for, ordered))) as connection:
+            return await self._take(connection, ordered)
 
     async def _take(
         self, connection: Connection, ordered: Sequence[ResolvedRequest]
@@ -198,16 +185,22 @@ class NotificationStore:
             await add_notifications(connection, rows[start : start + step])
         if files := [pair for one in made if one.files for pair in one.kept_files()]:
             await add_files(connection, files)
-        unsent = {one.first.notification_id: one.left_out_in_words() for one in made if one.unsent}
-        if unsent:
-            at, reason = now(), Reason.NO_RECIPIENTS
-            span = span_of(unsent)
-            await connection.execute(_SUPPRESS, *span, at, [unsent[one] for one in span.ids])
-            moves = [
-                StatusEvent(notification_id=one, status=Status.SUPPRESSED, at=at, reason=reason, detail=why)
-                for one, why in unsent.items()
-            ]
-            await self._callbacks.record(connection, moves=moves)
+        # The row of an event for no one is ended afterwards, because triggers count outcomes and delete
+        # secret values when a state changes.
+        await self._states.finish(
+            connection,
+            [
+                StatusEvent(
+                    notification_id=one.first.notification_id,
+                    status=Status.SUPPRESSED,
+                    at=now(),
+                    reason=Reason.NO_RECIPIENTS,
+                    detail=one.left_out_in_words(),
+                )
+                for one in made
+                if one.unsent
+            ],
+        )
 
 
 def is_large(count: int, size: int) -> bool:
@@ -365,17 +358,6 @@ with kept as (
 )
 insert into stored_responses select owner, key, expires_at, response
 from kept join idempotency_keys using (owner, key)
-"""
-# An update, because triggers count outcomes and delete secret values when a state changes.
-_SUPPRESS = """
-with moved as (
-    update notifications
-    set status = 'suppressed', reason = 'no_recipients', dispatch_at = null, updated_at = $4
-    where id = any($1::uuid[]) and id between $2 and $3 returning id
-)
-insert into events (notification_id, attempt, status, at, reason, detail)
-select id, 0, 'suppressed', $4, 'no_recipients', detail
-from moved join unnest($1::uuid[], $5::text[]) as unsent (id, detail) using (id)
 """
 _INSERT_NOTIFICATIONS = """
 insert into notifications

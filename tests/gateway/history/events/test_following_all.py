@@ -18,10 +18,10 @@ from support.servers import PATIENCE, open_schema
 from support.serving import service_process, serving
 from tidings.contracts.codes import Status
 from tidings.gateway.app import open_app
+from tidings.gateway.history.app import event_streams
 from tidings.gateway.history.events.feed import BUFFER, Feed
 from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.events.streams import follow_all
-from tidings.gateway.jobs import event_streams
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.jobs import Jobs
 

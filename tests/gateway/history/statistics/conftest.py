@@ -14,6 +14,7 @@ from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.dispatch.store import DispatchStore
+from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.sending.cancel.store import CancelStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.kit.database import Database
@@ -37,13 +38,15 @@ async def stores(postgres_admin_url: str) -> AsyncIterator[Stores]:
     """The stores, as in a gateway."""
     url = await provision(await create_migrated_database(postgres_admin_url), "gateway")
     async with open_schema(url, "gateway") as database:
-        recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
+        states = NotificationStates(
+            database, CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
+        )
         yield Stores(
             database,
             DispatchStore(database),
-            TrackingStore(database, recorder),
-            CancelStore(database, recorder),
-            DeadLetterStore(database, recorder),
+            TrackingStore(states),
+            CancelStore(database, states),
+            DeadLetterStore(database, states),
             OutcomeStore(database),
             ResultStore(database),
         )

@@ -13,7 +13,7 @@ from support.servers import open_schema
 from support.world import World
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.queues import topology, work_queue
-from tidings.gateway.jobs import dispatching
+from tidings.gateway.notifications.app import dispatching
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.marks import MANY, QueuedMarks
 from tidings.gateway.notifications.dispatch.store import Dispatch, DispatchStore

@@ -23,6 +23,7 @@ from tidings.gateway.history.tracking.store import TrackingStore
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.states import NotificationStates
 
 COMMENT = {
     "email": {"subject": "A comment", "text": "{{ text }}"},
@@ -214,8 +215,10 @@ async def site(
         open_schema(urls["database_url"], "gateway") as database,
         taking(urls["broker_url"], "email.queue") as emails,
     ):
-        recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
-        yield Site(world, gateway, other, module_database, admin, TrackingStore(database, recorder), emails)
+        states = NotificationStates(
+            database, CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
+        )
+        yield Site(world, gateway, other, module_database, admin, TrackingStore(states), emails)
     await admin.close()
 
 

@@ -17,6 +17,7 @@ from tidings.gateway.history.tracking.store import TrackingStore
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.states import NotificationStates
 
 NAMES = ("Ada", "Bo", "Cy")
 
@@ -35,7 +36,9 @@ class SentBroadcast:
         async with open_schema(database_url, "gateway", pool_size=1) as database:
             subscriptions = Subscriptions(EndpointStore(database))
             await subscriptions.refresh()
-            await TrackingStore(database, CallbackRecorder(subscriptions, lambda: None)).track(events)
+            await TrackingStore(
+                NotificationStates(database, CallbackRecorder(subscriptions, lambda: None))
+            ).track(events)
 
     async def seen(self, gateway: httpx.AsyncClient) -> dict[str, Any]:
         """The responses about its notifications, by path."""

@@ -2,9 +2,6 @@
 
 from collections.abc import Iterable, Mapping
 
-import aiohttp
-
-from tidings.client.http import ServiceHttp
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.codes import Channel
 from tidings.contracts.queues import topology
@@ -16,11 +13,9 @@ from tidings.gateway.front.diagnosis.digests import look_at_digests
 from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
 from tidings.gateway.front.diagnosis.senders import look_at_senders
 from tidings.gateway.front.diagnosis.store import ExpectedStore
+from tidings.gateway.groups import Connections
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.providers.client import ProviderReader
-from tidings.gateway.settings import GatewaySettings
-from tidings.kit.broker.port import Broker
-from tidings.kit.database import Database
 from tidings.kit.diagnosis.configuration import look_at_settings
 from tidings.kit.diagnosis.examination import DiagnosticCheck, Examination
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
@@ -31,16 +26,10 @@ from tidings.kit.http.service import Check
 SERVICES = ("users", "templates", *Channel)
 
 
-def diagnoses(
-    settings: GatewaySettings,
-    database: Database,
-    broker: Broker,
-    *,
-    session: aiohttp.ClientSession,
-    concerns: Mapping[str, Check],
-    services: Mapping[str, ServiceHttp],
-) -> Diagnoses:
-    """Put together the checks of the gateway and the requests to the other `services`."""
+def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagnoses:
+    """Put together the checks of the gateway and the requests to the other services."""
+    settings, database, broker = connections.settings, connections.database, connections.broker
+    session, services = connections.session, connections.services(SERVICE_TIMEOUT)
     production = settings.environment == "production"
     queues = topology(settings.retry_delays, without=settings.absent_channels)
     own = [
@@ -66,20 +55,10 @@ def diagnoses(
         own.append(look_at_senders(services["users"], services["email"]))
     if INBOX in services and settings.public_url:
         own.append(look_at_stream(session, settings.public_url))
-    known = {**services, **front_ends(settings, session, SERVICE_TIMEOUT)}
+    known = {**services, **connections.front_ends(SERVICE_TIMEOUT)}
     names = (*SERVICES, *settings.front_end_urls)
     others = {name: known.get(name) for name in names if name not in settings.absent_channels}
     return Diagnoses(Examination("gateway", own), others, settings.cache_url)
-
-
-def front_ends(
-    settings: GatewaySettings, session: aiohttp.ClientSession, seconds: float
-) -> dict[str, ServiceHttp]:
-    """The console, intake and relays that have an address. They cannot check tokens, so they get none."""
-    urls = settings.front_end_urls
-    return {
-        name: ServiceHttp(session, url, lambda: "none", seconds=seconds) for name, url in urls.items() if url
-    }
 
 
 def _unseen_rabbitmq() -> DiagnosticCheck:

@@ -9,6 +9,7 @@ import msgspec
 
 from tidings.contracts.codes import Channel, Priority, Status
 from tidings.contracts.queues import work_queue
+from tidings.gateway.notifications.states import HELD, mark_queued
 from tidings.gateway.notifications.storage.business_keys import (
     drop_expired,
 )
@@ -20,8 +21,6 @@ from tidings.kit.ids import now
 
 _WITH_BROKER = [Status.QUEUED, Status.RETRYING, Status.PARKED]
 """In these states a notification is a message on a queue."""
-HELD = "digest_key is not null and status = 'scheduled' and dispatch_at = send_at"
-"""SQL for whether a notification waits for a digest. A lease, also by an earlier release, ends that."""
 DISPATCHED_COLUMNS = """
 id, channel, message ->> 'priority' as priority, headers,
 (case when send_at is null then message
@@ -64,8 +63,7 @@ class DispatchStore:
 
     async def mark_queued(self, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
         """Mark notifications that the broker got `at` these times or soon after."""
-        _, first, last = span_of(ids)
-        await self._database.execute(_MARK_QUEUED, ids, first, last, at, limit=BACKGROUND_TIMEOUT)
+        await mark_queued(self._database, ids, at=at)
 
     async def lease_due(self, priority: Priority, *, limit: int, lease: timedelta) -> list[Dispatch]:
         """Committed notifications that should have been published. No other gateway gets them for `lease`.
@@ -110,23 +108,6 @@ def next_dispatch(priority: Priority) -> str:
     """  # noqa: S608 - constants of ours
 
 
-# Rows are locked in the order of their ids, as everywhere, because two transactions could deadlock otherwise.
-# Notifications that a worker has reported are marked already. The commit does not wait for the disk, because
-# the commits of callers would wait for it, too. Marks that a power failure takes are written again.
-_MARK_QUEUED = """
-with locked as (
-    select id from notifications
-    where id = any($1::uuid[]) and id between $2 and $3 and dispatch_at is not null order by id for update
-), unhurried as (
-    select set_config('synchronous_commit', 'off', true)
-)
-update notifications n
-set dispatch_at = null, queued_at = coalesce(n.queued_at, queued.at),
-    status = case when n.status in ('accepted', 'scheduled') then 'queued' else n.status end,
-    updated_at = case when n.queued_at is null then greatest(n.updated_at, queued.at) else n.updated_at end
-from unhurried, locked join unnest($1::uuid[], $4::timestamptz[]) as queued (id, at) using (id)
-where n.id = locked.id and n.id between $2 and $3
-"""
 # A trigger makes short rows whole. If a digest is late, the fallbacks of its events wait for it.
 _LEASE_DUE = f"""
 with due as materialized (

@@ -14,7 +14,7 @@ from prometheus_client import Counter
 from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, CancelProblem, NewCancels
 from tidings.contracts.codes import Status
 from tidings.gateway.history.search.store import NOTIFICATION
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
+from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms, CurrentState
 from tidings.kit.auth import Principal
@@ -100,10 +100,10 @@ class Canceller:
 
 @asynccontextmanager
 async def open_cancelling(
-    cache_url: str | None, database: Database, recorder: CallbackRecorder
+    cache_url: str | None, database: Database, states: NotificationStates
 ) -> AsyncIterator[Canceller]:
     """Cancel while the block runs. Without a `cache_url`, only notifications that are not due yet."""
-    store = CancelStore(database, recorder)
+    store = CancelStore(database, states)
     if cache_url is None:
         yield Canceller(store, CancelLedger(None))
         return

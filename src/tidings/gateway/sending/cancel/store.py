@@ -4,7 +4,6 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
-import asyncpg
 import msgspec
 
 from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT, NewCancels
@@ -13,17 +12,13 @@ from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.history.search.search import Search
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
-from tidings.gateway.notifications.fallbacks import First
-from tidings.gateway.notifications.states import follow, with_fallbacks
+from tidings.gateway.notifications.progress import LockedNotification
+from tidings.gateway.notifications.states import WAITING, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.kit.audit.store import record as audit
 from tidings.kit.auth import Principal
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.ids import now
-
-WAITING = [status for status in Status if not status.settled]
-"""States in which a notification can be cancelled."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,9 +168,9 @@ class CurrentState:
 class CancelStore:
     """Cancels notifications in PostgreSQL."""
 
-    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
+    def __init__(self, database: Database, states: NotificationStates) -> None:
         self._database = database
-        self._recorder = recorder
+        self._states = states
 
     async def select(self, wanted: NewCancels, caller: Principal) -> Selection:
         """Select the notifications of a request: waiting ones first, then the oldest first."""
@@ -195,67 +190,47 @@ class CancelStore:
         Those are the notifications that the sweeper has not taken yet, and those that are `barred` in the
         ledger. Finished notifications do not change, and unknown ids are left out.
         """
-        meant = set(ids)
-        async with self._database.transaction(
-            limit=DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
-        ) as connection:
-            locked = await connection.fetch(
-                _LOCK, *await with_fallbacks(connection, ids), WAITING, terms.only_tests
-            )
-            rows = [row for row in locked if row["id"] in meant]
-            sent_to_many = [row for row in rows if row["waiting"] and row["broadcast_id"]]
-            if sent_to_many and not terms.replaceable:
-                # Do this before the ledger bars them, because a worker or a pause may cancel them first.
-                await connection.execute("set local plan_cache_mode = force_custom_plan")
-                recipients = [(row["broadcast_id"], row["user_id"]) for row in sent_to_many]
-                await connection.execute(_NEVER_REPLACE, *map(list, zip(*recipients, strict=True)))
-            cancelled = [row for row in rows if row["status"] == Status.CANCELLED]
-            if cancelled and not terms.replaceable:
-                await connection.execute("set local plan_cache_mode = force_custom_plan")
-                await connection.execute(_REPLACE_NO_MORE, [row["id"] for row in cancelled])
-            moving = [row for row in rows if row["waiting"] and (row["untouched"] or row["id"] in barred)]
+        limit = DATABASE_TIMEOUT if len(ids) == 1 else CANCEL_MANY_TIMEOUT
+        async with self._states.transaction(limit=limit) as connection:
+            locked, meant = await lock(connection, ids, only_tests=terms.only_tests), set(ids)
+            found = [one for one in locked.values() if one.id in meant]
+            if not terms.replaceable:
+                await _keep_from_broadcasts(connection, found)
+            waiting = [one for one in found if not one.status.settled]
+            moving = [one.id for one in waiting if one.is_untouched or one.id in barred]
             if moving:
-                await self._move(connection, moving, terms)
-            late = [row["id"] for row in rows if row["id"] in barred and not row["waiting"]]
+                await self._finish(connection, moving, terms)
+            late = [one.id for one in found if one.id in barred and one.status.settled]
             if late and terms.reason:
                 await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
-        self._recorder.announce()
-        moved = {row["id"] for row in moving}
-        return {row["id"]: _standing(row, moved) for row in rows}
+        states = {one.id: one.status for one in found} | dict.fromkeys(moving, Status.CANCELLED)
+        return {one.id: CurrentState(one.id, one.request_id, states[one.id]) for one in found}
 
-    async def _move(self, connection: Connection, rows: Sequence[asyncpg.Record], terms: CancelTerms) -> None:
-        moment, span = now(), span_of(row["id"] for row in rows)
-        await connection.execute(_MOVE, *span, moment)
-        await connection.execute(_NOTE, span.ids, moment, terms.reason)
-        firsts = [
-            First.of(row["fallback_id"], Status.CANCELLED, None, ()) for row in rows if row["fallback_id"]
+    async def _finish(self, connection: Connection, ids: Sequence[UUID], terms: CancelTerms) -> None:
+        at, why = now(), terms.reason
+        endings = [
+            StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, detail=why) for one in ids
         ]
-        followed = await follow(connection, firsts)
-        moves = [
-            StatusEvent(notification_id=one, status=Status.CANCELLED, at=moment, detail=terms.reason)
-            for one in span.ids
-        ]
-        await self._recorder.record(connection, moves=[*moves, *followed])
+        await self._states.finish(connection, endings)
         if terms.actor is not None:
             # Without the reason: it may name a person, and the audit log is never erased.
-            detail = {"cancelled": len(rows)}
+            detail = {"cancelled": len(ids)}
             await audit(connection, terms.actor, "notifications.cancelled", terms.subject, detail)
 
 
-def _standing(row: asyncpg.Record, moved: Collection[UUID]) -> CurrentState:
-    status = Status.CANCELLED if row["id"] in moved else Status(row["status"])
-    return CurrentState(row["id"], row["request_id"], status)
+async def _keep_from_broadcasts(connection: Connection, found: Sequence[LockedNotification]) -> None:
+    """Keep broadcasts from creating other notifications for the same recipients."""
+    if recipients := [
+        (one.broadcast_id, one.user_id) for one in found if one.broadcast_id and not one.status.settled
+    ]:
+        # Do this before the ledger bars them, because a worker or a pause may cancel them first.
+        await connection.execute("set local plan_cache_mode = force_custom_plan")
+        await connection.execute(_NEVER_REPLACE, *map(list, zip(*recipients, strict=True)))
+    if cancelled := [one.id for one in found if one.status is Status.CANCELLED]:
+        await connection.execute("set local plan_cache_mode = force_custom_plan")
+        await connection.execute(_REPLACE_NO_MORE, cancelled)
 
 
-# The sweeper changes `dispatch_at` before it publishes a notification.
-_LOCK = """
-select id, request_id, status, fallback_id, broadcast_id, user_id, status = any($4::text[]) as waiting,
-    status = 'scheduled' and dispatch_at = send_at as untouched
-from notifications
-where id = any($1::uuid[]) and id between $2 and $3
-    and (not $5::boolean or (message ->> 'sandbox')::boolean)
-order by id for update
-"""
 _NEVER_REPLACE = """
 update broadcast_recipients r set round = null
 from unnest($1::uuid[], $2::uuid[]) as cancelled (broadcast_id, user_id)
@@ -272,15 +247,6 @@ with skipped as (
 insert into broadcast_changes (broadcast_id, status, reason, change)
 select broadcast_id, moved.*
 from skipped cross join (values ('pending', '', -1), ('skipped', 'cancelled', 1)) as moved
-"""
-_MOVE = """
-update notifications set status = 'cancelled', reason = null, dispatch_at = null, updated_at = $4
-where id = any($1::uuid[]) and id between $2 and $3
-"""
-_NOTE = """
-insert into events (notification_id, attempt, status, at, detail)
-select id, 0, 'cancelled', $2, $3 from unnest($1::uuid[]) as cancelled (id)
-on conflict do nothing
 """
 # A worker that met a barred notification may have reported it first, without the reason.
 _EXPLAIN = """

@@ -1,28 +1,45 @@
 """Puts the recording, the replays and the API of dead letters together."""
 
+from tidings.contracts.queues import FAILED_QUEUE
+from tidings.gateway.groups import Group, QueueConsumer
 from tidings.gateway.history.search.store import SearchStore
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
+from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.dead_letters.consumer import CONCURRENCY as DEAD_LETTERS_AT_ONCE
 from tidings.gateway.sending.dead_letters.consumer import DeadLetterRecorder
 from tidings.gateway.sending.dead_letters.editor import DeadLetterEditor
 from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
-from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
+from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.kit.database import Database
+from tidings.kit.jobs import Job
 
 
 def build_dead_letters(
     database: Database,
     dispatcher: NotificationDispatcher,
-    recorder: CallbackRecorder,
+    states: NotificationStates,
     resolver: RequestResolver,
-) -> tuple[DeadLetterRecorder, ReplayWorker, list[object]]:
-    """The two workers, and the objects that the routes need."""
-    letters, replays = DeadLetterStore(database, recorder), ReplayStore(database)
-    replayer = Replayer(letters, replays, resolver, dispatcher)
+) -> Group:
+    letters, replays = DeadLetterStore(database, states), ReplayStore(database)
+    recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, resolver, dispatcher)
     worker = ReplayWorker(replays, replayer)
     reader, editor = DeadLetterReader(letters, SearchStore(database)), DeadLetterEditor(letters, resolver)
-    return DeadLetterRecorder(letters), worker, [letters, reader, editor, replayer, replays, worker]
+    return Group(
+        provides=[letters, reader, editor, replayer, replays, worker],
+        consumers=[QueueConsumer(FAILED_QUEUE, recorder, DEAD_LETTERS_AT_ONCE)],
+        jobs=[
+            Job(
+                "replays",
+                worker.replay_some,
+                due=NEXT_REPLAY,
+                wakeup=worker.wakeup,
+                waits="replaying_waits",
+                failed="replaying_failed",
+            ),
+            Job("dead_letter_providers", recorder.note_providers, every=60, waits="noting_providers_failed"),
+        ],
+    )

@@ -1,7 +1,7 @@
 """SQL for dead letters: recording, searching, editing and deleting."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
@@ -10,20 +10,16 @@ from uuid import UUID
 import asyncpg
 import msgspec
 
-from tidings.contracts.codes import Channel, Status
+from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.dead_letters import DeadLetter, DeadLetterEdits, DeadLetterFilter, DeadLetterGroup
 from tidings.contracts.decoding import known
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
-from tidings.gateway.notifications.fallbacks import First
-from tidings.gateway.notifications.states import follow, with_fallbacks
+from tidings.gateway.notifications.states import NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.dead_letters.filters import GROUP, LAST_PROVIDER, LETTERS, conditions
 from tidings.kit.audit.store import record as audit
-from tidings.kit.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Database
-
-_UNSETTLED = [status for status in Status if not status.settled]
+from tidings.kit.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,9 +62,9 @@ class StoredDeadLetter:
 class DeadLetterStore:
     """Dead letters with their notifications. `only_tests`: include only those sent with test keys."""
 
-    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
+    def __init__(self, database: Database, states: NotificationStates) -> None:
         self._database = database
-        self._recorder = recorder
+        self._states = states
 
     async def record(self, letters: Sequence[FailedMessage]) -> None:
         """Store dead letters, and mark notifications of unreported ones as failed.
@@ -76,34 +72,35 @@ class DeadLetterStore:
         Repeating it is harmless. Letters are left out if the retry of a broadcast has replaced their
         notification, because a replay would be a duplicate.
         """
-        settling = [(one.message.notification_id, one) for one in letters if one.unreported and one.message]
         # If a dead letter arrives twice, the second insert waits for the first. The same order everywhere
         # prevents deadlocks.
         ordered = sorted(letters, key=lambda one: one.fingerprint)
         span = span_of(one.message.notification_id for one in letters if one.message)
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+        async with self._states.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             retried = {row["id"] for row in await connection.fetch(_RETRIED, *span)}
             kept = [one for one in ordered if not one.message or one.message.notification_id not in retried]
             await connection.execute(_INSERT, *_columns(kept))
-            await connection.fetch(_LOCK, *await with_fallbacks(connection, (one for one, _ in settling)))
-            settled = await connection.fetch(
-                _SETTLE,
-                [notification_id for notification_id, _ in settling],
-                [letter.reason for _, letter in settling],
-                [letter.detail for _, letter in settling],
-                [letter.recorded_at for _, letter in settling],
-                Status.DEAD_LETTERED,
-                _UNSETTLED,
+            if unreported := {
+                one.message.notification_id: one for one in letters if one.unreported and one.message
+            }:
+                await self._finish(connection, unreported)
+
+    async def _finish(self, connection: Connection, letters: Mapping[UUID, FailedMessage]) -> None:
+        await lock(connection, letters)
+        attempts = dict(map(tuple, await connection.fetch(_LAST_ATTEMPTS, list(letters))))
+        endings = [
+            StatusEvent(
+                notification_id=one,
+                status=Status.DEAD_LETTERED,
+                at=letter.recorded_at,
+                attempt=attempts[one],
+                reason=Reason(letter.reason),
+                detail=letter.detail,
+                queued_at=letter.recorded_at,
             )
-            moves = [msgspec.convert(dict(row), StatusEvent) for row in settled]
-            firsts = [
-                First.of(row["fallback_id"], move.status, move.reason, ())
-                for row, move in zip(settled, moves, strict=True)
-                if row["fallback_id"]
-            ]
-            moves += await follow(connection, firsts)
-            await self._recorder.record(connection, moves=moves)
-        self._recorder.announce()
+            for one, letter in letters.items()
+        ]
+        await self._states.finish(connection, endings)
 
     async def note_providers(self, *, before: datetime, limit: int) -> int:
         """Store the last provider of dead letters from before a time, so that searches need not look it up.
@@ -221,24 +218,9 @@ on conflict (fingerprint) do nothing
 _RETRIED = """
 select id from notifications where id = any($1::uuid[]) and id between $2 and $3 and retried_in is not null
 """
-_LOCK = """
-select from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
-"""
-_SETTLE = """
-with settled as (
-    update notifications n
-    set status = $5, reason = l.reason, updated_at = l.at, dispatch_at = null,
-        queued_at = coalesce(n.queued_at, greatest(n.accepted_at, l.at))
-    from unnest($1::uuid[], $2::text[], $3::text[], $4::timestamptz[]) as l (id, reason, detail, at)
-    where n.id = l.id and n.status = any($6::text[])
-    returning n.id as notification_id, n.status, n.fallback_id, l.at, l.reason, l.detail,
-        coalesce((select max(attempt) from events e where e.notification_id = n.id), 0)::smallint as attempt
-), noted as (
-    insert into events (notification_id, status, at, reason, detail, attempt)
-    select notification_id, status, at, reason, detail, attempt from settled
-    on conflict do nothing
-)
-select * from settled
+_LAST_ATTEMPTS = """
+select id, coalesce((select max(attempt) from events where notification_id = id), 0)
+from unnest($1::uuid[]) as id
 """
 # Without the bodies, which can have megabytes each.
 _SUMMARY = """

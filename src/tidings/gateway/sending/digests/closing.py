@@ -1,7 +1,7 @@
 """Closes digests that are due. One transaction stores each digest and ends its events."""
 
 from collections import defaultdict
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from uuid import UUID
@@ -15,11 +15,9 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.users import Category, Contact
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
-from tidings.gateway.notifications.fallbacks import First
-from tidings.gateway.notifications.states import follow
+from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.digests import store
@@ -37,7 +35,8 @@ EVENTS = Counter("tidings_digest_events_total", "Events of due digests, by outco
 
 log = structlog.get_logger(__name__)
 
-_LEFT_OUT = {
+_ENDINGS: dict[Reason, tuple[Status, str | None]] = {
+    Reason.DIGESTED: (Status.SUPPRESSED, None),
     Reason.USER_ERASED: (Status.CANCELLED, "The user was erased, or has never existed"),
     Reason.NOT_NEEDED: (Status.CANCELLED, "The user has seen it on another channel"),
     Reason.TOPIC_MUTED: (Status.SUPPRESSED, "The user has muted the topic"),
@@ -88,12 +87,12 @@ class DigestCloser:
         self,
         database: Database,
         users: UsersClient,
-        recorder: CallbackRecorder,
+        states: NotificationStates,
         dispatcher: NotificationDispatcher,
     ) -> None:
         self._database = database
         self._users = users
-        self._recorder = recorder
+        self._states = states
         self._dispatcher = dispatcher
 
     async def close_due(self) -> bool:
@@ -104,7 +103,7 @@ class DigestCloser:
             return False
         contacts = dict(zip(due, await self._users.contacts(list(due.values())), strict=True))
         categories = {one: await self._users.category(one) for one in set(map(category_of, due))}
-        async with self._database.transaction(limit=CLOSING_TIMEOUT) as connection:
+        async with self._states.transaction(limit=CLOSING_TIMEOUT) as connection:
             locked = await store.lock_due(connection, due)
             read = await store.already_seen(connection, [one for events in locked for one in events])
             plan = _Plan()
@@ -113,7 +112,6 @@ class DigestCloser:
                 for together in _due_by_address(events, contact):
                     plan.add(together, category, contact, read)
             dispatches = await self._apply(connection, plan)
-        self._recorder.announce()
         for dispatch in dispatches:
             self._dispatcher.hand_over(dispatch)
         EVENTS.labels("digested").inc(sum(len(events) for _, events in plan.digests))
@@ -126,24 +124,16 @@ class DigestCloser:
             await store.reschedule(connection, plan.postponed)
         rows = await _add_digests(connection, plan.digests) if plan.digests else []
         dispatches = [Dispatch.of(row) for row in rows if row]
-        digest_ids: dict[HeldNotification, UUID] = {}
+        digest_ids: dict[UUID, UUID] = {}
         for row, (_, events) in zip(rows, plan.digests, strict=True):
             if row:
-                digest_ids |= dict.fromkeys(events, row.message.notification_id)
+                digest_ids |= dict.fromkeys((one.id for one in events), row.message.notification_id)
             else:
                 plan.alone += events
         plan.digests = [digest for row, digest in zip(rows, plan.digests, strict=True) if row]
         if plan.alone:
             dispatches += await store.release(connection, plan.alone)
-        if endings := _endings(plan.left_out, digest_ids):
-            moves = list(endings.values())
-            await store.end(connection, moves, {one.id: digest_id for one, digest_id in digest_ids.items()})
-            firsts = [
-                First.of(event.fallback_id, ending.status, ending.reason, ())
-                for event, ending in endings.items()
-                if event.fallback_id
-            ]
-            await self._recorder.record(connection, moves=[*moves, *await follow(connection, firsts)])
+        await self._states.finish(connection, _endings(plan.left_out, digest_ids), digests=digest_ids)
         return dispatches
 
 
@@ -176,16 +166,11 @@ async def _add_digests(
     return rows
 
 
-def _endings(
-    left_out: Mapping[HeldNotification, Reason], digest_ids: Mapping[HeldNotification, UUID]
-) -> dict[HeldNotification, StatusEvent]:
-    moment = now()
-
-    def ending(
-        event: HeldNotification, reason: Reason, status: Status, detail: str | None = None
-    ) -> StatusEvent:
-        return StatusEvent(notification_id=event.id, status=status, at=moment, reason=reason, detail=detail)
-
-    return {one: ending(one, reason, *_LEFT_OUT[reason]) for one, reason in left_out.items()} | {
-        one: ending(one, Reason.DIGESTED, Status.SUPPRESSED) for one in digest_ids
-    }
+def _endings(left_out: Mapping[HeldNotification, Reason], digested: Iterable[UUID]) -> list[StatusEvent]:
+    reasons = {one.id: reason for one, reason in left_out.items()} | dict.fromkeys(digested, Reason.DIGESTED)
+    at = now()
+    return [
+        StatusEvent(notification_id=one, status=status, at=at, reason=reason, detail=detail)
+        for one, reason in reasons.items()
+        for status, detail in [_ENDINGS[reason]]
+    ]

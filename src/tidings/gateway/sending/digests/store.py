@@ -1,4 +1,4 @@
-"""SQL for held notifications: finds and locks them, and ends, releases or reschedules them."""
+"""SQL for held notifications: finds and locks them, and releases or reschedules them."""
 
 from collections import defaultdict
 from collections.abc import Collection, Mapping, Sequence
@@ -11,8 +11,8 @@ import msgspec
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reason
-from tidings.contracts.messages import StatusEvent
-from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, HELD, Dispatch
+from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, Dispatch
+from tidings.gateway.notifications.states import HELD, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
 from tidings.gateway.notifications.store import DISPATCH_GRACE
 from tidings.kit.database import Connection
@@ -77,14 +77,6 @@ async def already_seen(connection: Connection, events: Sequence[HeldNotification
     seen = [Reason.DISPLAYED, Reason.CLICKED]
     rows = await connection.fetch(_READ, *span, _WITHOUT_ADDRESS, seen) if span.ids else []
     return {row["id"] for row in rows}
-
-
-async def end(connection: Connection, endings: Sequence[StatusEvent], digests: Mapping[UUID, UUID]) -> None:
-    """Give locked events their last state. `digests` has the digest of each event that went into one."""
-    ids = [one.notification_id for one in endings]
-    _, first, last = span_of(ids)
-    columns = ([getattr(one, name) for one in endings] for name in ("status", "reason", "detail"))
-    await connection.execute(_END, ids, first, last, *columns, [digests.get(one) for one in ids], now())
 
 
 async def release(connection: Connection, events: Sequence[HeldNotification]) -> list[Dispatch]:
@@ -161,24 +153,11 @@ where n.id = any($1::uuid[]) and n.id between $2 and $3 and (
     limit 1
 )
 """
-_END = """
-with endings as (
-    select * from unnest($1::uuid[], $4::text[], $5::text[], $6::text[], $7::uuid[])
-        as endings (id, status, reason, detail, digest_id)
-), ended as (
-    update notifications n
-    set status = e.status, reason = e.reason, digest_id = e.digest_id, dispatch_at = null, updated_at = $8
-    from endings e where n.id = e.id and n.id between $2 and $3
-)
-insert into events (notification_id, attempt, status, at, reason, detail)
-select id, 0, status, $8, reason, detail from endings
-on conflict do nothing
-"""
-_SHIFT = """
+_SHIFT = f"""
 update notifications n set send_at = send_at + shift, dispatch_at = send_at + shift, updated_at = $5
 from unnest($1::uuid[], $4::interval[]) as moved (id, shift)
-where n.id = moved.id and n.id between $2 and $3 and status = 'scheduled' and dispatch_at = send_at
-"""
+where n.id = moved.id and n.id between $2 and $3 and {UNTOUCHED}
+"""  # noqa: S608
 _FORGET_KEYS = (
     "update notifications set digest_key = null where id = any($1::uuid[]) and id between $2 and $3"
 )

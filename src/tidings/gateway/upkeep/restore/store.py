@@ -11,8 +11,9 @@ from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
+from tidings.gateway.notifications.states import WAITING, NotificationStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore, pause
-from tidings.gateway.sending.cancel.store import WAITING, CancelStore, CancelTerms
+from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.schedules.store import ScheduleStore, pause_overdue
 from tidings.kit.audit.store import ACTOR
 from tidings.kit.database import Database
@@ -78,7 +79,7 @@ async def leave_out_restored_steps(database: Database) -> None:
 async def _cancel_unsent(database: Database, recorder: CallbackRecorder) -> None:
     """Cancel the notifications of halted broadcasts, which a starting gateway would publish first."""
     ids = [row["id"] for row in await database.fetch(_UNSENT, WAITING)]
-    store = CancelStore(database, recorder)
+    store = CancelStore(database, NotificationStates(database, recorder))
     for start in range(0, len(ids), MAX_CANCELS):
         some = ids[start : start + MAX_CANCELS]
         await store.cancel(some, set(some), CANCELLING)

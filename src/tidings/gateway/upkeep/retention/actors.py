@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from uuid import UUID
 
-from tidings.gateway.notifications.states import SETTLED
+from tidings.gateway.notifications.states import SETTLED, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.kit.database import Connection
 
@@ -33,12 +33,12 @@ async def _with_digests(connection: Connection, ids: Sequence[UUID]) -> list[UUI
     return list({*ids, *(row["id"] for row in await connection.fetch(_DIGESTS, *span_of(ids)))})
 
 
-_CAUSED = """
+_CAUSED = f"""
 select id from notifications n
-where actor_id = $1 and (status = any($2::text[]) or status = 'scheduled' and dispatch_at = send_at)
+where actor_id = $1 and (status = any($2::text[]) or {UNTOUCHED})
     and coalesce((select status = any($2::text[]) from notifications where id = n.digest_id), true)
 limit $3
-"""
+"""  # noqa: S608
 # With the notifications that send them again.
 _DIGESTS = """
 with recursive digests (id) as (

@@ -14,10 +14,9 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.users import Erasure
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.redaction import ERASED, redact, redact_destinations, redact_letters
-from tidings.gateway.notifications.states import SETTLED
-from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
+from tidings.gateway.notifications.states import SETTLED, UNTOUCHED, NotificationStates, lock
+from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.gateway.sending.broadcasts.recipients import forget_recipient
 from tidings.gateway.sending.schedules.store import end_for_erased
 from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
@@ -57,9 +56,9 @@ class Applied:
 class HistoryErasures:
     """SQL that erases the history of users."""
 
-    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
+    def __init__(self, database: Database, states: NotificationStates) -> None:
         self._database = database
-        self._recorder = recorder
+        self._states = states
 
     async def last_received(self) -> int:
         """The number of the last erasure that was received."""
@@ -80,7 +79,7 @@ class HistoryErasures:
         including the user's id. Other people's notifications lose the user as their actor. Unfinished
         notifications are checked again after `unsettled_after`.
         """
-        async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
+        async with self._states.transaction(limit=BATCH_TIMEOUT) as connection:
             row = await connection.fetchrow(_NEXT, now())
             if row is None:
                 return None
@@ -94,7 +93,7 @@ class HistoryErasures:
             unsettled = await connection.fetchval(_UNSETTLED, names, SETTLED)
             chosen = await _choose(connection, row["user_id"], names)
             scheduled, settled = await _lock(connection, chosen)
-            await self._cancel(connection, scheduled)
+            await self._states.finish(connection, _cancellations(scheduled))
             await forget_recipient(connection, row["user_id"])
             redacted = [*settled, *scheduled]
             await redact(connection, redacted, erased=True)
@@ -108,19 +107,12 @@ class HistoryErasures:
             applied = Applied(row["user_id"], len(scheduled), len(redacted), chosen.whole, first)
             again = _next_look(row["erased_at"], applied, unsettled_after if unsettled else None)
             await _note(connection, row, applied, again)
-        self._recorder.announce()
         return applied
 
-    async def _cancel(self, connection: Connection, ids: Sequence[UUID]) -> None:
-        if not ids:
-            return
-        moment = now()
-        await connection.execute(_CANCEL, *span_of(ids), moment, Reason.USER_ERASED)
-        moves = [
-            StatusEvent(notification_id=one, status=Status.CANCELLED, at=moment, reason=Reason.USER_ERASED)
-            for one in ids
-        ]
-        await self._recorder.record(connection, moves=moves)
+
+def _cancellations(ids: Sequence[UUID]) -> list[StatusEvent]:
+    at, reason = now(), Reason.USER_ERASED
+    return [StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, reason=reason) for one in ids]
 
 
 @dataclass(frozen=True, slots=True)
@@ -148,11 +140,14 @@ async def _choose(connection: Connection, user_id: UUID, names: Sequence[str]) -
 async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], list[UUID]]:
     """Lock each table's rows in the order of ids; returns the scheduled and the finished ones."""
     own = {*chosen.scheduled, *chosen.settled}
-    span = span_of([*own, *chosen.caused])
-    rows = [row for row in await connection.fetch(_LOCK, *span, SETTLED) if row["id"] in own]
-    await connection.execute(_LOCK_LETTERS, chosen.letters, span.ids)
-    scheduled = [row["id"] for row in rows if row["untouched"]]
-    return scheduled, [row["id"] for row in rows if row["settled"]]
+    locked = await lock(connection, [*own, *chosen.caused])
+    await connection.execute(_LOCK_LETTERS, chosen.letters, list(locked))
+    # The fallback of a cancelled notification belongs to the same user, even if this step has not chosen it.
+    fallbacks = {one.fallback_id for one in locked.values() if one.id in own and one.is_untouched}
+    scheduled = [
+        one.id for one in locked.values() if one.is_untouched and (one.id in own or one.id in fallbacks)
+    ]
+    return scheduled, [one.id for one in locked.values() if one.status.settled and one.id in own]
 
 
 def _next_look(erased_at: datetime, applied: Applied, unsettled_after: timedelta | None) -> datetime | None:
@@ -219,19 +214,8 @@ cross join lateral (
 ) as found limit $4
 """
 _SETTLED_ONES = _OF_PERSON.format(and_more="")
-# The sweeper changes `dispatch_at` of notifications that it takes. For those, a worker finds that the user
-# was erased.
-_SCHEDULED = _OF_PERSON.format(and_more="and dispatch_at = send_at")
-_CANCEL = """
-with cancelled as (
-    update notifications set status = 'cancelled', reason = $5, dispatch_at = null, updated_at = $4
-    where id = any($1::uuid[]) and id between $2 and $3
-    returning id
-)
-insert into events (notification_id, attempt, status, at, reason)
-select id, 0, 'cancelled', $4, $5 from cancelled
-on conflict do nothing
-"""
+# For the others that wait, a worker finds that the user was erased.
+_SCHEDULED = _OF_PERSON.format(and_more=f"and {UNTOUCHED}")
 _LETTER_IDS = """
 select found.id from unnest($1::text[]) as name cross join lateral (
     select id from dead_letters where user_id >= name and user_id <= name order by user_id, id limit $2
@@ -239,10 +223,6 @@ select found.id from unnest($1::text[]) as name cross join lateral (
 """
 # All code locks in this order, which prevents deadlocks: replay jobs, notifications, dead letters, and in
 # each table by id.
-_LOCK = """
-select id, status = 'scheduled' and dispatch_at = send_at as untouched, status = any($4::text[]) as settled
-from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
-"""
 _LOCK_LETTERS = """
 select from dead_letters where id = any($1::uuid[]) or notification_id = any($2::uuid[])
 order by id for update

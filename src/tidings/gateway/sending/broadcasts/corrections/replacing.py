@@ -5,10 +5,10 @@ A pause cancels them too, but only until the broadcast is resumed, which may be 
 
 from typing import Final
 
+from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND
 from tidings.gateway.sending.broadcasts.store import BY_KEY
 from tidings.gateway.sending.cancel.canceller import Canceller
-from tidings.gateway.sending.cancel.store import WAITING
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
 NEXT_REPLACING: Final = "select min(replacing_at) from broadcasts where replacing_at is not null"

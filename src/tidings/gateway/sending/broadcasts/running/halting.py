@@ -9,12 +9,12 @@ from uuid import UUID
 
 from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
+from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.broadcasts.counts import read_counts
 from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
 from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
 from tidings.gateway.sending.broadcasts.store import finish
 from tidings.gateway.sending.cancel.canceller import Canceller
-from tidings.gateway.sending.cancel.store import WAITING
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
 NEXT_HALTING: Final = "select min(due_at) from broadcasts where status in ('paused', 'stopped')"

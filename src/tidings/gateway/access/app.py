@@ -1,0 +1,61 @@
+"""Puts credentials, limits, idempotency keys and the audit log together."""
+
+from collections.abc import AsyncIterator, Mapping
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from datetime import timedelta
+
+from tidings.gateway.access.audit.api import AuditLogs
+from tidings.gateway.access.credentials.app import build_credentials
+from tidings.gateway.access.idempotency.middleware import IdempotencyMiddleware
+from tidings.gateway.access.idempotency.responses import ResponseEncryption
+from tidings.gateway.access.idempotency.store import ResponseStore
+from tidings.gateway.access.limits.middleware import open_limits
+from tidings.gateway.access.limits.usage import CallerLimits
+from tidings.gateway.groups import Connections, Group
+from tidings.kit.audit.store import AuditLog
+from tidings.kit.auth import Authenticator
+from tidings.kit.http.service import Check, production_checks
+from tidings.kit.jobs import Job
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Access(Group):
+    authenticator: Authenticator
+    limits: CallerLimits
+    concerns: Mapping[str, Check]
+    """The checks of settings and API keys that must not be used in production."""
+
+
+@asynccontextmanager
+async def open_access(connections: Connections) -> AsyncIterator[Access]:
+    """Register the first API keys, and count requests in Redis while the block runs."""
+    settings, database, tokens = connections.settings, connections.database, connections.tokens
+    credentials = await build_credentials(settings, connections.session, database, tokens)
+    responses = ResponseStore(
+        database,
+        lifetime=timedelta(hours=settings.idempotency_hours),
+        lease=timedelta(seconds=settings.idempotency_lease_seconds),
+    )
+    idempotency = IdempotencyMiddleware(responses, ResponseEncryption(settings.service_secrets))
+    store_uses = credentials.api_keys.store_uses
+    renewal = settings.idempotency_lease_seconds / 4  # so that a lease survives two failed renewals
+    async with open_limits(settings) as limits:
+        yield Access(
+            authenticator=Authenticator(tokens, credentials.check_key, credentials.check_token),
+            limits=limits,
+            concerns=production_checks(settings, api_keys=credentials.check_first_keys),
+            provides=[
+                *credentials.provides,
+                credentials.recipients,
+                tokens,
+                limits,
+                idempotency,
+                AuditLogs(AuditLog(database), connections.services()),
+            ],
+            jobs=[
+                Job("key_uses", store_uses, every=60, flush=store_uses, waits="key_uses_not_stored"),
+                Job("claims", idempotency.renew_claims, every=renewal, waits="claims_not_renewed"),
+                Job("expired_responses", idempotency.drop_expired, every=60, waits="cleaning_failed"),
+            ],
+        )

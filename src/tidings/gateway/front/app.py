@@ -1,0 +1,84 @@
+"""Puts forwarding, the inbox, the API description and the diagnosis together."""
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from typing import Any
+
+import msgspec
+
+from tidings.client.http import RemoteProblem
+from tidings.client.internal.inboxes import InboxesClient
+from tidings.client.internal.users import UsersClient
+from tidings.gateway.access.app import Access
+from tidings.gateway.access.credentials.store import KeyStore
+from tidings.gateway.front.diagnosis.app import diagnoses
+from tidings.gateway.front.diagnosis.gauges import FindingsGauge
+from tidings.gateway.front.inbox.feed import CountFeed
+from tidings.gateway.front.proxy.changes import ForwardedChanges
+from tidings.gateway.front.proxy.exports import UserExports
+from tidings.gateway.front.proxy.forwarding import Forwarder
+from tidings.gateway.front.proxy.services import InboxPaths
+from tidings.gateway.front.proxy.webhooks import open_webhooks
+from tidings.gateway.front.schema.api import READ_SECONDS, ServicePages
+from tidings.gateway.groups import Connections, Group
+from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.sending.app import SendingGroup
+from tidings.kit.jobs import Job
+
+
+@asynccontextmanager
+async def open_front(
+    connections: Connections, access: Access, sending: SendingGroup, document: Callable[[], dict[str, Any]]
+) -> AsyncIterator[Group]:
+    """Forward providers' webhooks while the block runs. `document` describes the gateway's own routes."""
+    settings, database, broadcasts = connections.settings, connections.database, sending.broadcasts
+    inbox = connections.services().get("inbox")
+    inboxes = None if inbox is None else InboxesClient(inbox)
+    counts = CountFeed(inboxes)
+    diagnosed = diagnoses(connections, access.concerns)
+    findings = FindingsGauge(diagnosed)
+    urls = {"users": settings.users_url, "templates": settings.templates_url, "inbox": settings.inbox_url}
+    async with open_webhooks(settings.channel_urls) as webhooks:
+        yield Group(
+            provides=[
+                Forwarder(connections.session, {name: url for name, url in urls.items() if url}),
+                ForwardedChanges(
+                    connections.services(), KeyStore(database), broadcasts.needs, broadcasts.receivers
+                ),
+                webhooks,
+                UserExports(database, inboxes),
+                InboxPaths(UsersClient(connections.services()["users"]), SearchStore(database)),
+                counts,
+                ServicePages(connections.services(READ_SECONDS), document),
+                diagnosed,
+                diagnosed.own,
+            ],
+            jobs=[
+                *_inbox_streams(counts),
+                Job(
+                    "diagnosis",
+                    findings.diagnose,
+                    wakeup=findings.scraped,
+                    pause=120,
+                    waits="diagnosis_failed",
+                ),
+            ],
+            readings=[findings.reading],
+            on_stop=[counts.end_streams],
+        )
+
+
+def _inbox_streams(feed: CountFeed) -> list[Job]:
+    outages = (RemoteProblem, msgspec.DecodeError)
+    return [
+        Job(
+            "inbox_changes",
+            feed.follow,
+            wakeup=feed.follower,
+            endless=True,
+            waits="inbox_changes_not_heard",
+            outages=outages,
+        ),
+        Job("inbox_counts", feed.send_some, wakeup=feed.wakeup, waits="inboxes_not_counted", outages=outages),
+        Job("inbox_readers", feed.check_readers, every=5, waits="readers_not_checked"),
+    ]

@@ -1,0 +1,73 @@
+"""What each group of the gateway gets, and what it returns."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+import aiohttp
+
+from tidings.client.http import ServiceHttp
+from tidings.gateway.settings import GatewaySettings
+from tidings.kit.auth import ServiceTokens
+from tidings.kit.broker.port import Broker, Handler
+from tidings.kit.database import Database
+from tidings.kit.gauges import GaugeReading
+from tidings.kit.jobs import Job
+
+READ_TIMEOUT = 2.0
+"""How long a reader waits for another service."""
+
+
+@dataclass(frozen=True, slots=True)
+class Connections:
+    """The gateway's connections to everything else."""
+
+    settings: GatewaySettings
+    tokens: ServiceTokens
+    session: aiohttp.ClientSession
+    database: Database
+    broker: Broker
+
+    def services(self, seconds: float = READ_TIMEOUT) -> dict[str, ServiceHttp]:
+        """The other services by name, without those that have no address.
+
+        Each call returns new circuit breakers, so failed calls of one part never stop those of another.
+        """
+        urls = {
+            "users": self.settings.users_url,
+            "templates": self.settings.templates_url,
+            **self.settings.channel_urls,
+        }
+        return {
+            name: ServiceHttp(self.session, url, partial(self.tokens.sign, name), seconds=seconds)
+            for name, url in urls.items()
+        }
+
+    def front_ends(self, seconds: float) -> dict[str, ServiceHttp]:
+        """The console, intake and relays that have an address. They cannot check tokens, so they get none."""
+        urls = self.settings.front_end_urls
+        return {
+            name: ServiceHttp(self.session, url, lambda: "none", seconds=seconds)
+            for name, url in urls.items()
+            if url
+        }
+
+
+@dataclass(frozen=True, slots=True)
+class QueueConsumer:
+    queue: str
+    handler: Handler
+    concurrency: int
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Group:
+    """The share of one group in a gateway. A subclass adds the objects that higher groups use."""
+
+    jobs: Sequence[Job]
+    provides: Sequence[object] = ()
+    """The collaborators of route handlers, which get them by type."""
+    consumers: Sequence[QueueConsumer] = ()
+    readings: Sequence[GaugeReading] = ()
+    on_stop: Sequence[Callable[[], None]] = ()
+    """Functions that end endless responses when the process stops."""

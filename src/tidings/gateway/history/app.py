@@ -1,0 +1,76 @@
+"""Puts tracking, the search, live events, explanations and all counts together."""
+
+import asyncpg
+
+from tidings.client.internal.templates import TemplatesClient
+from tidings.contracts.queues import STATUS_QUEUE
+from tidings.gateway.groups import Connections, Group, QueueConsumer
+from tidings.gateway.history.events.feed import CHANNEL, Feed
+from tidings.gateway.history.events.store import EventStore
+from tidings.gateway.history.explain.outages import OutageFinder
+from tidings.gateway.history.explain.store import ExplanationStore
+from tidings.gateway.history.providers.client import ProviderReader
+from tidings.gateway.history.results.reactions import Unsubscriptions
+from tidings.gateway.history.results.store import ResultStore
+from tidings.gateway.history.search.expected import ExpectedSubjects
+from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.history.statistics.backlog import BacklogStore
+from tidings.gateway.history.statistics.rejections import PastRequests
+from tidings.gateway.history.statistics.store import OutcomeStore
+from tidings.gateway.history.tracking.consumer import CONCURRENCY as REPORTS_AT_ONCE
+from tidings.gateway.history.tracking.consumer import Tracker
+from tidings.gateway.history.tracking.engagement import Engagements
+from tidings.gateway.history.tracking.store import TrackingStore
+from tidings.gateway.notifications.app import Notifications
+from tidings.kit.jobs import Job
+from tidings.kit.listener import listening
+
+
+def build_history(connections: Connections, notifications: Notifications) -> Group:
+    settings, database = connections.settings, connections.database
+    tracking = TrackingStore(notifications.states, notifications.dispatcher.marks.drop)
+    events, outcomes, results = EventStore(database), OutcomeStore(database), ResultStore(database)
+    feed = Feed(events, most=settings.limit_event_streams)
+    providers = ProviderReader(connections.services())
+    return Group(
+        provides=[
+            Engagements(TrackingStore(notifications.states), settings.service_secrets),
+            SearchStore(database),
+            ExpectedSubjects(database, TemplatesClient(connections.services()["templates"])),
+            TemplatesClient(connections.services()["templates"]),
+            events,
+            feed,
+            ExplanationStore(database),
+            providers,
+            OutageFinder(providers, connections.broker),
+            outcomes,
+            BacklogStore(database),
+            PastRequests(database),
+            results,
+            Unsubscriptions(database),
+        ],
+        consumers=[QueueConsumer(STATUS_QUEUE, Tracker(tracking), REPORTS_AT_ONCE)],
+        jobs=[
+            *event_streams(feed, settings.database_direct_url or settings.database_url),
+            Job("statistics", outcomes.add_up, every=10, waits="counts_wait"),
+            Job("results", results.add_up, every=10, waits="counts_wait"),
+        ],
+        on_stop=[feed.end_streams],
+    )
+
+
+def event_streams(feed: Feed, url: str) -> list[Job]:
+    """The jobs that follow the events in the database at `url`, and send them to the open streams."""
+    return [
+        listening(
+            url, CHANNEL, lambda _: feed.wakeup.wake(), name="tidings-gateway-events", wakeup=feed.listener
+        ),
+        Job(
+            "events",
+            feed.hand_out,
+            wakeup=feed.wakeup,
+            waits="events_not_read",
+            outages=(asyncpg.PostgresError,),
+        ),
+        Job("event_readers", feed.check_readers, every=3, waits="readers_not_checked"),
+    ]

@@ -1,0 +1,109 @@
+"""Puts the storing, dispatching, states and callbacks of notifications together."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from datetime import timedelta
+from functools import partial
+
+from tidings.client.internal.changes import ChangeFeed
+from tidings.contracts.codes import Priority
+from tidings.contracts.queues import CALLBACKS_QUEUE
+from tidings.gateway.groups import Connections, Group, QueueConsumer
+from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
+from tidings.gateway.notifications.callbacks.changes import ChangeFollower
+from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
+from tidings.gateway.notifications.callbacks.worker import CONCURRENCY as CALLBACKS_AT_ONCE
+from tidings.gateway.notifications.dispatch.bundling import are_bundled
+from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
+from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dispatch
+from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
+from tidings.gateway.notifications.states import NotificationStates
+from tidings.gateway.notifications.storage.attachments import AttachmentStore
+from tidings.gateway.notifications.storage.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
+from tidings.gateway.notifications.store import NotificationStore
+from tidings.kit.jobs import Job
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Notifications(Group):
+    store: NotificationStore
+    states: NotificationStates
+    dispatcher: NotificationDispatcher
+    callbacks: Callbacks
+
+
+@asynccontextmanager
+async def open_notifications(connections: Connections) -> AsyncIterator[Notifications]:
+    """Keep the connections to callback endpoints while the block runs."""
+    settings, database, broker = connections.settings, connections.database, connections.broker
+    bundled = await are_bundled(settings.bundle_notifications, database)
+    dispatcher = NotificationDispatcher(DispatchStore(database), broker, bundled=bundled)
+    make_whole, delete_secrets = ShortRowStore(database).make_whole, SecretsStore(database).delete_due
+    async with open_callbacks(settings, database, broker) as callbacks:
+        states = NotificationStates(database, callbacks.recorder)
+        changes = ChangeFollower(database, callbacks.recorder, ChangeFeed(connections.services()["users"]))
+        yield Notifications(
+            store=NotificationStore(database, states, lifetime=timedelta(hours=settings.idempotency_hours)),
+            states=states,
+            dispatcher=dispatcher,
+            callbacks=callbacks,
+            provides=[callbacks, AttachmentStore(database)],
+            consumers=[QueueConsumer(CALLBACKS_QUEUE, callbacks.consumer, CALLBACKS_AT_ONCE)],
+            jobs=[
+                *dispatching(dispatcher),
+                *_callback_jobs(callbacks, changes),
+                Job("whole_rows", make_whole, due=NEXT_TO_MAKE_WHOLE, waits="whole_rows_wait"),
+                Job("secrets", delete_secrets, due=NEXT_SECRET, retry=10, waits="secrets_wait"),
+            ],
+        )
+
+
+def dispatching(dispatcher: NotificationDispatcher) -> list[Job]:
+    """The jobs that publish notifications to the broker."""
+    marks = dispatcher.marks
+    return [
+        *(
+            Job(
+                f"publish.{queue}",
+                partial(dispatcher.publish_fresh, queue),
+                wakeup=backlog.wakeup,
+                waits="dispatch_failed",
+            )
+            for queue, backlog in dispatcher.fresh.items()
+        ),
+        *(
+            Job(
+                f"sweep.{priority}",
+                partial(dispatcher.sweep, priority),
+                due=next_dispatch(priority),
+                waits="sweep_failed",
+            )
+            for priority in Priority
+        ),
+        Job(
+            "marks",
+            marks.write_due,
+            wakeup=marks.wakeup,
+            retry=0.1,
+            flush=marks.write_all,
+            waits="marks_wait",
+        ),
+        Job("expired_keys", dispatcher.drop_expired_keys, every=60, waits="cleaning_failed"),
+    ]
+
+
+def _callback_jobs(callbacks: Callbacks, changes: ChangeFollower) -> list[Job]:
+    dispatcher, subscriptions = callbacks.dispatcher, callbacks.subscriptions
+    return [
+        Job(
+            "callbacks",
+            dispatcher.publish_due,
+            due=NEXT_CALLBACK,
+            wakeup=dispatcher.wakeup,
+            waits="callbacks_not_dispatched",
+        ),
+        Job("subscriptions", subscriptions.refresh, every=2, waits="subscriptions_not_refreshed"),
+        Job("changes", changes.catch_up, every=2, waits="changes_wait"),
+        Job("old_callbacks", dispatcher.drop_old, every=60, waits="cleaning_failed"),
+    ]

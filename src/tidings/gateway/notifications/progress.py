@@ -1,0 +1,99 @@
+"""Decides which reports of workers and providers change a state, in whatever order they arrive."""
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import Final
+from uuid import UUID
+
+import msgspec
+
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.messages import StatusEvent
+from tidings.gateway.notifications.fallbacks import First
+
+REMARKS: Final = frozenset({Reason.DEFERRED, Reason.COMPLAINED, Reason.DISPLAYED, Reason.CLICKED})
+"""Reports from providers that do not explain the notification's state."""
+UNMARKED: Final = [Status.ACCEPTED, Status.SCHEDULED, Status.CANCELLED]
+"""States in which a notification that was just queued may be before the gateway marks it."""
+FROM_PROVIDERS: Final = frozenset({Status.SENT, Status.DELIVERED, Status.BOUNCED})
+
+
+class LockedNotification(msgspec.Struct, frozen=True, gc=False):
+    """A notification as it was when a transaction locked it. If it is untouched, no worker can have it."""
+
+    id: UUID
+    status: Status
+    reason: Reason | None
+    is_untouched: bool
+    fallback_id: UUID | None
+    is_redacted: bool
+    shared_part: int | None
+    request_id: str
+    user_id: str
+    broadcast_id: UUID | None
+    channel: str
+    priority: str
+    due_at: datetime
+
+
+class Progress:
+    """The effect of reports on locked notifications.
+
+    `events` are the reports for the timelines, without those about unknown notifications. `moves` are those
+    that change a state, in the right order for each notification.
+    """
+
+    def __init__(self, locked: Mapping[UUID, LockedNotification], reports: Sequence[StatusEvent]) -> None:
+        self.locked = locked
+        self.events = [
+            _redacted(report) if one.is_redacted else report
+            for report in reports
+            if (one := locked.get(report.notification_id))
+        ]
+        self.moves: list[StatusEvent] = []
+        self._states = {one.id: (one.status, one.reason) for one in locked.values()}
+        for event in sorted(self.events, key=_turn):
+            if _moves_forward(*self._states[event.notification_id], event):
+                self._states[event.notification_id] = event.status, reason_of(event)
+                self.moves.append(event)
+
+    def remarks(self) -> list[StatusEvent]:
+        return [event for event in self.events if event.reason in REMARKS]
+
+    def firsts(self) -> list[First]:
+        """The notifications that have fallbacks, with their new states."""
+        return [
+            First.of(
+                one.fallback_id,
+                *self._states[one.id],
+                (event for event in self.events if event.notification_id == one.id),
+            )
+            for one in self.locked.values()
+            if one.fallback_id
+        ]
+
+
+def reason_of(event: StatusEvent) -> Reason | None:
+    """The reason for the new state. With a remark, it would depend on which report came first."""
+    return None if event.reason in REMARKS else event.reason
+
+
+def _redacted(event: StatusEvent) -> StatusEvent:
+    # Late reports of providers often quote the address, which would restore redacted data.
+    return msgspec.structs.replace(event, detail=None, provider_ref=None, trace=[], recipient=None)
+
+
+def _turn(event: StatusEvent) -> tuple[bool, int, datetime]:
+    # Reports from providers have no attempt. They are sorted after the send, which otherwise would not count
+    # as progress.
+    return (not event.attempt and event.status in FROM_PROVIDERS, event.attempt, event.at)
+
+
+def _moves_forward(current: Status, reason: Reason | None, event: StatusEvent) -> bool:
+    if event.target is not None and (event.attempt or event.status is Status.BOUNCED):
+        # The event is about one of several devices. The worker also reports the notification as a whole.
+        return False
+    if current is event.status:
+        # Within one state, a later attempt has the newer reason, and a hard bounce is more certain.
+        return not current.settled or event.reason is Reason.HARD_BOUNCE
+    return current.can_become(event.status, reason)

@@ -1,0 +1,140 @@
+"""Puts together every way to create a notification, and to stop or repeat one."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from datetime import timedelta
+from functools import partial
+
+from tidings.client.http import RemoteProblem
+from tidings.client.internal.templates import TemplatesClient
+from tidings.client.internal.users import UsersClient
+from tidings.gateway.access.app import Access
+from tidings.gateway.access.limits.usage import CallerLimits
+from tidings.gateway.groups import Connections, Group
+from tidings.gateway.history.providers.client import ProviderReader
+from tidings.gateway.notifications.app import Notifications
+from tidings.gateway.sending.accept.acceptance import Acceptance
+from tidings.gateway.sending.accept.api import Sending
+from tidings.gateway.sending.accept.client import ChannelServices
+from tidings.gateway.sending.accept.dry_runs import DryRuns
+from tidings.gateway.sending.accept.plain import PlainAccepts
+from tidings.gateway.sending.accept.recipients import RecipientFinder
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.senders import SenderChecks
+from tidings.gateway.sending.accept.templates import TemplateChecks
+from tidings.gateway.sending.batches.api import BatchSending
+from tidings.gateway.sending.batches.dry_runs import DryBatches
+from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadcasts
+from tidings.gateway.sending.cancel.canceller import open_cancelling
+from tidings.gateway.sending.dead_letters.app import build_dead_letters
+from tidings.gateway.sending.digests.closing import DigestCloser
+from tidings.gateway.sending.digests.holding import DigestHolds
+from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
+from tidings.gateway.sending.digests.store import NEXT_DIGEST, WHILE_HELD
+from tidings.gateway.sending.removals.store import NEXT_REMOVAL, RemovalStore
+from tidings.gateway.sending.removals.worker import Removals
+from tidings.gateway.sending.resend.resender import Resender
+from tidings.gateway.sending.resend.store import ResendStore
+from tidings.gateway.sending.schedules.planner import Planner
+from tidings.gateway.sending.schedules.store import ScheduleStore
+from tidings.gateway.sending.schedules.time_zone_changes import TimeZoneFollower, TimeZoneStore
+from tidings.gateway.sending.schedules.worker import OccurrenceBuilder, ScheduleWorker
+from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE, DueScheduleStore
+from tidings.kit.jobs import Job
+
+DRY_RUN_TIMEOUT = 5.0
+"""How long a dry run waits for a channel's service, which may have to ask two others in turn; longer where
+look-ups may take longer."""
+AUDIENCE_TIMEOUT = 5.0
+"""How long a gateway waits for the next users of an audience."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SendingGroup(Group):
+    plain_accepts: PlainAccepts
+    broadcasts: BroadcastParts
+
+
+@asynccontextmanager
+async def open_sending(
+    connections: Connections, access: Access, notifications: Notifications
+) -> AsyncIterator[SendingGroup]:
+    """Keep the connection to the delivery ledger, for cancels, while the block runs."""
+    settings, database = connections.settings, connections.database
+    store, states, dispatcher = notifications.store, notifications.states, notifications.dispatcher
+    resolver = _resolver(connections)
+    channels = ChannelServices(connections.services(max(DRY_RUN_TIMEOUT, settings.look_up_seconds)))
+    dry_runs = DryRuns(resolver, store, channels)
+    letters = build_dead_letters(database, dispatcher, states, resolver)
+    async with open_cancelling(settings.cache_url, database, states) as canceller:
+        removals = Removals(RemovalStore(database), canceller, dispatcher.hand_over)
+        acceptance = Acceptance(store, dispatcher, resolver, removals)
+        broadcasts = build_broadcasts(
+            database,
+            acceptance,
+            resolver,
+            canceller,
+            recorder=notifications.callbacks.recorder,
+            users=UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"]),
+            providers=ProviderReader(connections.services()),
+        )
+        yield SendingGroup(
+            plain_accepts=PlainAccepts(access.authenticator, acceptance=acceptance, limits=access.limits),
+            broadcasts=broadcasts,
+            provides=[
+                acceptance,
+                Sending(acceptance, dry_runs),
+                BatchSending(acceptance, DryBatches(dry_runs)),
+                ScheduleStore(database),
+                Planner(resolver),
+                canceller,
+                removals,
+                Resender(ResendStore(database), resolver, dispatcher, channels),
+                *broadcasts.provides,
+                *letters.provides,
+            ],
+            consumers=letters.consumers,
+            jobs=[
+                _schedule_job(connections, resolver, access.limits, acceptance),
+                *_digest_jobs(connections, notifications),
+                Job("removals", removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
+                *broadcasts.jobs,
+                *letters.jobs,
+            ],
+        )
+
+
+def _resolver(connections: Connections) -> RequestResolver:
+    services = connections.services(connections.settings.look_up_seconds)
+    users, templates = UsersClient(services["users"]), TemplatesClient(services["templates"])
+    return RequestResolver(
+        RecipientFinder(users),
+        TemplateChecks(templates),
+        SenderChecks(users),
+        DigestHolds(users, templates),
+        absent=connections.settings.absent_channels,
+    )
+
+
+def _schedule_job(
+    connections: Connections, resolver: RequestResolver, limits: CallerLimits, acceptance: Acceptance
+) -> Job:
+    grace = timedelta(seconds=connections.settings.schedule_grace_seconds)
+    occurrences = OccurrenceBuilder(resolver, limits, grace=grace)
+    worker = ScheduleWorker(DueScheduleStore(connections.database), occurrences, acceptance)
+    return Job("schedules", worker.work, due=NEXT_SCHEDULE, waits="schedules_wait", failed="schedules_failed")
+
+
+def _digest_jobs(connections: Connections, notifications: Notifications) -> list[Job]:
+    """The jobs of digests. A user's move to another time zone also changes the times of schedules."""
+    database, users = connections.database, UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
+    closer = DigestCloser(database, users, notifications.states, notifications.dispatcher)
+    times = DigestRescheduler(database, users)
+    moves = TimeZoneFollower(TimeZoneStore(database), UsersClient(connections.services()["users"]), times)
+    job = partial(Job, waits="digests_wait", failed="digests_failed", outages=(RemoteProblem,))
+    return [
+        job("digests", closer.close_due, due=NEXT_DIGEST),
+        job("digest_periods", times.follow_categories, due=WHILE_HELD, pause=5),
+        job("moves", moves.follow, every=5, retry=10, waits="moves_wait", failed="moves_failed"),
+    ]

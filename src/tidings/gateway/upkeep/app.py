@@ -1,0 +1,52 @@
+"""Puts retention, erasure and the metrics of queues together."""
+
+from functools import partial
+
+import asyncpg
+
+from tidings.client.http import RemoteProblem
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.queues import topology
+from tidings.gateway.groups import Connections, Group
+from tidings.gateway.notifications.app import Notifications
+from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
+from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, ErasureFollower, HistoryErasures
+from tidings.gateway.upkeep.retention.worker import RetentionTerms, RetentionWorker
+from tidings.kit.audit.retention import audit_retention
+from tidings.kit.jobs import Job
+
+
+async def build_upkeep(connections: Connections, notifications: Notifications) -> Group:
+    """Create the partitions that are missing, before anything is written to them."""
+    settings, database = connections.settings, connections.database
+    retention = RetentionWorker(database, RetentionTerms.of(settings))
+    await retention.make_partitions()
+    users = UsersClient(connections.services()["users"])
+    history = HistoryErasures(database, notifications.states)
+    erasures = ErasureFollower(history, users, seconds=settings.erasure_seconds)
+    erasing = partial(
+        Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)
+    )
+    return Group(
+        jobs=[
+            erasing("receive_erasures", erasures.receive, every=settings.erasure_seconds),
+            erasing("apply_erasures", erasures.apply, due=NEXT_ERASURE, wakeup=erasures.received),
+            Job(
+                "retention",
+                retention.apply,
+                every=600,
+                retry=1,
+                wakeup=retention.wakeup,
+                waits="data_life_waits",
+                failed="data_life_failed",
+                outages=(asyncpg.PostgresError,),
+            ),
+            audit_retention(database, settings.audit_retention_days),
+        ],
+        readings=gauge_readings(
+            database,
+            connections.broker,
+            topology(settings.retry_delays, without=settings.absent_channels),
+            connections.services(HEALTH_TIMEOUT) | connections.front_ends(HEALTH_TIMEOUT),
+        ),
+    )
