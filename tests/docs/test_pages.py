@@ -45,8 +45,8 @@ def test_folders():
     page = (ROOT / "ARCHITECTURE.md").read_text("utf-8").split("\n## Folders\n")[1]
     folders = {
         folder.name
-        for service in ("gateway", "users", "templates", "email", "push", "inbox")
-        for folder in (ROOT / "src" / "tidings" / service).iterdir()
+        for service in ("gateway", "gateway/*", "users", "templates", "email", "push", "inbox", "lab")
+        for folder in (ROOT / "src" / "tidings").glob(f"{service}/*")
         if folder.is_dir()
         and folder.name not in {"__pycache__", "migrations"}
         # After a folder was renamed, Git leaves its compiled files.

@@ -13,6 +13,7 @@ from support.postgres import PostgresNode
 from support.servers import create_database, provision
 from support.serving import serving
 from support.world import World, fresh_address
+from tidings.gateway.upkeep.retention.erasures import BATCH
 from tidings.kit.ids import now
 from tidings.kit.migrations import migrate
 
@@ -77,6 +78,29 @@ async def test_erasure_cancels_scheduled_notifications(
     assert not await stored.connection.fetchval(
         "select count(*) from notifications where dispatch_at > now()"
     )
+
+
+async def test_erasure_counts_fallbacks_beyond_one_step(
+    opened: OpenGateway, stored: Stored, world: World, new_body: NewBody
+) -> None:
+    """If the scheduled emails fill a step, their fallbacks are also cancelled, redacted and counted."""
+    user_id = await world.add_user(email=fresh_address())
+    later = (now() + timedelta(days=3)).isoformat()
+    variables = {"name": "Ada", "link": "https://example.com"}
+    fields = {"user_id": user_id, "send_at": later, "variables": variables, "fallback": {"channel": "push"}}
+    async with opened() as gateway:
+        batch = {"notifications": [new_body(**fields) for _ in range(BATCH)]}
+        (await gateway.post("/v1/notifications/batch", json=batch)).raise_for_status()
+        await erase(world, user_id)
+        await apply_erasures(gateway)
+    found = await stored.connection.fetch(
+        "select status, reason, user_id, count(*) from notifications where send_at = $1::text::timestamptz"
+        " or fallback_of is not null group by 1, 2, 3",
+        later,
+    )
+    assert list(map(tuple, found)) == [("cancelled", "user_erased", "erased", 2 * BATCH)]
+    counted = await stored.connection.fetchval("select cancelled from erasures where user_id = $1", user_id)
+    assert counted == 2 * BATCH
 
 
 async def test_erasure_of_unfinished_notifications(opened: OpenGateway, stored: Stored, world: World) -> None:
