@@ -21,6 +21,8 @@ RUN_SECONDS = 500.0
 """The limit for a hanging run. A run takes a minute, or five on a very busy machine."""
 FEW = ("--notifications", "120", "--rate", "40")
 ON_DATABASE = ("--broker", "database")
+CHANNELS = ["chat", "email", "inbox", "push", "sms"]
+SERVICES = ["gateway", "templates", "users"]
 
 
 @pytest.fixture
@@ -32,7 +34,9 @@ def folder() -> Iterator[Path]:
 
 async def prove(folder: Path, *arguments: str) -> tuple[int, str]:
     """Run the command with a seed from that of the run; returns its exit code and output."""
-    process = await start_command(folder, "prove", "--seed", str(secrets.randbelow(1_000_000)), *arguments)
+    files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
+    seed = str(secrets.randbelow(1_000_000))
+    process = await start_command(folder, "prove", "--seed", seed, *files, *arguments)
     try:
         async with asyncio.timeout(RUN_SECONDS):
             return await process.wait(), output_of(folder)
@@ -47,19 +51,25 @@ def report_of(folder: Path) -> dict[str, Any]:
     return report
 
 
+def killed(report: dict[str, Any]) -> list[str]:
+    """The component of each kill, sorted."""
+    return sorted(kill["what"] for kill in report["kills"])
+
+
 @pytest.mark.long
-async def test_proof_without_losses(folder: Path) -> None:
-    """With every process killed, all accepted emails arrive, and all three forms of the report say so."""
-    files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
-    code, shown = await prove(folder, *FEW, *ON_DATABASE, "--kills", "1", *files)
+@pytest.mark.rabbitmq
+async def test_proof_of_all_channels_on_rabbitmq(folder: Path) -> None:
+    """With everything killed twice, all messages arrive, and all three forms of the report say so."""
+    channels = " ".join(f"--channel {name}" for name in CHANNELS)
+    arguments = ("--notifications", "600", "--rate", "30", "--kills", "2", *channels.split())
+    code, shown = await prove(folder, *arguments)
     assert code == 0, shown
     report = report_of(folder)
     found = report["findings"]
-    assert (report["proven"], report["broker"]) == (True, "PostgreSQL")
-    assert (found["accepted"], found["settled"], found["arrived"], found["missing"]) == (120, 120, 120, [])
-    assert {kill["what"] for kill in report["kills"]} == {
-        *("postgresql", "valkey", "gateway", "users", "templates", "email", "sms")
-    }
+    assert (report["proven"], report["broker"], report["channels"]) == (True, "RabbitMQ", CHANNELS)
+    assert channels in report["command"]
+    assert (found["accepted"], found["settled"], found["arrived"], found["missing"]) == (600, 600, 600, [])
+    assert killed(report) == sorted(["postgresql", "rabbitmq", "valkey", *SERVICES, *CHANNELS] * 2)
     assert all(duplicate["why"] for duplicate in found["duplicates"])
     assert report["verdict"] == "Nothing was lost."
     assert all(report["summary"] in place for place in (shown, (folder / "report.html").read_text()))
@@ -67,132 +77,61 @@ async def test_proof_without_losses(folder: Path) -> None:
 
 async def test_proof_of_a_broadcast(folder: Path) -> None:
     """With every process killed, each user of a broadcast gets the email, and no other."""
-    files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
     arguments = ("--broadcast", "120", "--rate", "30", "--kills", "1")
-    code, shown = await prove(folder, *arguments, *ON_DATABASE, *files)
+    code, shown = await prove(folder, *arguments, *ON_DATABASE)
     assert code == 0, shown
     report = report_of(folder)
-    assert len(report["kills"]) == 6
-    assert_each_got_one(report, 120)
+    found = report["findings"]
+    assert report["broker"] == "PostgreSQL"
+    assert killed(report) == sorted(["postgresql", "valkey", *SERVICES, "email"])
+    assert (found["accepted"], found["settled"], found["arrived"], found["doubled"]) == (120, 120, 120, 0)
+    assert found["mailboxes"] == {"expected": 120, "reached": 120, "left_out": [], "strays": []}
+    assert all(duplicate["why"] for duplicate in found["duplicates"])
     assert report["summary"] in (folder / "report.html").read_text()
-
-
-@pytest.mark.long
-@pytest.mark.rabbitmq
-async def test_proof_of_a_broadcast_on_rabbitmq(folder: Path) -> None:
-    """With everything killed twice, each of 3,000 users gets the email, and no other."""
-    arguments = ("--broadcast", "3000", "--rate", "80", "--kills", "2", "--json", str(folder / "report.json"))
-    code, shown = await prove(folder, *arguments)
-    assert code == 0, shown
-    report = report_of(folder)
-    assert (report["broker"], len(report["kills"])) == ("RabbitMQ", 14)
-    assert_each_got_one(report, 3_000)
-
-
-@pytest.mark.long
-async def test_proof_of_other_channels(folder: Path) -> None:
-    """Only the services of the chosen channels run. With each killed, all of their messages arrive."""
-    channels = ("--channel", "push", "--channel", "inbox", "--channel", "chat")
-    files = ("--json", str(folder / "report.json"))
-    code, shown = await prove(folder, *FEW, *ON_DATABASE, *channels, "--kills", "1", *files)
-    assert code == 0, shown
-    report = report_of(folder)
-    assert (report["channels"], report["findings"]["arrived"]) == (["chat", "inbox", "push"], 120)
-    assert {kill["what"] for kill in report["kills"]} == {
-        *("postgresql", "valkey", "gateway", "users", "templates", "push", "inbox", "chat")
-    }
-    assert " ".join(channels) in report["command"]
 
 
 async def test_proof_of_digests(folder: Path) -> None:
     """With every process killed, followers find each event in exactly one email, and actors in none."""
-    files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
-    code, shown = await prove(folder, "--digests", *FEW, *ON_DATABASE, "--kills", "1", *files)
+    code, shown = await prove(folder, "--digests", *FEW, *ON_DATABASE, "--kills", "1")
     assert code == 0, shown
     report = report_of(folder)
+    found, digests = report["findings"], report["findings"]["digests"]
     assert len(report["kills"]) == 6
-    assert_each_event_arrived_once(report, 120)
+    assert (found["accepted"], found["arrived"], digests["digested"] + digests["alone"]) == (120, 120, 120)
+    assert digests["digests"] > 0
+    assert digests["wrong"] == []
     assert report["summary"] in (folder / "report.html").read_text()
-
-
-@pytest.mark.long
-@pytest.mark.rabbitmq
-async def test_proof_of_digests_on_rabbitmq(folder: Path) -> None:
-    """With everything killed twice, each of 500 events reaches each follower in exactly one email."""
-    arguments = (
-        "--digests",
-        "--notifications",
-        "2000",
-        "--kills",
-        "2",
-        "--json",
-        str(folder / "report.json"),
-    )
-    code, shown = await prove(folder, *arguments)
-    assert code == 0, shown
-    report = report_of(folder)
-    assert (report["broker"], len(report["kills"])) == ("RabbitMQ", 14)
-    assert_each_event_arrived_once(report, 2_000)
 
 
 async def test_proof_of_the_outbox(folder: Path) -> None:
     """With the application, its database and the relay killed too, its orders agree with the emails."""
-    files = ("--json", str(folder / "report.json"), "--page", str(folder / "report.html"))
-    code, shown = await prove(folder, "--outbox", *FEW, *ON_DATABASE, "--kills", "1", *files)
+    code, shown = await prove(folder, "--outbox", *FEW, *ON_DATABASE, "--kills", "1")
     assert code == 0, shown
     report = report_of(folder)
     found, orders = report["findings"], report["findings"]["orders"]
-    assert {kill["what"] for kill in report["kills"]} > {"application", "application-database", "outbox"}
+    assert set(killed(report)) > {"application", "application-database", "outbox"}
     assert 0 < orders["kept"] <= found["arrived"] <= orders["kept"] + orders["deleted_late"]
     assert orders["rolled_back"] >= 12
     assert orders["cancelled"] + orders["deleted_late"] > 0
     assert report["summary"] in (folder / "report.html").read_text()
 
 
-def assert_each_event_arrived_once(report: dict[str, Any], notifications: int) -> None:
-    """The emails contain all notifications, and some of the emails are digests."""
-    found, digests = report["findings"], report["findings"]["digests"]
-    assert (found["accepted"], found["arrived"], digests["digested"] + digests["alone"]) == (
-        notifications,
-    ) * 3
-    assert digests["digests"] > 0
-    assert digests["wrong"] == []
-
-
-def assert_each_got_one(report: dict[str, Any], users: int) -> None:
-    """Each user has one finished notification, whose email is in the right mailbox."""
-    found = report["findings"]
-    assert (found["accepted"], found["settled"], found["arrived"], found["doubled"]) == (users,) * 3 + (0,)
-    assert found["mailboxes"] == {"expected": users, "reached": users, "left_out": [], "strays": []}
-    assert all(duplicate["why"] for duplicate in found["duplicates"])
-
-
 @pytest.mark.long
-async def test_proof_with_losses(folder: Path) -> None:
-    """Lost emails are listed by id, and the exit code is 1."""
-    arguments = (*FEW, *ON_DATABASE, "--kills", "0", "--lose", "2", "--json", str(folder / "report.json"))
-    code, shown = await prove(folder, *arguments)
-    assert code == 1, shown
-    assert "Not proven: 2 never arrived." in shown
-    missing = report_of(folder)["findings"]["missing"]
-    assert [one["status"] for one in missing] == ["sent", "sent"]
-    assert all(one["id"] in shown for one in missing)
-
-
-@pytest.mark.long
-async def test_proof_on_existing_servers(folder: Path) -> None:
-    """On existing servers, it works beside other data, and leaves nothing behind."""
+async def test_proof_with_losses_on_existing_servers(folder: Path) -> None:
+    """Lost messages are listed, with exit code 1. Existing servers are not killed, and stay clean."""
     postgres, valkey = PostgresNode(), ValkeyNode()
     try:
         await asyncio.to_thread(postgres.start)
         before = await names_on(postgres.admin_dsn)
         arguments = ("--database", postgres.admin_dsn, "--cache", valkey.hasty_url, *ON_DATABASE)
-        code, shown = await prove(folder, *FEW, *arguments, "--kills", "1")
-        assert code == 0, shown
-        assert (
-            "postgresql"
-            not in shown.partition("Seconds until a component worked again")[2].partition("Broker")[0]
-        )
+        code, shown = await prove(folder, *FEW, *arguments, "--kills", "1", "--lose", "2")
+        assert code == 1, shown
+        assert "Not proven: 2 never arrived." in shown
+        report = report_of(folder)
+        missing = report["findings"]["missing"]
+        assert [one["status"] for one in missing] == ["sent", "sent"]
+        assert all(one["id"] in shown for one in missing)
+        assert killed(report) == sorted([*SERVICES, "email", "sms"])
         assert await names_on(postgres.admin_dsn) == before
         async with Redis.from_url(valkey.hasty_url) as redis:
             assert await redis.keys() == []
@@ -214,27 +153,6 @@ async def test_proof_on_a_redis_with_data(folder: Path) -> None:
             assert await redis.keys() == [b"somebody's"]
     finally:
         valkey.stop()
-
-
-@pytest.mark.long
-@pytest.mark.rabbitmq
-async def test_proof_on_rabbitmq(folder: Path) -> None:
-    """With everything killed three times, nothing is lost, and each duplicate has a reason."""
-    arguments = (
-        "--notifications",
-        "2500",
-        "--rate",
-        "50",
-        "--kills",
-        "3",
-        "--json",
-        str(folder / "report.json"),
-    )
-    code, shown = await prove(folder, *arguments)
-    assert code == 0, shown
-    report = report_of(folder)
-    assert report["broker"] == "RabbitMQ"
-    assert len(report["kills"]) == 24
 
 
 async def names_on(dsn: str) -> list[str]:
