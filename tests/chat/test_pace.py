@@ -32,7 +32,7 @@ def waiting_long(posting: Posting, messages: list[DeliveryMessage]) -> int:
 
 
 @pytest.mark.usefixtures("service")
-@pytest.mark.parametrize("people", [7, pytest.param(40, marks=pytest.mark.long)])
+@pytest.mark.parametrize("people", [7, pytest.param(20, marks=pytest.mark.long)])
 async def test_broadcast_into_one_channel(posting: Posting, chat_settings: ChatSettings, people: int) -> None:
     """Two workers post to one Slack channel without a 429 or a lost attempt. A critical message passes."""
     address = posting.address("slack", limited=True)

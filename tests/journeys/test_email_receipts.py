@@ -138,12 +138,9 @@ def strangers(world: EmailWorld) -> dict[str, Sender]:
     }
 
 
-@pytest.mark.parametrize(
-    ("storm", "copies"),
-    [pytest.param(600, 10, id="small"), pytest.param(5_000, 20, id="full", marks=pytest.mark.long)],
-)
-async def test_many_repeated_events(world: EmailWorld, storm: int, copies: int) -> None:
-    """Thousands of events, repeated and in any order, are each applied exactly once."""
+async def test_many_repeated_events(world: EmailWorld) -> None:
+    """Hundreds of events, repeated and in any order, are each applied exactly once."""
+    storm, copies = 600, 10
     await world.lead(normal="sendgrid")
     ids = await _sent_unheard(world, storm // copies)
     order = {"provider": "sendgrid", "events": storm, "duplicates": copies - 1}

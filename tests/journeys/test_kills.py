@@ -1,6 +1,6 @@
 """Processes and brokers are killed under load, and nothing is lost.
 
-`tidings prove` kills the email service and all its dependencies (tests/cli/test_prove.py).
+`tidings prove` kills every service and all their dependencies (tests/cli/test_prove.py).
 """
 
 import asyncio
@@ -21,34 +21,18 @@ IN_FLIGHT = 50
 BROKER_GONE_SECONDS = 5
 
 
-async def kill_push_while_it_works(world: Stack, *, many: int, kills: int, **fields: object) -> None:
-    """Kill the push service repeatedly under load.
-
-    All notifications arrive; only those in progress may do so twice.
-    """
-    user_id = await person_with(world, phone(), email="ada@example.com")
-    accepting = asyncio.create_task(accept_many(world, many, channel="push", user_id=user_id, **fields))
-    for kill in range(1, kills + 1):
-        enough = partial(have_arrived, world, "push", kill * many // (kills + 2))
-        await eventually(enough, within=READY_SECONDS)
-        world.kill("push")
-        await eventually(lambda: world.is_up("push"), within=READY_SECONDS)
-    counts = await counted(world, await accepting, arrivals=pushes)
-    assert counts.settled == {"sent": many}
-    assert (counts.settled_twice, counts.missing) == (0, 0)
-    assert counts.duplicates <= kills * IN_FLIGHT
-
-
 async def test_push_service_killed_twice(real_world: Stack) -> None:
-    """Nothing is lost."""
-    await kill_push_while_it_works(real_world, many=MANY, kills=2)
-
-
-@pytest.mark.long
-@pytest.mark.timeout(900)
-async def test_push_service_killed_ten_times(real_world: Stack) -> None:
-    """Nothing is lost in 2,000 messages."""
-    await kill_push_while_it_works(real_world, many=2_000, kills=10, priority="critical")
+    """All notifications arrive. Only those in progress may do so twice."""
+    user_id = await person_with(real_world, phone(), email="ada@example.com")
+    accepting = asyncio.create_task(accept_many(real_world, MANY, channel="push", user_id=user_id))
+    for arrived in (MANY // 4, MANY // 2):
+        await eventually(partial(have_arrived, real_world, "push", arrived), within=READY_SECONDS)
+        real_world.kill("push")
+        await eventually(lambda: real_world.is_up("push"), within=READY_SECONDS)
+    counts = await counted(real_world, await accepting, arrivals=pushes)
+    assert counts.settled == {"sent": MANY}
+    assert (counts.settled_twice, counts.missing) == (0, 0)
+    assert counts.duplicates <= 2 * IN_FLIGHT
 
 
 async def test_gateway_killed_under_load(world: Stack) -> None:

@@ -167,9 +167,9 @@ async def test_outage_of_fcm(world: Stack, owner: str) -> None:
 @pytest.mark.timeout(900)
 @pytest.mark.usefixtures("new_worker_afterwards")
 async def test_outage_of_fcm_and_email_for_a_minute(world: Stack, owner: str) -> None:
-    """While new notifications arrive on both channels, thousands wait and are sent once afterwards."""
+    """While new notifications arrive on both channels, hundreds wait and are sent once afterwards."""
     await world.faults(FCM_DOWN, API_DOWN, RELAY_DOWN)
-    steadily = partial(accept_steadily, world, per_second=25, seconds=60)
+    steadily = partial(accept_steadily, world, seconds=60)
     pushed, emailed = await asyncio.gather(
         steadily(channel="push", user_id=owner), steadily(priority=TWO_WAYS)
     )

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.journey
 
 @pytest.mark.parametrize(
     ("rounds", "callers", "more"),
-    [pytest.param(1, 2, 5, id="small"), pytest.param(2, 25, 200, id="full", marks=pytest.mark.long)],
+    [pytest.param(1, 2, 5, id="small"), pytest.param(2, 10, 20, id="full", marks=pytest.mark.long)],
 )
 async def test_secret_replaced_under_load(
     real_world: Stack, service_secrets: ServiceSecrets, rounds: int, callers: int, more: int

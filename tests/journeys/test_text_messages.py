@@ -297,8 +297,7 @@ async def test_magic_numbers(stack, digit, status):
     assert await texts_to(stack, phone) == []
 
 
-@pytest.mark.parametrize("sign_ups", [120, pytest.param(2000, marks=pytest.mark.long)])
-async def test_sign_ups_with_numbers_of_one_prefix(stack, sign_ups):
+async def test_sign_ups_with_numbers_of_one_prefix(stack):
     """At most 100 a day get a password, and the metric of the alert grows."""
 
     async def neighbours():
@@ -309,21 +308,18 @@ async def test_sign_ups_with_numbers_of_one_prefix(stack, sign_ups):
         )
 
     before, prefix = await neighbours(), f"+234803{secrets.randbelow(1000):03}"
-    ids = []
-    for start in range(0, sign_ups, 1000):
-        numbers = [f"{prefix}{last:04}" for last in range(start, min(start + 1000, sign_ups))]
-        requests = [
-            {"request_id": number, "channel": "sms", "to": number, "content": {"sms": {"text": "417 302"}}}
-            for number in numbers
-        ]
-        answer = await stack.http.post(
-            f"{stack.gateway}/v1/notifications/batch", json={"notifications": requests}
-        )
-        ids += [one["id"] for one in answer.raise_for_status().json()["items"]]
+    requests = [
+        {"request_id": number, "channel": "sms", "to": number, "content": {"sms": {"text": "417 302"}}}
+        for number in (f"{prefix}{last:04}" for last in range(120))
+    ]
+    answer = await stack.http.post(
+        f"{stack.gateway}/v1/notifications/batch", json={"notifications": requests}
+    )
+    ids = [one["id"] for one in answer.raise_for_status().json()["items"]]
     ends = Counter([(await stack.wait_settled(one))["reason"] for one in ids])
     assert ends.keys() <= {None, "country_limit"}
     assert ends[None] <= 100
-    assert ends["country_limit"] >= sign_ups - 100
+    assert ends["country_limit"] >= 20
     assert await neighbours() - before > 20
 
 

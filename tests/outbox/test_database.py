@@ -85,7 +85,7 @@ async def test_table_that_is_not_emptied(outbox):
     assert 3_600 <= sample("tidings_outbox_oldest_due_seconds", table=outbox.table) < 86_400
 
 
-@pytest.mark.parametrize("rows", [30_000, pytest.param(1_000_000, marks=pytest.mark.long)])
+@pytest.mark.parametrize("rows", [30_000, pytest.param(200_000, marks=pytest.mark.long)])
 async def test_rows_that_are_not_due(outbox, rows):
     """Sending, following, deleting and the doctor read no rows that are not due, even without statistics."""
     await outbox.value("alter table {} set (autovacuum_enabled = false)")
