@@ -26,6 +26,7 @@ from tidings.gateway.sending.broadcasts.recipients import RecipientStore, forget
 from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING
 from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING
 from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.removals.store import NEXT_REMOVAL, FollowerRemoval, RemovalStore
@@ -180,7 +181,7 @@ async def test_recipients_of_a_broadcast(watched):
         first, *rest = await page(None, 5)
         assert await page(first.id, 4) == rest
     recorder = CallbackRecorder(Subscriptions(EndpointStore(watched)), lambda: None)
-    await RefusalWatch(watched, recorder).look()
+    await RefusalWatch(watched, BroadcastStates(watched, recorder)).look()
     async with watched.transaction() as connection:
         await forget_recipient(connection, BUSY_PERSON)
     assert await watched.whole_scans() == []
@@ -238,7 +239,7 @@ async def test_recipients_are_taken_by_their_key(watched):
     async with watched.transaction(limit=60) as connection:
         rest = await take_due(connection, BROADCAST, limit=AT_ONCE, round_number=1)
         work = await work_of(connection, taking)
-    assert len({row["user_id"] for row in [*first, *rest]}) == 2 * AT_ONCE
+    assert len({row.user_id for row in [*first, *rest]}) == 2 * AT_ONCE
     assert work.rows < 10 * AT_ONCE
 
 
@@ -249,7 +250,7 @@ async def test_cancelled_recipients_are_found_by_their_key(watched):
         await connection.execute(NEW_RECIPIENTS, PAUSED, RECIPIENTS)
     async with watched.transaction(limit=60) as connection:
         taken = await take_due(connection, PAUSED, limit=AT_ONCE, round_number=0)
-        again = Sent(MAKE_DUE_AGAIN, [PAUSED, taken[0]["user_id"]], seconds=0, settings="")
+        again = Sent(MAKE_DUE_AGAIN, [PAUSED, taken[0].user_id], seconds=0, settings="")
         work = await work_of(connection, again)
         due = await connection.fetchval(DUE, PAUSED)
     assert due == RECIPIENTS - AT_ONCE + 1

@@ -18,6 +18,7 @@ from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.sending.broadcasts.listing.lister import AudienceLister
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
 
 TOMORROW = (datetime.now(UTC) + timedelta(days=1)).isoformat()
 START = "update broadcasts set listing_at = now() where id = $1"
@@ -209,7 +210,7 @@ async def test_users_service_rejects_the_gateway(
     ):
         users = UsersClient(ServiceHttp(session, world.users.url, lambda: "expired", seconds=PATIENCE))
         recorder = CallbackRecorder(Subscriptions(EndpointStore(database)), lambda: None)
-        lister = AudienceLister(database, users, recorder)
+        lister = AudienceLister(database, users, BroadcastStates(database, recorder))
         await admin.execute(START, UUID(broadcast_id))
         assert not await lister.work()
     assert (await caster.read(broadcast_id))["status"] == "running"

@@ -106,6 +106,18 @@ async def test_users_who_join_later_are_left_out(caster: Caster, audience: Audie
     await caster.wait_for(broadcast_id, "finished", people=3, sent=3)
 
 
+async def test_request_of_a_newer_release(caster: Caster, audience: Audience, admin: asyncpg.Connection):
+    """A gateway continues to send a broadcast whose stored request has fields and values that it lacks."""
+    await audience.join(*people(2))
+    broadcast_id = await caster.send(audience, warm_up={"limit": 1})
+    await caster.wait_for(broadcast_id, "running", complete=True)
+    await caster.created(broadcast_id, 1)
+    newer = """update broadcasts set request = request - 'warm_up' || '{"once_per": "team", "tone": 1}'"""
+    await admin.execute(f"{newer} where id = $1", UUID(broadcast_id))
+    await caster.created(broadcast_id, 2)
+    await admin.execute("delete from broadcasts where id = $1", UUID(broadcast_id))  # it cannot be listed
+
+
 async def test_earlier_release_asks_to_read_the_audience_again(
     caster: Caster, audience: Audience, admin: asyncpg.Connection
 ):

@@ -5,7 +5,7 @@ from typing import Final
 from uuid import UUID
 
 from tidings.contracts.broadcasts import PAUSED_SUBJECT
-from tidings.gateway.sending.broadcasts.store import BY_REQUEST
+from tidings.gateway.sending.broadcasts.states import BY_REQUEST
 from tidings.kit.database import Database
 from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject

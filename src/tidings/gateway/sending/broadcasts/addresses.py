@@ -8,37 +8,35 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from uuid import UUID
 
-import asyncpg
-
 from tidings.contracts.broadcasts import SkipReason
 from tidings.gateway.sending.broadcasts.counts import change_counts
-from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED
+from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, DueRecipient
 from tidings.kit.database import Connection
 
 
 async def settle_addresses(
-    connection: Connection, broadcast_id: UUID, due: Sequence[asyncpg.Record], present: Mapping[UUID, UUID]
-) -> list[asyncpg.Record]:
+    connection: Connection, broadcast_id: UUID, due: Sequence[DueRecipient], present: Mapping[UUID, UUID]
+) -> list[DueRecipient]:
     """The recipients among those `due` who get a notification. The others are skipped as `same_address`.
 
     `present` has the digest of the address of each user who can get the notification now. Other users hold no
     address, but get a notification, for which the worker reports why it is not sent. The transaction of
     `connection` must have locked the broadcast.
     """
-    changed = [one for one in due if present.get(one["user_id"]) != one["address"]]
+    changed = [one for one in due if present.get(one.user_id) != one.address]
     if not changed:
         return list(due)
-    await connection.execute(_RELEASE, broadcast_id, [one["user_id"] for one in changed])
-    moved = [one for one in changed if one["user_id"] in present]
-    first = {present[one["user_id"]]: one["user_id"] for one in reversed(moved)}
+    await connection.execute(_RELEASE, broadcast_id, [one.user_id for one in changed])
+    moved = [one for one in changed if one.user_id in present]
+    first = {present[one.user_id]: one.user_id for one in reversed(moved)}
     claims = await connection.fetch(_CLAIM, broadcast_id, list(first.values()), list(first))
     holders = {row["user_id"] for row in claims}
-    skipped = {one["user_id"]: one["details"] for one in moved if one["user_id"] not in holders}
+    skipped = {one.user_id: one.details for one in moved if one.user_id not in holders}
     addresses = [present[user_id] for user_id in skipped]
     await connection.execute(_SKIP, broadcast_id, list(skipped), addresses, list(skipped.values()))
     await _count_skipped(connection, broadcast_id, len(skipped))
-    await pass_on(connection, broadcast_id, [one["address"] for one in changed if one["address"]])
-    return [one for one in due if one["user_id"] not in skipped]
+    await pass_on(connection, broadcast_id, [one.address for one in changed if one.address])
+    return [one for one in due if one.user_id not in skipped]
 
 
 async def move_holders(connection: Connection, broadcast_id: UUID, used: Mapping[UUID, UUID | None]) -> None:

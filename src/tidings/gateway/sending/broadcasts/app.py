@@ -25,6 +25,7 @@ from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
 from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING, BroadcastHalter
 from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING, BroadcastSender
 from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.gateway.sending.cancel.canceller import Canceller
@@ -53,17 +54,18 @@ def build_broadcasts(
     providers: ProviderReader,
 ) -> BroadcastParts:
     """All parts of broadcasts. Any gateway can do the work that is due."""
+    states = BroadcastStates(database, recorder)
     planner = BroadcastPlanner(resolver, users)
     counter = AudienceCounter(users, resolver.templates, providers)
     dry_runs = CompleteDryRuns(database, counter)
-    lister = AudienceLister(database, users, recorder)
+    lister = AudienceLister(database, users, states)
     receivers = ReceiverCopier(database, users)
-    ending = BroadcastEnding(users, recorder)
-    sender = BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, recorder)
-    halter = BroadcastHalter(database, canceller, ending, recorder)
-    watch = RefusalWatch(database, recorder)
+    ending = BroadcastEnding(users, states)
+    sender = BroadcastSender(database, acceptance, RunningChecks(users, resolver.templates), ending, states)
+    halter = BroadcastHalter(database, canceller, ending, states)
+    watch = RefusalWatch(database, states)
     replacer = RevisionReplacer(database, canceller)
-    retrier = BroadcastRetrier(database)
+    retrier = BroadcastRetrier(database, states)
     wakeups = BroadcastWakeups()
     jobs = [
         *(
@@ -90,10 +92,11 @@ def build_broadcasts(
         Job("broadcast_watch", watch.look, due=WHILE_RUNNING, pause=2, waits="broadcast_watch_waits"),
     ]
     provides = [
-        BroadcastStore(database, recorder),
+        BroadcastStore(database),
         RecipientStore(database),
         RecipientAddresses(database, users),
         BroadcastEditor(database, planner),
+        states,
         planner,
         counter,
         dry_runs,

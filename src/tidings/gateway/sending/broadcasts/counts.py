@@ -20,6 +20,11 @@ async def read_counts(connection: Connection, ids: Sequence[UUID]) -> Mapping[UU
     return found
 
 
+async def counts_of(connection: Connection, broadcast_id: UUID) -> Counts:
+    """The numbers of recipients of one broadcast."""
+    return (await read_counts(connection, [broadcast_id]))[broadcast_id]
+
+
 async def change_counts(connection: Connection, broadcast_id: UUID, changes: Counts) -> None:
     """Add to the numbers of a broadcast in the transaction of `connection`."""
     changed = [(status, reason, count) for (status, reason), count in changes.items() if count]

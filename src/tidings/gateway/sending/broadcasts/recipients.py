@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from typing import Final
 from uuid import UUID
 
-import asyncpg
+import msgspec
 
 from tidings.contracts.broadcasts import (
     OUTCOMES,
@@ -15,6 +15,7 @@ from tidings.contracts.broadcasts import (
 )
 from tidings.contracts.codes import Status
 from tidings.gateway.sending.broadcasts.addresses import pass_on
+from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.gateway.sending.broadcasts.store import BY_KEY
 from tidings.kit.database import Connection, Database
 
@@ -89,7 +90,8 @@ class RecipientStore:
             SkipReason.STOPPED if stopped else None,
             limit=TIMEOUT,
         )
-        return [_recipient(row) for row in rows]
+        found = [{**row, "outcome": _outcome(row["status"], row["reason"])} for row in rows]
+        return msgspec.convert(found, list[BroadcastRecipient])
 
 
 async def next_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
@@ -106,14 +108,13 @@ async def without_details(connection: Connection, broadcast_id: UUID, user_ids: 
 
 async def take_due(
     connection: Connection, broadcast_id: UUID, *, limit: int, round_number: int
-) -> Sequence[asyncpg.Record]:
+) -> list[DueRecipient]:
     """Take the next recipients who are due, in the transaction that creates their notifications.
 
-    `round_number` is the broadcast's `round`. Returns each recipient's `user_id`, `address` and `details`.
+    `round_number` is the broadcast's `round`.
     """
     await connection.execute(BY_KEY)
-    rows: Sequence[asyncpg.Record] = await connection.fetch(_TAKE, broadcast_id, limit, round_number)
-    return rows
+    return [DueRecipient(*row) for row in await connection.fetch(_TAKE, broadcast_id, limit, round_number)]
 
 
 async def forget_recipient(connection: Connection, user_id: UUID) -> None:
@@ -128,22 +129,10 @@ async def forget_recipient(connection: Connection, user_id: UUID) -> None:
         await pass_on(connection, unused["broadcast_id"], [unused["address"]])
 
 
-def _recipient(row: asyncpg.Record) -> BroadcastRecipient:
-    status, reason = row["status"], row["reason"]
+def _outcome(status: str | None, reason: str | None) -> BroadcastOutcome:
     if status is not None:
-        outcome = OUTCOMES[Status(status)]
-    else:
-        outcome = BroadcastOutcome.SKIPPED if reason else BroadcastOutcome.WAITING
-    return BroadcastRecipient(
-        id=row["position"],
-        user_id=row["user_id"],
-        outcome=outcome,
-        reason=reason,
-        notification_id=row["notification_id"],
-        status=None if status is None else Status(status),
-        revision=row["revision"],
-        updated_at=row["updated_at"],
-    )
+        return OUTCOMES[Status(status)]
+    return BroadcastOutcome.SKIPPED if reason else BroadcastOutcome.WAITING
 
 
 # Each part follows the order of an index, so a page with a rare outcome reads few rows. With `status =`,
@@ -177,7 +166,7 @@ union all (
 order by position limit $4
 """
 _PAGE = f"""
-select n.*, (
+select position as id, n.*, (
     select 1 + (select count(*) from broadcast_revisions where broadcast_id = $1 and last_round < r.round)
     from {ITS_RECIPIENT} and r.round is not null and n.notification_id is not null
 ) as revision

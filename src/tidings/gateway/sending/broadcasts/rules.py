@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from hashlib import sha256
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 from uuid import UUID
 from zoneinfo import ZoneInfo
 
@@ -66,6 +66,14 @@ class ListedRecipient:
     due_at: datetime | None
     skipped: SkipReason | None = None
     details: dict[str, Any] | None = None
+
+
+class DueRecipient(NamedTuple):
+    """A recipient whose notification is being created, with the `address` and `details` from the list."""
+
+    user_id: UUID
+    address: UUID | None
+    details: dict[str, Any] | None
 
 
 def recipient_lister(

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.broadcasts import OUTCOMES, Broadcast, BroadcastOutcome, BroadcastStatus
 from tidings.contracts.warm_up import MAX_LIMIT, WarmUp, WarmUpPeriod
-from tidings.gateway.sending.broadcasts.counts import read_counts
+from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING, Counts, held, untried
 from tidings.kit.database import Connection
 from tidings.kit.ids import now
@@ -69,7 +69,7 @@ async def read_room(connection: Connection, broadcast_id: UUID, warm_up: WarmUp,
 
     With `begin`, a new period is stored. The transaction of `connection` must then have locked the broadcast.
     """
-    counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+    counts = await counts_of(connection, broadcast_id)
     ((stored, at),) = await connection.fetch(_READ, broadcast_id)
     latest = msgspec.convert(stored, WarmUpStep | None)
     period = period_at(at, warm_up, latest, counts)

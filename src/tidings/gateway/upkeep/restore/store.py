@@ -12,7 +12,8 @@ from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.states import WAITING, NotificationStates
-from tidings.gateway.sending.broadcasts.store import BroadcastStore, pause
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
+from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.schedules.store import ScheduleStore, pause_overdue
 from tidings.kit.audit.store import ACTOR
@@ -50,8 +51,7 @@ async def hold_work(database: Database) -> HeldWork:
     await subscriptions.refresh()
     recorder = CallbackRecorder(subscriptions, lambda: None)
     async with database.transaction() as connection:
-        for row in await connection.fetch(_ACTIVE):
-            await pause(connection, recorder, row["id"], BECAUSE, actor=ACTOR)
+        await BroadcastStates(database, recorder).pause_all(connection, BECAUSE, actor=ACTOR)
         await pause_overdue(connection, BECAUSE, actor=ACTOR)
         gateway_runs = await connection.fetchval(_GATEWAY_RUNS)
     # Workers may be sending them if a gateway runs. It cancels them itself, through the delivery ledger.
@@ -61,7 +61,7 @@ async def hold_work(database: Database) -> HeldWork:
     async with database.connection() as connection:
         overdue, newest = await connection.fetchval(_OVERDUE), await connection.fetchval(_NEWEST)
     return HeldWork(
-        broadcasts=await _paused_broadcasts(BroadcastStore(database, recorder)),
+        broadcasts=await _paused_broadcasts(BroadcastStore(database)),
         schedules=await _held_schedules(ScheduleStore(database)),
         overdue=overdue,
         gateway_runs=gateway_runs,
@@ -107,7 +107,6 @@ async def _held_schedules(store: ScheduleStore) -> list[Schedule]:
     return [one for one in found if one.paused_because == BECAUSE]
 
 
-_ACTIVE = "select id from broadcasts where status in ('scheduled', 'running') order by id"
 _GATEWAY_RUNS = """
 select exists (
     select from pg_stat_activity

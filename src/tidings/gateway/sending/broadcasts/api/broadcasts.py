@@ -35,7 +35,8 @@ from tidings.gateway.sending.broadcasts.api.export import RecipientAddresses
 from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, fingerprint_of
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
-from tidings.gateway.sending.broadcasts.store import BroadcastStore, StoredBroadcast, has_ended
+from tidings.gateway.sending.broadcasts.states import ONGOING, PAUSE, RESUME, STOP, BroadcastStates, has_ended
+from tidings.gateway.sending.broadcasts.store import BroadcastStore, StoredBroadcast
 from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Unprocessable, invalid_field
@@ -61,6 +62,7 @@ INVALID = (
 TOO_LARGE = "`body_too_large`: Put the text into a template, which is stored only once"
 
 Store = NamedDependency[BroadcastStore]
+States = NamedDependency[BroadcastStates]
 Outages = NamedDependency[OutageFinder]
 Key = Annotated[
     str | None,
@@ -118,6 +120,7 @@ async def send_broadcast(
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
+    broadcast_states: States,
     broadcast_wakeups: NamedDependency[BroadcastWakeups],
     audience_counter: NamedDependency[AudienceCounter],
     idempotency_key: Key = None,
@@ -141,7 +144,7 @@ async def send_broadcast(
     earlier = await broadcasts.by_key(request.user.owner, key)
     if earlier is None:
         planned = await broadcast_planner.plan(data, key, request.user)
-        earlier, added = await broadcasts.add(planned, request.user)
+        earlier, added = await broadcast_states.create(planned, request.user)
         if added:
             broadcast_wakeups.wake()
             return _accepted(earlier.broadcast, request.user)
@@ -270,6 +273,7 @@ async def pause_broadcast(
     broadcast_id: FromPath[str],
     request: AuthenticatedRequest,
     broadcasts: Store,
+    broadcast_states: States,
     broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Stops sending within a few seconds, until you resume the broadcast. Pausing it twice is not an error.
@@ -277,7 +281,7 @@ async def pause_broadcast(
     Waiting notifications are cancelled. Their recipients get new ones when you resume the broadcast.
     """
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
-    if await broadcasts.pause(found.id, actor=request.user.owner):
+    if await broadcast_states.request(PAUSE, found.id, request.user):
         broadcast_wakeups.wake()
     return await _going_on(broadcasts, broadcast_id, request.user)
 
@@ -290,17 +294,19 @@ async def pause_broadcast(
     errors={403: SENDER_NOT_ALLOWED, 409: ENDED, 503: AWAY},
 )
 async def resume_broadcast(
+    *,
     broadcast_id: FromPath[str],
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
+    broadcast_states: States,
     broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Continues with the recipients who have not got the notification yet."""
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if request.user.senders and (message := await broadcasts.message(found.id)):
         await broadcast_planner.check_sender(message, request.user)
-    if await broadcasts.resume(found.id, actor=request.user.owner):
+    if await broadcast_states.request(RESUME, found.id, request.user):
         broadcast_wakeups.wake()
     return await _going_on(broadcasts, broadcast_id, request.user)
 
@@ -316,11 +322,12 @@ async def stop_broadcast(
     broadcast_id: FromPath[str],
     request: AuthenticatedRequest,
     broadcasts: Store,
+    broadcast_states: States,
     broadcast_wakeups: NamedDependency[BroadcastWakeups],
 ) -> Broadcast:
     """Stops a broadcast permanently, and cancels waiting notifications. Stopping it twice is not an error."""
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
-    if await broadcasts.stop(found.id, actor=request.user.owner):
+    if await broadcast_states.request(STOP, found.id, request.user):
         broadcast_wakeups.wake()
     found = await find_broadcast(broadcasts, broadcast_id, request.user)
     if found.status is BroadcastStatus.FINISHED:
@@ -353,7 +360,7 @@ async def _going_on(broadcasts: BroadcastStore, broadcast_id: str, caller: Princ
         Conflict: the broadcast has ended.
     """
     found = await find_broadcast(broadcasts, broadcast_id, caller)
-    if found.status in {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}:
+    if found.status not in ONGOING:
         raise has_ended(found.id, found.status)
     return shown_to(found, caller)
 

@@ -10,6 +10,7 @@ from tidings.contracts.broadcasts import Broadcast, BroadcastStatus
 from tidings.contracts.codes import Priority
 from tidings.gateway.history.explain.outages import Outage, OutageFinder
 from tidings.gateway.sending.accept.templates import TemplateChecks
+from tidings.gateway.sending.broadcasts.states import ONGOING
 from tidings.gateway.sending.broadcasts.warnings import outdated_template
 from tidings.kit.errors import Unavailable
 
@@ -28,7 +29,7 @@ async def with_outages(broadcasts: Sequence[Broadcast], finder: OutageFinder) ->
 async def with_newer_template(broadcast: Broadcast, templates: TemplateChecks) -> Broadcast:
     """The broadcast, with a warning if it still has to send a version that is not the newest."""
     template_id, kept = broadcast.notification.template_id, broadcast.template_version
-    if template_id and kept and broadcast.status not in {BroadcastStatus.STOPPED, BroadcastStatus.FINISHED}:
+    if template_id and kept and broadcast.status in ONGOING:
         with suppress(Unavailable):
             newest = await templates.compiled(template_id, None)
             if newest is not None and newest.version > kept:

@@ -3,7 +3,6 @@
 from typing import Any, Final
 from uuid import UUID
 
-import asyncpg
 import msgspec
 from msgspec import UNSET
 from msgspec.structs import asdict, replace
@@ -12,16 +11,26 @@ from tidings.contracts.broadcast_changes import MAX_REVISIONS, BroadcastPatch
 from tidings.contracts.broadcasts import BroadcastStatus, NewBroadcast
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.sending.accept.fingerprints import storable
-from tidings.gateway.sending.broadcasts.corrections.retrying import can_still_send
+from tidings.gateway.sending.broadcasts.corrections.retrying import check_can_send
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
+from tidings.gateway.sending.broadcasts.states import has_ended
 from tidings.gateway.sending.broadcasts.store import stored_request
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.auth import Principal
-from tidings.kit.database import Database
+from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.ids import now
 
 _NOT_IN_REQUEST: Final = {"revision", "template_version"}
+
+
+class _Editable(msgspec.Struct, frozen=True):
+    """A broadcast whose state allows changes."""
+
+    id: UUID
+    revision: int
+    request: NewBroadcast
+    message: DeliveryMessage
 
 
 class BroadcastEditor:
@@ -43,10 +52,10 @@ class BroadcastEditor:
             Unavailable: the user service or the template service is not responding.
         """
         storable(patch)
-        row = _editable(await self._database.fetchrow(_READ, broadcast_id), broadcast_id)
-        if patch.revision not in {UNSET, row["revision"]}:
+        row = await _editable(self._database, _READ, broadcast_id)
+        if patch.revision not in {UNSET, row.revision}:
             raise _changed(broadcast_id)
-        old, message = _request(row), msgspec.convert(row["message"], DeliveryMessage)
+        old, message = row.request, row.message
         if caller.senders:
             await self._planner.check_sender(message, caller)
         changes = {name: value for name, value in asdict(patch).items() if value is not UNSET}
@@ -64,10 +73,10 @@ class BroadcastEditor:
             await self._store(row, new, revised, edited, actor=caller.owner)
 
     async def _revised(
-        self, row: asyncpg.Record, new: NewBroadcast, version: int | None, caller: Principal
+        self, row: _Editable, new: NewBroadcast, version: int | None, caller: Principal
     ) -> tuple[Any, Any] | None:
         """The message and the warnings of a new revision, as they are stored; None if nothing differs."""
-        old = msgspec.convert(row["message"], DeliveryMessage)
+        old = row.message
         if new.notification.channel is not old.channel:
             text = f"The channel cannot change. Use {old.channel}, or send another broadcast"
             raise invalid_field("$.notification.channel", text)
@@ -77,37 +86,33 @@ class BroadcastEditor:
         message = replace(message, notification_id=old.notification_id, accepted_at=old.accepted_at)
         if message == old:
             return None
-        if row["revision"] >= MAX_REVISIONS:
+        if row.revision >= MAX_REVISIONS:
             text = f"A broadcast can have up to {MAX_REVISIONS} revisions. Stop it, and send another one"
             raise Conflict(text, code="too_many_revisions")
         return msgspec.to_builtins(message), msgspec.to_builtins(warnings)
 
     async def _store(
         self,
-        read: asyncpg.Record,
+        read: _Editable,
         new: NewBroadcast,
         revised: tuple[Any, Any] | None,
         edited: list[str],
         *,
         actor: str,
     ) -> None:
-        broadcast_id = read["id"]
+        broadcast_id = read.id
         async with self._database.transaction() as connection:
             # It was not locked while other services checked the change.
-            row = _editable(await connection.fetchrow(_LOCK, broadcast_id), broadcast_id)
-            if (row["revision"], _request(row)) != (read["revision"], _request(read)):
+            row = await _editable(connection, _LOCK, broadcast_id)
+            if (row.revision, row.request) != (read.revision, read.request):
                 raise _changed(broadcast_id)
             if revised is not None:
                 await connection.execute(_KEEP_REVISION, broadcast_id, now())
                 await connection.execute(_REVISE, broadcast_id, *revised)
             await connection.execute(_CHANGE, broadcast_id, stored_request(new), now())
             # Only the names of the fields, because the audit log is never redacted.
-            detail = {"edited_fields": edited, "revision": row["revision"] + (revised is not None)}
+            detail = {"edited_fields": edited, "revision": row.revision + (revised is not None)}
             await record_audit(connection, actor, "broadcast.edited", str(broadcast_id), detail)
-
-
-def _request(row: asyncpg.Record) -> NewBroadcast:
-    return msgspec.convert(row["request"], NewBroadcast)
 
 
 def _version(
@@ -124,12 +129,15 @@ def _version(
     return patch.template_version
 
 
-def _editable(row: asyncpg.Record | None, broadcast_id: UUID) -> asyncpg.Record:
-    row = can_still_send(row, broadcast_id)
+async def _editable(source: Database | Connection, statement: str, broadcast_id: UUID) -> _Editable:
+    row = await source.fetchrow(statement, broadcast_id)
+    if row is None:
+        raise has_ended(broadcast_id, "deleted")
+    check_can_send(broadcast_id, row["status"], is_redacted=row["is_redacted"])
     if row["status"] == BroadcastStatus.RUNNING:
         message = f"The broadcast {broadcast_id} is running. Pause it, change it, and then resume it"
         raise Conflict(message, code="broadcast_running")
-    return row
+    return msgspec.convert(dict(row), _Editable)
 
 
 def _changed(broadcast_id: UUID) -> Conflict:

@@ -5,16 +5,14 @@ transaction. So each recipient counts once, and gateways of all releases create 
 """
 
 from collections import Counter
-from typing import Final
+from typing import Final, NamedTuple
 from uuid import UUID
-
-import asyncpg
 
 from tidings.contracts.broadcast_changes import FINAL_REASONS, BroadcastRetry
 from tidings.contracts.broadcasts import OUTCOMES, BroadcastOutcome, BroadcastStatus
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.id_spans import span_of
-from tidings.gateway.sending.broadcasts.counts import change_counts, read_counts
+from tidings.gateway.sending.broadcasts.counts import change_counts, counts_of
 from tidings.gateway.sending.broadcasts.recipients import (
     ITS_RECIPIENT,
     MAY_HAVE_ARRIVED,
@@ -23,12 +21,13 @@ from tidings.gateway.sending.broadcasts.recipients import (
     WAS_REPEATED,
 )
 from tidings.gateway.sending.broadcasts.rules import CREATED, PENDING
-from tidings.gateway.sending.broadcasts.store import BY_KEY, has_ended
+from tidings.gateway.sending.broadcasts.states import REOPEN, BroadcastStates, has_ended
+from tidings.gateway.sending.broadcasts.store import BY_KEY
 from tidings.gateway.sending.broadcasts.warm_up import keep_used
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
-from tidings.kit.ids import new_id, now
+from tidings.kit.ids import new_id
 
 NEXT_RETRY: Final = "select now() from broadcasts where retry_up_to is not null limit 1"
 BATCH_TIMEOUT: Final = 20.0
@@ -40,11 +39,30 @@ _FIRST: Final = UUID(int=0)
 _LAST: Final = UUID(int=2**128 - 1)
 
 
+class _Retry(NamedTuple):
+    """A retry that has passed the notifications up to `after`, and ends at `up_to`."""
+
+    broadcast_id: UUID
+    is_stopped: bool
+    after: UUID
+    up_to: UUID
+
+
+class _Failure(NamedTuple):
+    """A failed notification, with the `obstacle` to its retry, if any."""
+
+    id: UUID
+    reason: str
+    obstacle: str | None
+    has_same_content: bool | None
+
+
 class BroadcastRetrier:
     """Counts the recipients who can be retried, and makes them due in steps that any gateway can take."""
 
-    def __init__(self, database: Database) -> None:
+    def __init__(self, database: Database, states: BroadcastStates) -> None:
         self._database = database
+        self._states = states
 
     async def count(self, broadcast_id: UUID) -> BroadcastRetry:
         """The number of recipients whom a retry would include now.
@@ -54,10 +72,10 @@ class BroadcastRetrier:
         """
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
-            can_still_send(await connection.fetchrow(_READ, broadcast_id), broadcast_id)
-            counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+            await _check(connection, _READ, broadcast_id)
+            counts = await counts_of(connection, broadcast_id)
             rows = await _failed(connection, broadcast_id, _FIRST, _LAST, limit=MOST_CHECKED)
-        left_out = Counter(row["obstacle"] for row in rows if row["obstacle"])
+        left_out = Counter(row.obstacle for row in rows if row.obstacle)
         is_exact = len(rows) < MOST_CHECKED
         failed = [(reason, count) for (status, reason), count in counts.items() if status in FAILURES]
         others = len(rows) if is_exact else sum(count for why, count in failed if why not in FINAL_REASONS)
@@ -65,7 +83,7 @@ class BroadcastRetrier:
         for reason, count in failed:
             if reason in FINAL_REASONS:
                 left_out[FINAL_REASONS[reason].value] += count
-        same = Counter(row["reason"] for row in rows if row["has_same_content"] and not row["obstacle"])
+        same = Counter(row.reason for row in rows if row.has_same_content and not row.obstacle)
         warnings = [_same_content(same)] if same else []
         return BroadcastRetry(
             recipients=recipients, left_out=dict(left_out), exact=is_exact, warnings=warnings
@@ -81,9 +99,10 @@ class BroadcastRetrier:
         if counted.recipients:
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
                 await connection.execute(BY_KEY)
-                can_still_send(await connection.fetchrow(_LOCK, broadcast_id), broadcast_id)
-                await connection.execute(_REOPEN, broadcast_id, now())
-                await _step(connection, await connection.fetchrow(_START, broadcast_id, FAILURES, new_id()))
+                await _check(connection, _LOCK, broadcast_id)
+                await self._states.apply(connection, REOPEN, broadcast_id)
+                (retry,) = await connection.fetch(_START, broadcast_id, FAILURES, new_id())
+                await self._step(connection, _Retry(*retry))
                 detail = {"recipients": counted.recipients}
                 await record_audit(connection, actor, "broadcast.retried", str(broadcast_id), detail)
         return counted
@@ -92,23 +111,52 @@ class BroadcastRetrier:
         """Take the next step of a retry; returns whether there was one."""
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             await connection.execute(BY_KEY)
-            broadcast = await connection.fetchrow(_NEXT)
-            await _step(connection, broadcast)
-        return broadcast is not None
+            if retry := await connection.fetchrow(_NEXT):
+                await self._step(connection, _Retry(*retry))
+        return retry is not None
+
+    async def _step(self, connection: Connection, retry: _Retry) -> None:
+        """Make the next recipients due. The transaction has locked the broadcast."""
+        broadcast_id, is_stopped, after, up_to = retry
+        found = [] if is_stopped else await _failed(connection, broadcast_id, after, up_to, limit=BATCH)
+        if ids := [one.id for one in found if not one.obstacle]:
+            with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
+            await connection.execute(_LOCK_NOTIFICATIONS, *span_of(with_repeats))
+            await connection.execute(_LOCK_LETTERS, with_repeats)
+            # A replay or a late receipt may have come before the locks.
+            again = await _failed(connection, broadcast_id, after, found[-1].id, limit=BATCH)
+            still = {one.id for one in again if not one.obstacle}
+            await self._make_due(connection, broadcast_id, [one for one in ids if one in still])
+        position = (found[-1].id, up_to) if len(found) == BATCH else (None, None)
+        await connection.execute(_MOVE_ON, broadcast_id, *position)
+
+    async def _make_due(self, connection: Connection, broadcast_id: UUID, ids: list[UUID]) -> None:
+        due = await connection.fetchval(_MAKE_DUE, broadcast_id, *span_of(ids)) if ids else 0
+        if due:
+            await change_counts(connection, broadcast_id, {(CREATED, ""): -due, (PENDING, ""): due})
+            await keep_used(connection, broadcast_id, removed=due)
+            # A gateway of an earlier release may have finished it between two steps.
+            await self._states.apply(connection, REOPEN, broadcast_id)
 
 
-def can_still_send(row: asyncpg.Record | None, broadcast_id: UUID) -> asyncpg.Record:
-    """The row of a broadcast, with `status` and `is_redacted`, if at least a retry could send it.
+async def _check(connection: Connection, statement: str, broadcast_id: UUID) -> None:
+    row = await connection.fetchrow(statement, broadcast_id)
+    if row is None:
+        raise has_ended(broadcast_id, "deleted")
+    check_can_send(broadcast_id, row["status"], is_redacted=row["is_redacted"])
+
+
+def check_can_send(broadcast_id: UUID, status: str, *, is_redacted: bool) -> None:
+    """Check that at least a retry could send a broadcast.
 
     Raises:
         Conflict: `broadcast_ended` or `redacted_broadcast`.
     """
-    if row is None or row["status"] == BroadcastStatus.STOPPED:
-        raise has_ended(broadcast_id, row["status"] if row else "deleted")
-    if row["is_redacted"]:
+    if status == BroadcastStatus.STOPPED:
+        raise has_ended(broadcast_id, status)
+    if is_redacted:
         message = f"The content of the broadcast {broadcast_id} has been deleted. Send another broadcast"
         raise Conflict(message, code="redacted_broadcast")
-    return row
 
 
 def _same_content(failures: Counter[str]) -> RequestWarning:
@@ -122,48 +170,14 @@ def _same_content(failures: Counter[str]) -> RequestWarning:
 
 async def _failed(
     connection: Connection, broadcast_id: UUID, after: UUID, up_to: UUID, *, limit: int
-) -> list[asyncpg.Record]:
-    """Failed notifications without a final reason, by id, each with the `obstacle` to its retry, if any."""
-    return await connection.fetch(_FAILED, broadcast_id, FAILURES, list(FINAL_REASONS), after, up_to, limit)
-
-
-async def _step(connection: Connection, broadcast: asyncpg.Record | None) -> None:
-    """Make the next recipients due. The transaction has locked the broadcast."""
-    if broadcast is None:
-        return
-    broadcast_id, after, up_to = broadcast["id"], broadcast["retry_after"], broadcast["retry_up_to"]
-    found = []
-    if broadcast["status"] != BroadcastStatus.STOPPED:
-        found = await _failed(connection, broadcast_id, after, up_to, limit=BATCH)
-    if ids := [row["id"] for row in found if not row["obstacle"]]:
-        with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
-        await connection.execute(_LOCK_NOTIFICATIONS, *span_of(with_repeats))
-        await connection.execute(_LOCK_LETTERS, with_repeats)
-        # A replay or a late receipt may have come before the locks.
-        again = await _failed(connection, broadcast_id, after, found[-1]["id"], limit=BATCH)
-        still = {row["id"] for row in again if not row["obstacle"]}
-        await _make_due(connection, broadcast_id, [one for one in ids if one in still])
-    position = (found[-1]["id"], up_to) if len(found) == BATCH else (None, None)
-    await connection.execute(_MOVE_ON, broadcast_id, *position)
-
-
-async def _make_due(connection: Connection, broadcast_id: UUID, ids: list[UUID]) -> None:
-    due = await connection.fetchval(_MAKE_DUE, broadcast_id, *span_of(ids)) if ids else 0
-    if due:
-        await change_counts(connection, broadcast_id, {(CREATED, ""): -due, (PENDING, ""): due})
-        await keep_used(connection, broadcast_id, removed=due)
-        # A gateway of an earlier release may have finished it between two steps.
-        await connection.execute(_REOPEN, broadcast_id, now())
+) -> list[_Failure]:
+    """Failed notifications without a final reason, by id."""
+    rows = await connection.fetch(_FAILED, broadcast_id, FAILURES, list(FINAL_REASONS), after, up_to, limit)
+    return [_Failure(**row) for row in rows]
 
 
 _READ = "select status, message = '{}' as is_redacted from broadcasts where id = $1"
 _LOCK = f"{_READ} for no key update"
-_REOPEN = """
-update broadcasts
-set status = 'running', finished_at = null, updated_at = $2, due_at = clock_timestamp(),
-    active_since = clock_timestamp()
-where id = $1 and status = 'finished'
-"""
 # The retry ends at the newest failure, so it never includes its own notifications. From now on, only new
 # failures can cause an automatic pause.
 _START = """
@@ -174,10 +188,10 @@ set retry_after = '00000000-0000-0000-0000-000000000000', first_notification = $
         order by status desc, id desc limit 1
     ) as newest order by newest.id desc limit 1
 )
-where id = $1 returning id, status, retry_after, retry_up_to
+where id = $1 returning id, status = 'stopped', retry_after, retry_up_to
 """
 _NEXT = """
-select id, status, retry_after, retry_up_to from broadcasts where retry_up_to is not null
+select id, status = 'stopped', retry_after, retry_up_to from broadcasts where retry_up_to is not null
 order by id limit 1 for no key update skip locked
 """
 _MOVE_ON = "update broadcasts set retry_after = $2, retry_up_to = $3 where id = $1"

@@ -4,14 +4,13 @@ from datetime import timedelta
 from typing import Final
 from uuid import UUID
 
-import asyncpg
 import msgspec
 
 from tidings.contracts.base import given
 from tidings.contracts.broadcast_dry_runs import BroadcastDryRun, DryRunStatus
 from tidings.gateway.sending.broadcasts.dry_runs.counting import AudienceCounter, Tally
 from tidings.gateway.sending.broadcasts.store import PlannedBroadcast
-from tidings.kit.database import Database
+from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, Unprocessable
 from tidings.kit.ids import new_id
 from tidings.kit.jobs import Wakeup
@@ -41,7 +40,8 @@ class CompleteDryRuns:
         tally = await self._counter.begin(planned)
         async with self._database.transaction() as connection:
             await connection.execute(_TAKE_TURNS, owner)
-            row = await connection.fetchrow(
+            started = await _read(
+                connection,
                 _INSERT,
                 new_id(),
                 owner,
@@ -50,16 +50,15 @@ class CompleteDryRuns:
                 tally.numbers,
                 MOST_RUNNING,
             )
-        if row is None:
+        if started is None:
             message = f"{MOST_RUNNING} complete dry runs are running, which is the limit. Wait for one to end"
             raise Conflict(message, code="too_many_dry_runs")
         self.wakeup.wake()
-        return _shown(row)
+        return started
 
     async def find(self, dry_run_id: UUID, owner: str | None) -> BroadcastDryRun | None:
         """A dry run, if it exists. If `owner` is None, it can have any owner."""
-        row = await self._database.fetchrow(_READ, dry_run_id, owner)
-        return None if row is None else _shown(row)
+        return await _read(self._database, _READ, dry_run_id, owner)
 
     async def work(self) -> bool:
         """Count the next part of an audience, or delete an old dry run; returns whether any was due."""
@@ -90,7 +89,10 @@ def _stored(tally: Tally) -> object:
     return msgspec.structs.asdict(tally) | {"request": given(tally.request), "query": given(tally.query)}
 
 
-def _shown(row: asyncpg.Record) -> BroadcastDryRun:
+async def _read(source: Database | Connection, statement: str, *values: object) -> BroadcastDryRun | None:
+    row = await source.fetchrow(statement, *values)
+    if row is None:
+        return None
     counted = row["plan"]["recipients"] + sum(row["plan"]["skipped"].values())
     return msgspec.convert({**row, "counted": counted}, BroadcastDryRun)
 

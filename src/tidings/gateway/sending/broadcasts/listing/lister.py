@@ -6,9 +6,8 @@ once. Any gateway can read the next part of the audience. If it is killed, anoth
 
 from collections import Counter
 from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Final
+from typing import Final
 from uuid import UUID
 
 import msgspec
@@ -18,17 +17,13 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.audiences import AudienceDefinition, AudienceSlice, AudienceSliceQuery
 from tidings.contracts.broadcasts import PERSON, NewBroadcast
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.counts import change_counts
 from tidings.gateway.sending.broadcasts.listing.receivers import ReceiverCopier
 from tidings.gateway.sending.broadcasts.rules import PENDING, SKIPPED, ListedRecipient, recipient_lister
-from tidings.gateway.sending.broadcasts.running.watching import pause_automatically
+from tidings.gateway.sending.broadcasts.states import CAN_LIST, STARTING, BroadcastStates
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
-NEXT_LISTING: Final = """
-select min(listing_at) from broadcasts
-where status in ('scheduled', 'running') or status = 'paused' and started_at is not null
-"""
+NEXT_LISTING: Final = f"select min(listing_at) from broadcasts where {CAN_LIST}"  # noqa: S608 - a constant of ours
 LEASE_SECONDS: Final = 10.0
 """After this time, another gateway reads a part of an audience that was not stored."""
 UNKNOWN_AUDIENCE: Final = "unknown_audience"
@@ -36,27 +31,25 @@ UNKNOWN_AUDIENCE: Final = "unknown_audience"
 log = structlog.get_logger(__name__)
 
 
-@dataclass(frozen=True, slots=True)
-class _Part:
+class _Part(msgspec.Struct, frozen=True):
     """The next part of an audience, which this gateway reads."""
 
     id: UUID
-    request: dict[str, Any]
-    message: dict[str, Any]
+    request: NewBroadcast
+    needs_details: bool
     planned_start: datetime
     started_at: datetime
     listed_after: UUID | None
     listed_up_to: UUID | None
-    definitions: dict[str, Any] | None
-    looked_again: bool
+    definitions: dict[str, AudienceDefinition] | None
 
 
 class AudienceLister:
     """Reads the audiences of broadcasts that have started."""
 
-    def __init__(self, database: Database, users: UsersClient, recorder: CallbackRecorder) -> None:
+    def __init__(self, database: Database, users: UsersClient, states: BroadcastStates) -> None:
         self._database = database
-        self._recorder = recorder
+        self._states = states
         self._users = users
         self._receivers = ReceiverCopier(database, users)
 
@@ -65,18 +58,18 @@ class AudienceLister:
         row = await self._database.fetchrow(_CLAIM, LEASE_SECONDS, limit=BACKGROUND_TIMEOUT)
         if row is None:
             return False
-        part = _Part(**row)
-        if part.looked_again and part.listed_up_to is not None:
+        if row["looked_again"] and (up_to := row["listed_up_to"]):
             # A gateway of an earlier release wants the newest users again, but they may have joined since.
-            await self._add(part, AudienceSlice(people=[], up_to=part.listed_up_to), [])
+            await self._add(row["id"], row["listed_after"], AudienceSlice(people=[], up_to=up_to), [])
             return True
-        request = msgspec.convert(part.request, NewBroadcast)
+        part = msgspec.convert(dict(row), _Part)
+        request = part.request
         query = AudienceSliceQuery(
             after=part.listed_after,
             up_to=part.listed_up_to,
             channel=request.notification.channel,
-            details=PERSON in part.message["variables"],
-            definitions=msgspec.convert(part.definitions, dict[str, AudienceDefinition] | None),
+            details=part.needs_details,
+            definitions=part.definitions,
         )
         try:
             if part.listed_after is None and not await self._receivers.catch_up(
@@ -92,22 +85,22 @@ class AudienceLister:
             await self._refuse(part.id, error)
             return True
         lister = recipient_lister(request, part.planned_start)
-        await self._add(part, found, [lister(one) for one in found.people])
+        await self._add(part.id, part.listed_after, found, [lister(one) for one in found.people])
         return True
 
     async def _refuse(self, broadcast_id: UUID, refused: RemoteProblem) -> None:
         because = f"Cannot read the audience: {refused.problem.detail}"
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await pause_automatically(connection, self._recorder, broadcast_id, because)
+            await self._states.pause_automatically(connection, broadcast_id, because)
 
-    async def _add(self, part: _Part, found: AudienceSlice, listed: Sequence[ListedRecipient]) -> None:
+    async def _add(
+        self, broadcast_id: UUID, after: UUID | None, found: AudienceSlice, listed: Sequence[ListedRecipient]
+    ) -> None:
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            position = (part.listed_after, found.next, found.up_to)
-            moved = await connection.fetchval(
-                _MOVE_ON, part.id, *position, msgspec.to_builtins(found.definitions)
-            )
+            position = (after, found.next, found.up_to, msgspec.to_builtins(found.definitions))
+            moved = await connection.fetchval(_MOVE_ON, broadcast_id, *position)
             if moved is not None:  # otherwise another gateway was faster, or the broadcast was stopped
-                await add_recipients(connection, part.id, listed)
+                await add_recipients(connection, broadcast_id, listed)
 
 
 async def add_recipients(
@@ -131,39 +124,31 @@ async def add_recipients(
     await change_counts(connection, broadcast_id, counted)
 
 
-# This statement starts scheduled broadcasts. It also reads the audience of paused ones, which must be the
-# audience at the start. Local times are compared with the planned start, which a pause does not delay.
-_CLAIM = """
-update broadcasts
-set listing_at = clock_timestamp() + make_interval(secs => $1),
-    status = case when status = 'scheduled' then 'running' else status end,
-    started_at = coalesce(started_at, clock_timestamp()),
-    active_since = case when status = 'paused' then null else coalesce(active_since, clock_timestamp()) end,
-    due_at = coalesce(due_at, clock_timestamp())
+# This statement starts scheduled broadcasts. Local times are compared with the planned start, which a pause
+# does not delay.
+_CLAIM = f"""
+update broadcasts set listing_at = clock_timestamp() + make_interval(secs => $1), {STARTING}
 where id = any(array(
-    select id from broadcasts
-    where listing_at <= clock_timestamp()
-        and (status in ('scheduled', 'running') or status = 'paused' and started_at is not null)
+    select id from broadcasts where listing_at <= clock_timestamp() and {CAN_LIST}
     order by listing_at limit 1 for update skip locked
 ))
-returning id, request, message, least(starts_at, started_at) as planned_start, listed_after, listed_up_to,
-    definitions, looked_again, started_at
-"""
+returning id, request, message -> 'variables' ? '{PERSON}' as needs_details, listed_after, listed_up_to,
+    definitions, looked_again, started_at, least(starts_at, started_at) as planned_start
+"""  # noqa: S608 - constants of ours
 _TRY_SOON = """
 update broadcasts set listing_at = clock_timestamp() + interval '1 second'
 where id = $1 and listing_at is not null and listed_after is null
 """
 # `looked_again` keeps gateways of earlier releases from reading the newest users again at the end.
-_MOVE_ON = """
+_MOVE_ON = f"""
 update broadcasts
 set listed_after = coalesce($3, listed_after), listed_up_to = $4,
     listing_at = case when $3::uuid is null then null else clock_timestamp() end,
     definitions = case when $3::uuid is not null then coalesce(definitions, $5) end,
     looked_again = $3::uuid is null
-where id = $1 and listing_at is not null and listed_after is not distinct from $2
-    and status in ('running', 'paused')
+where id = $1 and listing_at is not null and listed_after is not distinct from $2 and {CAN_LIST}
 returning id
-"""
+"""  # noqa: S608 - a constant of ours
 # In the order of ids, so that the first of several users with the same address holds it.
 _ADD = """
 insert into broadcast_recipients (broadcast_id, user_id, address, due_at, skipped, details)

@@ -1,5 +1,6 @@
 """Keeps the audiences and senders that broadcasts still need from being deleted."""
 
+from tidings.gateway.sending.broadcasts.states import IS_ONGOING
 from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
 
@@ -34,14 +35,14 @@ class BroadcastNeeds:
         return ", ".join(str(row["id"]) for row in await self._database.fetch(statement, needed))
 
 
-_NEED_AUDIENCE = """
+_NEED_AUDIENCE = f"""
 select id from broadcasts
-where status in ('scheduled', 'running', 'paused') and not sandbox
+where {IS_ONGOING} and not sandbox
     and listing_at is not null and request ->> 'audience' = $1
 order by id limit 10
-"""
-_NEED_SENDER = """
+"""  # noqa: S608 - a constant of ours
+_NEED_SENDER = f"""
 select id from broadcasts
-where status in ('scheduled', 'running', 'paused') and not sandbox and message #>> '{email,sender}' = $1
+where {IS_ONGOING} and not sandbox and message #>> '{{email,sender}}' = $1
 order by id limit 10
-"""
+"""  # noqa: S608 - a constant of ours

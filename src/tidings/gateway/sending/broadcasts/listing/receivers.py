@@ -10,7 +10,7 @@ from time import monotonic
 from typing import Final
 from uuid import UUID
 
-import asyncpg
+import msgspec
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
@@ -19,8 +19,9 @@ from tidings.contracts.broadcasts import OUTCOMES, BroadcastOutcome
 from tidings.contracts.codes import Status
 from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.reach import owner_for
-from tidings.gateway.sending.broadcasts.counts import read_counts
+from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, MAY_REACH, WAS_REPEATED
+from tidings.gateway.sending.broadcasts.states import IS_HALTED
 from tidings.gateway.sending.broadcasts.store import BY_KEY
 from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
@@ -41,6 +42,16 @@ _UNSENT: Final = [
     status for status, its in OUTCOMES.items() if its in {BroadcastOutcome.FAILED, BroadcastOutcome.SKIPPED}
 ]
 _FIRST: Final = UUID(int=0)
+
+
+class _Copy(msgspec.Struct, frozen=True):
+    """The progress of a copy (migrations/0064_receiver_copies.sql)."""
+
+    broadcast_id: UUID
+    after: UUID | None
+    copied_at: datetime | None
+    counts: str | None
+    list: int | None
 
 
 class ReceiverCopier:
@@ -94,7 +105,7 @@ class ReceiverCopier:
         async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
             copy = await connection.fetchrow(_NEXT)
             if copy is not None:
-                await self._step(connection, copy, only_if_changed=True)
+                await self._step(connection, msgspec.convert(dict(copy), _Copy), only_if_changed=True)
         return copy is not None
 
     async def _hurry(self, broadcast_ids: Sequence[UUID], since: datetime) -> bool:
@@ -110,31 +121,31 @@ class ReceiverCopier:
             copy = await connection.fetchrow(_LOCK, broadcast_id, since)
             if copy is None or copy["is_fresh"]:
                 return True
-            await self._step(connection, copy, only_if_changed=False)
+            await self._step(connection, msgspec.convert(dict(copy), _Copy), only_if_changed=False)
         return False
 
-    async def _step(self, connection: Connection, copy: asyncpg.Record, *, only_if_changed: bool) -> None:
-        broadcast_id = copy["broadcast_id"]
+    async def _step(self, connection: Connection, copy: _Copy, *, only_if_changed: bool) -> None:
+        broadcast_id = copy.broadcast_id
         await connection.execute(BY_KEY)
-        counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+        counts = await counts_of(connection, broadcast_id)
         pause = PAUSE_SECONDS + sum(counts.values()) / 10_000
-        if copy["after"] is None:
+        if copy.after is None:
             repeated = await connection.fetchval(_REPEATED, broadcast_id, _UNSENT, MOST_WATCHED)
             progress = repr((sorted(counts.items()), repeated))
-            if only_if_changed and copy["copied_at"] and progress == copy["counts"]:
+            if only_if_changed and copy.copied_at and progress == copy.counts:
                 await connection.execute(_REST, broadcast_id, pause)
                 return
             await connection.execute(_BEGIN, broadcast_id, progress)
-        unchanged_before = copy["copied_at"] and copy["copied_at"] - OVERLAP
+        unchanged_before = copy.copied_at and copy.copied_at - OVERLAP
         rows = await connection.fetch(
-            _PART, broadcast_id, list(Status), copy["after"] or _FIRST, MAX_RECEIVERS, unchanged_before
+            _PART, broadcast_id, list(Status), copy.after or _FIRST, MAX_RECEIVERS, unchanged_before
         )
         changes = ReceiverChanges(
             add=[row["user_id"] for row in rows if row["got"]],
             remove=[row["user_id"] for row in rows if row["got"] is False],
         )
         number = await self._users.store_receivers(broadcast_id, changes)
-        if copy["list"] not in {None, number}:  # the user service has deleted an unused list
+        if copy.list not in {None, number}:  # the user service has deleted an unused list
             await connection.execute(_START_AGAIN, broadcast_id, number)
         elif len(rows) == MAX_RECEIVERS:
             await connection.execute(_MOVE_ON, broadcast_id, number, rows[-1]["position"])
@@ -150,12 +161,12 @@ on conflict do nothing
 """
 _ANY = "select exists (select from receiver_copies)"
 # For a moment after a pause or a stop, workers still send notifications.
-_IS_HALTING = """
+_IS_HALTING = f"""
 select exists (
-    select from broadcasts where id = any($1::uuid[]) and status in ('paused', 'stopped')
+    select from broadcasts where id = any($1::uuid[]) and {IS_HALTED}
         and due_at is not null and updated_at > now() - interval '30 seconds'
 )
-"""
+"""  # noqa: S608 - a constant of ours
 _NEXT = "select * from receiver_copies where due_at <= now() order by due_at limit 1 for update skip locked"
 _LOCK = """
 select c.*, copied_at >= greatest($2, b.updated_at) as is_fresh

@@ -5,24 +5,23 @@ Before that, each shared address whose holder's notification did not go there is
 
 from collections.abc import Mapping
 from http import HTTPStatus
-from typing import Final
+from typing import Final, NamedTuple
 from uuid import UUID
 
-import asyncpg
 import structlog
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.audiences import MAX_SLICE, AddressKeysQuery
-from tidings.contracts.broadcasts import BroadcastStatus, SkipReason
+from tidings.contracts.broadcasts import SkipReason
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.codes import Reason, Status
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.sending.broadcasts.addresses import move_holders
 from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED
 from tidings.gateway.sending.broadcasts.rules import CREATED, SKIPPED, Counts, digest_of
-from tidings.gateway.sending.broadcasts.store import BY_KEY, finish
+from tidings.gateway.sending.broadcasts.states import FINISH, BroadcastStates
+from tidings.gateway.sending.broadcasts.store import BY_KEY
 from tidings.kit.database import Connection
 
 OF_THE_USER: Final = frozenset(
@@ -41,12 +40,24 @@ UNCHECKED_SECONDS: Final = 1.0
 log = structlog.get_logger(__name__)
 
 
+class _SharedAddress(NamedTuple):
+    """The digest of an address for which users were skipped, and the notification of its holder, if any."""
+
+    address: UUID
+    id: UUID | None
+    status: str | None
+    reason: str | None
+    is_erased: bool
+    recipient: str | None
+    may_have_arrived: bool
+
+
 class BroadcastEnding:
     """Takes the last steps of running and paused broadcasts."""
 
-    def __init__(self, users: UsersClient, recorder: CallbackRecorder) -> None:
+    def __init__(self, users: UsersClient, states: BroadcastStates) -> None:
         self._users = users
-        self._recorder = recorder
+        self._states = states
 
     async def step(self, connection: Connection, broadcast_id: UUID, counts: Counts) -> None:
         """Check the next shared addresses, or finish the broadcast if there are none. Until then, it is due.
@@ -56,23 +67,25 @@ class BroadcastEnding:
         if await connection.fetchval(_IS_RETRYING, broadcast_id):
             await connection.execute(_DUE_IN, broadcast_id, UNCHECKED_SECONDS)
             return
-        shared: list[asyncpg.Record] = []
+        shared: list[_SharedAddress] = []
         if counts.get((SKIPPED, SkipReason.SAME_ADDRESS)):
             await connection.execute(BY_KEY)
-            shared = await connection.fetch(_SHARED, broadcast_id, MAX_SLICE)
+            shared = [
+                _SharedAddress(**row) for row in await connection.fetch(_SHARED, broadcast_id, MAX_SLICE)
+            ]
         if not shared:
-            await finish(connection, self._recorder, broadcast_id, BroadcastStatus.FINISHED)
+            await self._states.apply(connection, FINISH, broadcast_id)
             created = counts.get((CREATED, ""), 0)
             log.info("broadcast_finished", broadcast_id=str(broadcast_id), created=created)
             return
         try:
-            digests = await self._digests({one["recipient"] for one in shared if one["recipient"]})
+            digests = await self._digests({one.recipient for one in shared if one.recipient})
         except (RemoteUnavailable, RemoteProblem) as error:
             log.warning("broadcast_sending_waits", broadcast_id=str(broadcast_id), error=str(error))
             await connection.execute(_DUE_IN, broadcast_id, UNCHECKED_SECONDS)
             return
         await move_holders(connection, broadcast_id, _unserved(shared, digests))
-        checked = [one["address"] for one in shared], [one["id"] for one in shared]
+        checked = [one.address for one in shared], [one.id for one in shared]
         await connection.execute(_CHECKED, broadcast_id, *checked)
         await connection.execute(_DUE_IN, broadcast_id, 0.0)
 
@@ -88,20 +101,20 @@ class BroadcastEnding:
         return {address: digest_of(key) for address, key in keys.items()}
 
 
-def _unserved(shared: list[asyncpg.Record], digests: Mapping[str, UUID]) -> dict[UUID, UUID | None]:
+def _unserved(shared: list[_SharedAddress], digests: Mapping[str, UUID]) -> dict[UUID, UUID | None]:
     """The addresses that certainly got nothing, each with the address that was used instead, if any."""
     found: dict[UUID, UUID | None] = {}
     for one in shared:
-        if one["status"] is None or one["may_have_arrived"]:
+        if one.status is None or one.may_have_arrived:
             continue
-        if one["status"] == Status.CANCELLED:
+        if one.status == Status.CANCELLED:
             # If a person cancels a notification, no other one replaces it.
-            if one["is_erased"]:
-                found[one["address"]] = None
-        elif one["reason"] in OF_THE_USER:
-            found[one["address"]] = None
-        elif (used := digests.get(one["recipient"])) not in {None, one["address"]}:
-            found[one["address"]] = used
+            if one.is_erased:
+                found[one.address] = None
+        elif one.reason in OF_THE_USER:
+            found[one.address] = None
+        elif one.recipient and (used := digests.get(one.recipient)) not in {None, one.address}:
+            found[one.address] = used
     return found
 
 

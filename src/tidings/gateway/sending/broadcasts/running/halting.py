@@ -8,16 +8,15 @@ from typing import Final
 from uuid import UUID
 
 from tidings.contracts.broadcasts import BroadcastStatus
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.states import WAITING
-from tidings.gateway.sending.broadcasts.counts import read_counts
+from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
 from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
-from tidings.gateway.sending.broadcasts.store import finish
+from tidings.gateway.sending.broadcasts.states import IS_HALTED, SETTLE, BroadcastStates
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
-NEXT_HALTING: Final = "select min(due_at) from broadcasts where status in ('paused', 'stopped')"
+NEXT_HALTING: Final = f"select min(due_at) from broadcasts where {IS_HALTED}"  # noqa: S608 - a constant of ours
 LEASE_SECONDS: Final = 10.0
 AGAIN_SECONDS: Final = 1.0
 """The delay before the next check of notifications that a worker is sending."""
@@ -32,10 +31,10 @@ class BroadcastHalter:
     """Works on broadcasts that were paused or stopped."""
 
     def __init__(
-        self, database: Database, canceller: Canceller, ending: BroadcastEnding, recorder: CallbackRecorder
+        self, database: Database, canceller: Canceller, ending: BroadcastEnding, states: BroadcastStates
     ) -> None:
         self._database = database
-        self._recorder = recorder
+        self._states = states
         self._canceller = canceller
         self._ending = ending
 
@@ -55,25 +54,25 @@ class BroadcastHalter:
             locked = await connection.fetchrow(_LOCK, broadcast_id)
             if locked is None or locked["status"] != status:
                 return
-            counts = (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
+            counts = await counts_of(connection, broadcast_id)
             if untried(counts) + held(counts):
                 await connection.execute(_LOOK_AGAIN, broadcast_id, AGAIN_SECONDS)
             elif status is BroadcastStatus.STOPPED:
-                await finish(connection, self._recorder, broadcast_id, status)
+                await self._states.apply(connection, SETTLE, broadcast_id)
             elif locked["complete"] and not unfinished(counts):
                 await self._ending.step(connection, broadcast_id, counts)
             else:
                 await connection.execute("update broadcasts set due_at = null where id = $1", broadcast_id)
 
 
-_CLAIM = """
+_CLAIM = f"""
 update broadcasts set due_at = clock_timestamp() + make_interval(secs => $1)
 where id = any(array(
-    select id from broadcasts where status in ('paused', 'stopped') and due_at <= clock_timestamp()
+    select id from broadcasts where {IS_HALTED} and due_at <= clock_timestamp()
     order by due_at limit 1 for update skip locked
 ))
 returning id, status
-"""
+"""  # noqa: S608 - a constant of ours
 _UNSENT = """
 select id from notifications where broadcast_id = $1 and status = any($2::text[]) order by id
 """

@@ -9,7 +9,6 @@ from time import monotonic
 from typing import Any, Final
 from uuid import UUID
 
-import asyncpg
 import msgspec
 import structlog
 from cachetools import LRUCache
@@ -18,19 +17,18 @@ from tidings.client.internal.users import Details
 from tidings.contracts.broadcasts import PERSON, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import WarmUp
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.storage.short_rows import short_rows
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.acceptance import Acceptance
 from tidings.gateway.sending.broadcasts.addresses import settle_addresses
-from tidings.gateway.sending.broadcasts.counts import change_counts, read_counts
+from tidings.gateway.sending.broadcasts.counts import change_counts, counts_of
 from tidings.gateway.sending.broadcasts.recipients import next_due, take_due, without_details
 from tidings.gateway.sending.broadcasts.rules import (
     CREATED,
     MOST_AT_ONCE,
     PENDING,
-    Counts,
+    DueRecipient,
     held,
     room_for,
     unfinished,
@@ -39,7 +37,8 @@ from tidings.gateway.sending.broadcasts.rules import (
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks, Unfit
 from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastEnding
 from tidings.gateway.sending.broadcasts.running.speed import WorkerSpeed
-from tidings.gateway.sending.broadcasts.running.watching import WATCHED, pause_automatically
+from tidings.gateway.sending.broadcasts.running.watching import WATCHED
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.warm_up import read_room
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Unavailable
@@ -61,6 +60,24 @@ MOST_MEASURED: Final = 1_000
 log = structlog.get_logger(__name__)
 
 
+class _Request(msgspec.Struct, frozen=True):
+    """The fields of `NewBroadcast` that a step needs. A newer release may have stored others."""
+
+    per_second: float | None = None
+    warm_up: WarmUp | None = None
+    once_per: str | None = None
+
+
+class _DueBroadcast(msgspec.Struct, frozen=True):
+    """A running broadcast. `message` contains the common parts of its notifications."""
+
+    id: UUID
+    owner: str
+    request: _Request
+    message: DeliveryMessage
+    round: int
+
+
 class _OthersAreDue(Exception):
     """Rolls back a step, because the next recipients changed while they were checked."""
 
@@ -74,10 +91,10 @@ class BroadcastSender:
         acceptance: Acceptance,
         checks: RunningChecks,
         ending: BroadcastEnding,
-        recorder: CallbackRecorder,
+        states: BroadcastStates,
     ) -> None:
         self._database = database
-        self._recorder = recorder
+        self._states = states
         self._checks = checks
         self._ending = ending
         self._acceptance = acceptance
@@ -87,21 +104,21 @@ class BroadcastSender:
         """Create the next notifications of a running broadcast, or finish it; False if none is due."""
         with suppress(_OthersAreDue):
             async with self._database.transaction(limit=BATCH_TIMEOUT) as connection:
-                broadcast = await connection.fetchrow(_NEXT)
-                if broadcast is None:
+                due = await connection.fetchrow(_NEXT)
+                if due is None:
                     return False
-                rows = await self._step(connection, broadcast)
+                rows = await self._step(connection, msgspec.convert(dict(due), _DueBroadcast))
             self._acceptance.hand_over(rows)
         return True
 
-    async def _step(self, connection: Connection, broadcast: asyncpg.Record) -> Sequence[NewRow]:
-        broadcast_id, common = broadcast["id"], msgspec.convert(broadcast["message"], DeliveryMessage)
-        counts, size = await _counts(connection, broadcast_id), _size(broadcast)
+    async def _step(self, connection: Connection, broadcast: _DueBroadcast) -> Sequence[NewRow]:
+        broadcast_id, common = broadcast.id, broadcast.message
+        counts, size = await counts_of(connection, broadcast_id), _size(broadcast)
         asleep = await connection.fetchval(_ASLEEP, common.channel)
-        speed = self._speeds.setdefault(run := (broadcast_id, broadcast["round"]), WorkerSpeed())
+        speed = self._speeds.setdefault(run := (broadcast_id, broadcast.round), WorkerSpeed())
         speed.note(counts.get((CREATED, ""), 0) - untried(counts), at=monotonic())
         room = room_for(counts, asleep=asleep, per_second=speed.per_second)
-        if warm_up := msgspec.convert(broadcast["request"].get("warm_up"), WarmUp | None):
+        if warm_up := broadcast.request.warm_up:
             size = min(size, await read_room(connection, broadcast_id, warm_up, begin=False))
         # Wait for room for a whole step, or for the rest. Many small steps would cost several times as much.
         lacking = max(0, min(size, counts.get((PENDING, ""), size)) - room)
@@ -119,16 +136,16 @@ class BroadcastSender:
             await connection.execute(_POSTPONE, broadcast_id, UNCHECKED_SECONDS)
             return []
         # A pause waits for this lock until the notifications are committed, but not for the other services.
-        locked = await connection.fetchrow(_LOCK, broadcast_id, broadcast["round"])
+        locked = await connection.fetchrow(_LOCK, broadcast_id, broadcast.round)
         if locked is None:
             return []
         if warm_up and is_sending:
             user_ids = user_ids[: await read_room(connection, broadcast_id, warm_up, begin=True)]
         if isinstance(present, Unfit):
-            await pause_automatically(connection, self._recorder, broadcast_id, present.because)
+            await self._states.pause_automatically(connection, broadcast_id, present.because)
         elif user_ids:
-            return await _create(connection, broadcast, common, user_ids, present=present, people=people)
-        elif locked["complete"] and not unfinished(counts := await _counts(connection, broadcast_id)):
+            return await _create(connection, broadcast, user_ids, present=present, people=people)
+        elif locked["complete"] and not unfinished(counts := await counts_of(connection, broadcast_id)):
             await self._ending.step(connection, broadcast_id, counts)
         else:
             await connection.execute(
@@ -146,8 +163,7 @@ class BroadcastSender:
 
 async def _create(
     connection: Connection,
-    broadcast: asyncpg.Record,
-    common: DeliveryMessage,
+    broadcast: _DueBroadcast,
     user_ids: Sequence[UUID],
     *,
     present: Mapping[UUID, UUID] | None,
@@ -157,22 +173,21 @@ async def _create(
 
     `present` are their addresses, if those are known. `people` has the details that the list lacks.
     """
-    broadcast_id, request = broadcast["id"], broadcast["request"]
-    due = await take_due(connection, broadcast_id, limit=len(user_ids), round_number=broadcast["round"])
-    if {one["user_id"] for one in due}.difference(user_ids):
+    broadcast_id, rate = broadcast.id, broadcast.request.per_second
+    due = await take_due(connection, broadcast_id, limit=len(user_ids), round_number=broadcast.round)
+    if {one.user_id for one in due}.difference(user_ids):
         raise _OthersAreDue
-    if present is not None and request.get("once_per") != OncePer.PERSON:
+    if present is not None and broadcast.request.once_per != OncePer.PERSON:
         due = await settle_addresses(connection, broadcast_id, due, present)
-    common = msgspec.structs.replace(common.of_broadcast(broadcast_id), accepted_at=now())
+    common = msgspec.structs.replace(broadcast.message.of_broadcast(broadcast_id), accepted_at=now())
     rows = _rows(broadcast, common, due, people)
     if not rows:
         return []
-    created = (await _counts(connection, broadcast_id)).get((CREATED, ""), 0)
+    created = (await counts_of(connection, broadcast_id)).get((CREATED, ""), 0)
     await add_notifications(connection, _scattered(await short_rows(connection, common, rows)))
     await change_counts(connection, broadcast_id, {(PENDING, ""): -len(rows), (CREATED, ""): len(rows)})
     watched = [row.message.notification_id for row in rows[: max(0, WATCHED - created)]]
     first, last = (watched[0], watched[-1]) if watched else (None, None)
-    rate = request.get("per_second")
     await connection.execute(_MOVE_ON, broadcast_id, len(rows) / rate if rate else 0.0, first, last)
     return rows
 
@@ -185,38 +200,34 @@ def _scattered(rows: Sequence[NewRow]) -> list[NewRow]:
     return [row for first in range(PAGES) for row in rows[first::PAGES]]
 
 
-def _size(broadcast: asyncpg.Record) -> int:
+def _size(broadcast: _DueBroadcast) -> int:
     """The number of notifications that one step creates."""
-    rate: int | None = broadcast["request"].get("per_second")
+    rate = broadcast.request.per_second
     return MOST_AT_ONCE if rate is None else min(MOST_AT_ONCE, max(1, round(rate * SLICE_SECONDS)))
 
 
-async def _counts(connection: Connection, broadcast_id: UUID) -> Counts:
-    return (await read_counts(connection, [broadcast_id])).get(broadcast_id, {})
-
-
 def _rows(
-    broadcast: asyncpg.Record,
+    broadcast: _DueBroadcast,
     common: DeliveryMessage,
-    due: Sequence[asyncpg.Record],
+    due: Sequence[DueRecipient],
     people: Mapping[str, Details],
 ) -> list[NewRow]:
     headers = trace_headers()
     rows = []
     for recipient in due:
-        user_id = str(recipient["user_id"])
+        user_id = str(recipient.user_id)
         message = msgspec.structs.replace(
             common,
             notification_id=new_id(),
             user_id=user_id,
-            variables=_variables(common.variables, recipient["details"] or people.get(user_id)),
+            variables=_variables(common.variables, recipient.details or people.get(user_id)),
         )
         row = NewRow(
             message=message,
             body=msgspec.json.encode(message),
-            owner=broadcast["owner"],
+            owner=broadcast.owner,
             headers=headers,
-            broadcast_id=broadcast["id"],
+            broadcast_id=broadcast.id,
         )
         rows.append(row)
     return rows

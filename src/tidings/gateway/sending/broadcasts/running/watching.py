@@ -4,22 +4,19 @@ from typing import Final
 from uuid import UUID
 
 import msgspec
-import structlog
-from prometheus_client import Counter
 
 from tidings.contracts.broadcasts import NewBroadcast
 from tidings.contracts.codes import Reason, Status
-from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
-from tidings.gateway.sending.broadcasts.counts import read_counts
+from tidings.gateway.sending.broadcasts.counts import counts_of
 from tidings.gateway.sending.broadcasts.rules import unfinished
-from tidings.gateway.sending.broadcasts.store import BY_KEY, pause
-from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
+from tidings.gateway.sending.broadcasts.states import BroadcastStates
+from tidings.gateway.sending.broadcasts.store import BY_KEY
+from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 
 WATCHED: Final = 1_000
 """The number of the first notifications that are watched, and that of the latest."""
 FEWEST_REFUSED: Final = 10
 TRIED: Final = (Status.SENT, Status.DELIVERED, Status.BOUNCED, Status.FAILED, Status.DEAD_LETTERED)
-ACTOR: Final = "gateway"
 REFUSALS: Final = (
     Reason.RECIPIENT_REFUSED,
     Reason.CONTENT_REFUSED,
@@ -30,17 +27,13 @@ REFUSALS: Final = (
 )
 """The failures that count besides bounces and complaints. A block as spam is `content_refused`."""
 
-PAUSED = Counter("tidings_broadcasts_paused_total", "Broadcasts that Tidings paused automatically")
-
-log = structlog.get_logger(__name__)
-
 
 class RefusalWatch:
     """Watches the first and the latest notifications of each running broadcast."""
 
-    def __init__(self, database: Database, recorder: CallbackRecorder) -> None:
+    def __init__(self, database: Database, states: BroadcastStates) -> None:
         self._database = database
-        self._recorder = recorder
+        self._states = states
 
     async def look(self) -> None:
         """Pause the broadcasts whose limit is exceeded."""
@@ -63,9 +56,9 @@ class RefusalWatch:
         """Pause a broadcast, unless it has nothing left to send."""
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             is_complete = await connection.fetchval(_LOCK, broadcast_id)
-            if is_complete and not unfinished((await read_counts(connection, [broadcast_id]))[broadcast_id]):
+            if is_complete and not unfinished(await counts_of(connection, broadcast_id)):
                 return
-            if await pause_automatically(connection, self._recorder, broadcast_id, because):
+            if await self._states.pause_automatically(connection, broadcast_id, because):
                 # If a person resumes it, failures no longer pause it.
                 await connection.execute(_UNWATCH, broadcast_id)
 
@@ -73,17 +66,6 @@ class RefusalWatch:
 def _are_too_many(refused: int, tried: int, share: float) -> bool:
     """Whether more than the share failed, and enough that it is not chance."""
     return refused > WATCHED * share or (refused >= FEWEST_REFUSED and refused > tried * share)
-
-
-async def pause_automatically(
-    connection: Connection, recorder: CallbackRecorder, broadcast_id: UUID, because: str
-) -> bool:
-    """Pause a broadcast so that operators are alerted; returns whether it was scheduled or running."""
-    is_paused = await pause(connection, recorder, broadcast_id, because, actor=ACTOR)
-    if is_paused:
-        PAUSED.inc()
-        log.warning("broadcast_paused", broadcast_id=str(broadcast_id), because=because)
-    return is_paused
 
 
 _UNWATCH = "update broadcasts set watched = false where id = $1"
