@@ -85,6 +85,8 @@ class Watched(Database):
         return [plan for plan in plans if _WHOLE.search(plan)]
 
     def _remember(self, query: asyncpg.connection.LoggedQuery) -> None:
+        if query.query.lstrip().startswith(("SELECT", "WITH")):  # asyncpg looks up a type that is new to it
+            return
         begins = query.query.lstrip("( \n").split(maxsplit=1)[0].lower()
         if begins in _PLANNED:
             self._sent.append(Sent(query.query, query.args, query.elapsed, self._settings))
