@@ -1,13 +1,15 @@
 """The work for a digest does not grow with the events that wait for others."""
 
+from datetime import timedelta
 from functools import partial
 from uuid import UUID
 
 from gateway.growth.plans import watching, work_of
+from tidings.contracts.codes import Reason, Status
 from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.contents import digests_of
-from tidings.kit.ids import new_id
+from tidings.kit.ids import first_id_at, new_id, time_of
 
 OTHERS = 5_000
 FOR_OTHERS = """
@@ -15,6 +17,13 @@ insert into notifications
 select copy.* from notifications n, unnest($2::uuid[]) as new_id, jsonb_populate_record(
     n, jsonb_build_object('id', new_id, 'user_id', new_id, 'digest_key', n.digest_key || uuid_send(new_id))
 ) as copy where n.id = $1
+"""
+COPY_AS = """
+insert into notifications
+select copy.* from notifications n, unnest($2::uuid[], $3::text[]) as its (id, user_id),
+    jsonb_populate_record(n, jsonb_build_object('id', its.id, 'user_id', its.user_id, 'group_id', $4::uuid))
+    as copy
+where n.id = $1
 """
 
 
@@ -42,3 +51,28 @@ async def test_closing_reads_only_its_own_events(comments, open_quiet):
                 async with watched.transaction(limit=60) as connection:
                     await connection.execute(f"set local plan_cache_mode = {mode}; {sent.settings}")
                     assert (await work_of(connection, sent)).rows < 100, sent.text
+
+
+async def test_seen_event_is_found_by_group_and_user(comments, open_quiet):
+    """Closing finds the user's inbox message without reading their history or the other followers."""
+    site, user_id = comments.site, comments.user_id
+    group, event = map(UUID, await comments.send_all(channel="inbox", also=["email"], topic="issue:1"))
+    followers = [UUID(int=event.int + number) for number in range(1, OTHERS)]
+    seen = followers[OTHERS // 2]
+    users = [user_id if one == seen else str(one) for one in followers]
+    await site.admin.execute(COPY_AS, group, followers, users, group)
+    await comments.report(str(seen), Status.DELIVERED, Reason.DISPLAYED)
+    history = [first_id_at(time_of(group) + timedelta(seconds=ago)) for ago in range(-500, 500) if ago]
+    await site.admin.execute(COPY_AS, group, history, [user_id] * len(history), None)
+    await site.admin.execute("analyze notifications")
+    async with watching(open_quiet.keywords["database_url"]) as watched:
+        async with watched.transaction(limit=60) as connection:
+            events = await store.lock(connection, [{"id": event, "fallback_id": None}])
+            assert await store.already_seen(connection, events) == {event}
+        _, sent = watched.forget()
+        for mode in ("force_custom_plan", "force_generic_plan"):
+            async with watched.transaction(limit=60) as connection:
+                await connection.execute(f"set local plan_cache_mode = {mode}; {sent.settings}")
+                work = await work_of(connection, sent)
+            assert work.rows < 20
+            assert work.pages < 20

@@ -16,7 +16,7 @@ from tidings.gateway.notifications.states import HELD, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
 from tidings.gateway.notifications.store import DISPATCH_GRACE
 from tidings.kit.database import Connection
-from tidings.kit.ids import now
+from tidings.kit.ids import first_id_at, now, time_of
 
 MOST_EVENTS: Final = 10_000
 """How many events one digest takes, and one transaction."""
@@ -43,7 +43,8 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     send_at: datetime
     earliest: datetime | None
     fallback_id: UUID | None
-    has_siblings: bool
+    fallback_of: UUID | None
+    group_id: UUID | None
 
 
 async def due_keys(connection: Connection) -> dict[bytes, str]:
@@ -73,9 +74,18 @@ async def lock(connection: Connection, rows: Sequence[asyncpg.Record]) -> list[H
 
 async def already_seen(connection: Connection, events: Sequence[HeldNotification]) -> set[UUID]:
     """The events that their user has seen on a channel without an address, such as the inbox."""
-    span = span_of(one.id for one in events if one.has_siblings)
+    wanted = [
+        (one.id, one.user_id, one.fallback_of, one.group_id, first_id_at(time_of(one.group_id), shift_ms=1))
+        for one in events
+        if one.group_id
+    ]
+    if not wanted:
+        return set()
     seen = [Reason.DISPLAYED, Reason.CLICKED]
-    rows = await connection.fetch(_READ, *span, _WITHOUT_ADDRESS, seen) if span.ids else []
+    await connection.execute(ONLY_BY_INDEX)
+    rows = await connection.fetch(_READ, *zip(*wanted, strict=True), _WITHOUT_ADDRESS, seen)
+    # Later statements of the transaction have to sort.
+    await connection.execute("set local enable_sort to default; set local enable_incremental_sort to default")
     return {row["id"] for row in rows}
 
 
@@ -137,19 +147,22 @@ select held.* from unnest($1::bytea[]) as key cross join lateral (
 _LOCK = f"""
 select {HELD}, id, digest_key, user_id, channel, message ->> 'address', topic, accepted_at, send_at,
     case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
-    fallback_id, group_id is not null
+    fallback_id, fallback_of, group_id
 from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
 """  # noqa: S608 - the same
-# The ids of one user's notifications of a request differ only in the last digit. For the fallback of an inbox
-# message, its `unless` decides.
+# The ids of a group begin with its own, and have the same time. So the index by user leads to a few rows,
+# however large the group or the user's history is. Only that index has the order; with `=` for the user,
+# others would have it too. For the fallback of an inbox message, its `unless` decides.
 _READ = """
-select n.id from notifications n
-where n.id = any($1::uuid[]) and n.id between $2 and $3 and (
+select n.id from unnest($1::uuid[], $2::text[], $3::uuid[], $4::uuid[], $5::uuid[])
+    as n (id, user_id, fallback_of, group_id, later_id)
+where (
     select true from notifications beside
-    where beside.id between (left(n.id::text, 35) || '0')::uuid and (left(n.id::text, 35) || 'f')::uuid
-        and (beside.group_id, beside.user_id) is not distinct from (n.group_id, n.user_id)
-        and beside.channel || '' = any($4::text[]) and beside.id is distinct from n.fallback_of
-        and (select true from events where notification_id = beside.id and reason = any($5::text[]) limit 1)
+    where beside.user_id = any(array[n.user_id]) and beside.id >= n.group_id and beside.id < n.later_id
+        and beside.group_id = n.group_id
+        and beside.channel = any($6::text[]) and beside.id is distinct from n.fallback_of
+        and (select true from events where notification_id = beside.id and reason = any($7::text[]) limit 1)
+    order by beside.user_id, beside.id desc
     limit 1
 )
 """
