@@ -34,6 +34,7 @@ from tidings.kit.ids import id_text, in_one_form
 
 AT_ONCE = 100
 """How many entries of a list are looked up together, and how many actors."""
+_UNNAMED = FoundRecipient()
 
 T = TypeVar("T")
 
@@ -77,7 +78,7 @@ class RecipientFinder:
                 raise invalid_field("$.to", message)
             user_id = in_one_form(request.user_id)
             await self.check(user_id)
-            return user_id, FoundRecipient()
+            return user_id, _UNNAMED
         (wanted,) = _wanted(request, caller)
         found = await _asked(self._users.recipient(wanted, dry_run=dry_run), "the recipient in `to`")
         if found.errors:
