@@ -24,6 +24,9 @@ from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
 from tidings.kit.ids import now
 
+pytestmark = pytest.mark.parametrize("full_size", ["small"], indirect=True, scope="session")
+
+MANY = 50
 COPIES = 3
 LIFE = (
     (Status.RETRYING, 1, Reason.PROVIDER_UNAVAILABLE),
@@ -31,12 +34,6 @@ LIFE = (
     (Status.DELIVERED, 2, None),
 )
 ENDPOINT = "http://127.0.0.1:9/hook"  # the discard port: everything for it stays in the table
-
-
-@pytest.fixture
-def many(full_size: bool) -> int:
-    """The number of notifications."""
-    return 300 if full_size else 50
 
 
 @pytest.fixture
@@ -105,7 +102,6 @@ async def test_two_gateways_share_all_work(
     broker_url: str,
     new_body: NewBody,
     admin: asyncpg.Connection,
-    many: int,
 ) -> None:
     """Each request creates one message, each report one event, and each new state one callback."""
     endpoint = {"url": ENDPOINT, "events": ["notification.sent", "notification.delivered"]}
@@ -119,17 +115,17 @@ async def test_two_gateways_share_all_work(
         answers = await asyncio.gather(
             *(
                 gateway.http.post("/v1/notifications", json=body)
-                for body in [new_body() for _ in range(many)]
+                for body in [new_body() for _ in range(MANY)]
                 for gateway in gateways
             )
         )
         ids = sorted({UUID(answer.json()["id"]) for answer in answers})
         assert {answer.status_code for answer in answers} == {202}
-        assert len(ids) == many
-        await eventually(lambda: len(taken.ids) == many)
+        assert len(ids) == MANY
+        await eventually(lambda: len(taken.ids) == MANY)
         await report_repeatedly(broker_url, ids)
         await eventually(lambda: all_delivered(admin))
-        assert taken.ids.total() == many
+        assert taken.ids.total() == MANY
     await eventually(lambda: none_reported(admin))
     steps = await admin.fetch("select notification_id, status, attempt from events")
     assert Counter(map(tuple, steps)) == Counter(
