@@ -51,7 +51,7 @@ with untried as (
         extract(epoch from outbox.created_at)::float as created_at
 )
 select id, attempts, was_waiting, was_accepted, may_be_known, created_at from claimed order by place
-"""  # noqa: S608 - constants of ours
+"""
 _READ: Final = f"""
 select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} then written.body end as body,
     jsonb_typeof(outbox.request) as kind, left(outbox.request ->> 'dedupe_key', 1000) as dedupe_key,
@@ -63,7 +63,7 @@ from {{table}} as outbox cross join lateral (
     offset 0
 ) as written
 where outbox.id = any($1::uuid[])
-"""  # noqa: S608 - the same
+"""
 # An acceptance counts even if another relay has taken the row over. Other answers are outdated by then.
 _RECORD: Final = """
 with answer as (
@@ -103,7 +103,7 @@ select id, notification_id, check_at, status, reason, problem ->> 'code' as left
     coalesce(now() - finished_at, interval '0') as finished_for
 from {{table}} where {ANSWERED} and check_at <= now()
 order by check_at limit {ROWS} for no key update skip locked
-"""  # noqa: S608 - the same
+"""
 _RECORD_OUTCOMES: Final = f"""
 with free as (
     select outcome.* from jsonb_to_recordset($1::text::jsonb) as outcome (
@@ -117,13 +117,13 @@ set status = free.status, reason = free.reason, counts = coalesce(free.counts, o
     check_at = now() + make_interval(secs => free.delay),
     finished_at = case when free.finished then coalesce(outbox.finished_at, now()) end
 from free where outbox.id = free.id
-"""  # noqa: S608 - the same
+"""
 _DELETE: Final = f"""
 delete from {{table}} where id = any(array(
     select id from {{table}} where finished_at < now() - $1::interval and {ANSWERED}
     order by finished_at limit {ROWS} for update skip locked
 )) returning 1
-"""  # noqa: S608 - the same
+"""
 _OLDEST_DUE: Final = f"""
 select extract(epoch from now() - greatest(send_at, 'epoch'))::float as seconds, reason from (
     (select send_at, reason from {{table}} where {UNSENT} and check_at is null and send_at <= now()
@@ -132,7 +132,7 @@ select extract(epoch from now() - greatest(send_at, 'epoch'))::float as seconds,
     (select send_at, reason from {{table}} where {UNSENT} and check_at is not null and send_at <= now()
     order by send_at limit 1)
 ) as oldest order by send_at limit 1
-"""  # noqa: S608 - the same
+"""
 # Row-level security hides rows without an error.
 _LACKS: Final = """
 select array(

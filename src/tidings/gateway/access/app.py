@@ -12,7 +12,7 @@ from tidings.gateway.access.idempotency.responses import ResponseEncryption
 from tidings.gateway.access.idempotency.store import ResponseStore
 from tidings.gateway.access.limits.middleware import open_limits
 from tidings.gateway.access.limits.usage import CallerLimits
-from tidings.gateway.groups import Connections, Group
+from tidings.gateway.parts import Connections, Parts
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import Authenticator
 from tidings.kit.http.service import Check, production_checks
@@ -20,7 +20,7 @@ from tidings.kit.jobs import Job
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Access(Group):
+class AccessParts(Parts):
     authenticator: Authenticator
     limits: CallerLimits
     concerns: Mapping[str, Check]
@@ -28,7 +28,7 @@ class Access(Group):
 
 
 @asynccontextmanager
-async def open_access(connections: Connections) -> AsyncIterator[Access]:
+async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
     """Register the first API keys, and count requests in Redis while the block runs."""
     settings, database, tokens = connections.settings, connections.database, connections.tokens
     credentials = await build_credentials(settings, connections.session, database, tokens)
@@ -41,7 +41,7 @@ async def open_access(connections: Connections) -> AsyncIterator[Access]:
     store_uses = credentials.api_keys.store_uses
     renewal = settings.idempotency_lease_seconds / 4  # so that a lease survives two failed renewals
     async with open_limits(settings) as limits:
-        yield Access(
+        yield AccessParts(
             authenticator=Authenticator(tokens, credentials.check_key, credentials.check_token),
             limits=limits,
             concerns=production_checks(settings, api_keys=credentials.check_first_keys),

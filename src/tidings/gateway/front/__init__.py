@@ -1,1 +1,1 @@
-"""The front: the routes for which the gateway speaks for the whole installation."""
+"""The front: forwarding to other services, the inbox, the API description and the diagnosis."""

@@ -9,7 +9,7 @@ import msgspec
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.inboxes import InboxesClient
 from tidings.client.internal.users import UsersClient
-from tidings.gateway.access.app import Access
+from tidings.gateway.access.app import AccessParts
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.front.diagnosis.app import diagnoses
 from tidings.gateway.front.diagnosis.gauges import FindingsGauge
@@ -20,16 +20,19 @@ from tidings.gateway.front.proxy.forwarding import Forwarder
 from tidings.gateway.front.proxy.services import InboxPaths
 from tidings.gateway.front.proxy.webhooks import open_webhooks
 from tidings.gateway.front.schema.api import READ_SECONDS, ServicePages
-from tidings.gateway.groups import Connections, Group
 from tidings.gateway.history.search.store import SearchStore
-from tidings.gateway.sending.app import SendingGroup
+from tidings.gateway.parts import Connections, Parts
+from tidings.gateway.sending.app import SendingParts
 from tidings.kit.jobs import Job
 
 
 @asynccontextmanager
 async def open_front(
-    connections: Connections, access: Access, sending: SendingGroup, document: Callable[[], dict[str, Any]]
-) -> AsyncIterator[Group]:
+    connections: Connections,
+    access: AccessParts,
+    sending: SendingParts,
+    document: Callable[[], dict[str, Any]],
+) -> AsyncIterator[Parts]:
     """Forward providers' webhooks while the block runs. `document` describes the gateway's own routes."""
     settings, database, broadcasts = connections.settings, connections.database, sending.broadcasts
     inbox = connections.services().get("inbox")
@@ -39,7 +42,7 @@ async def open_front(
     findings = FindingsGauge(diagnosed)
     urls = {"users": settings.users_url, "templates": settings.templates_url, "inbox": settings.inbox_url}
     async with open_webhooks(settings.channel_urls) as webhooks:
-        yield Group(
+        yield Parts(
             provides=[
                 Forwarder(connections.session, {name: url for name, url in urls.items() if url}),
                 ForwardedChanges(

@@ -4,7 +4,6 @@ import asyncpg
 
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.queues import STATUS_QUEUE
-from tidings.gateway.groups import Connections, Group, QueueConsumer
 from tidings.gateway.history.events.feed import CHANNEL, Feed
 from tidings.gateway.history.events.store import EventStore
 from tidings.gateway.history.explain.outages import OutageFinder
@@ -21,18 +20,19 @@ from tidings.gateway.history.tracking.consumer import CONCURRENCY as REPORTS_AT_
 from tidings.gateway.history.tracking.consumer import Tracker
 from tidings.gateway.history.tracking.engagement import Engagements
 from tidings.gateway.history.tracking.store import TrackingStore
-from tidings.gateway.notifications.app import Notifications
+from tidings.gateway.notifications.app import NotificationParts
+from tidings.gateway.parts import Connections, Parts, QueueConsumer
 from tidings.kit.jobs import Job
 from tidings.kit.listener import listening
 
 
-def build_history(connections: Connections, notifications: Notifications) -> Group:
+def build_history(connections: Connections, notifications: NotificationParts) -> Parts:
     settings, database = connections.settings, connections.database
     tracking = TrackingStore(notifications.states, notifications.dispatcher.marks.drop)
     events, outcomes, results = EventStore(database), OutcomeStore(database), ResultStore(database)
     feed = Feed(events, most=settings.limit_event_streams)
     providers = ProviderReader(connections.services())
-    return Group(
+    return Parts(
         provides=[
             Engagements(TrackingStore(notifications.states), settings.service_secrets),
             SearchStore(database),

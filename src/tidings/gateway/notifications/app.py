@@ -9,7 +9,6 @@ from functools import partial
 from tidings.client.internal.changes import ChangeFeed
 from tidings.contracts.codes import Priority
 from tidings.contracts.queues import CALLBACKS_QUEUE
-from tidings.gateway.groups import Connections, Group, QueueConsumer
 from tidings.gateway.notifications.callbacks.app import Callbacks, open_callbacks
 from tidings.gateway.notifications.callbacks.changes import ChangeFollower
 from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
@@ -22,11 +21,12 @@ from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import AttachmentStore
 from tidings.gateway.notifications.storage.short_rows import NEXT_TO_MAKE_WHOLE, ShortRowStore
 from tidings.gateway.notifications.store import NotificationStore
+from tidings.gateway.parts import Connections, Parts, QueueConsumer
 from tidings.kit.jobs import Job
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Notifications(Group):
+class NotificationParts(Parts):
     store: NotificationStore
     states: NotificationStates
     dispatcher: NotificationDispatcher
@@ -34,7 +34,7 @@ class Notifications(Group):
 
 
 @asynccontextmanager
-async def open_notifications(connections: Connections) -> AsyncIterator[Notifications]:
+async def open_notifications(connections: Connections) -> AsyncIterator[NotificationParts]:
     """Keep the connections to callback endpoints while the block runs."""
     settings, database, broker = connections.settings, connections.database, connections.broker
     bundled = await are_bundled(settings.bundle_notifications, database)
@@ -43,7 +43,7 @@ async def open_notifications(connections: Connections) -> AsyncIterator[Notifica
     async with open_callbacks(settings, database, broker) as callbacks:
         states = NotificationStates(database, callbacks.recorder)
         changes = ChangeFollower(database, callbacks.recorder, ChangeFeed(connections.services()["users"]))
-        yield Notifications(
+        yield NotificationParts(
             store=NotificationStore(database, states, lifetime=timedelta(hours=settings.idempotency_hours)),
             states=states,
             dispatcher=dispatcher,

@@ -32,8 +32,9 @@ class LockedNotification(msgspec.Struct, frozen=True, gc=False):
     user_id: str
     broadcast_id: UUID | None
     channel: str
-    priority: str
     due_at: datetime
+    priority: str
+    """Empty unless it was asked for."""
 
 
 class Progress:

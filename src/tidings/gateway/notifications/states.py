@@ -62,14 +62,15 @@ class NotificationStates:
 
     @asynccontextmanager
     async def locking(self, ids: Iterable[UUID]) -> AsyncIterator[tuple[Connection, Locked]]:
-        """A `transaction` that begins with `lock`, and needs a statement less if there is no fallback.
+        """A `transaction` that has locked notifications, and has read their priorities.
 
-        Otherwise it starts again, because rows are locked in the order of ids.
+        Most have no fallback, so this does not look for fallbacks first, as `lock` does. If it finds one, it
+        starts again and locks both in the order of ids.
         """
         span = span_of(ids)
         while True:
             async with self.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-                locked = await _lock(connection, span)
+                locked = await _lock(connection, span, with_priority=True)
                 fallbacks = {one.fallback_id for one in locked.values() if one.fallback_id}
                 if not fallbacks or fallbacks.issubset(span.ids):
                     yield connection, locked
@@ -116,15 +117,17 @@ async def mark_queued(database: Database, ids: Sequence[UUID], *, at: Sequence[d
 
 
 async def lock(connection: Connection, ids: Iterable[UUID], *, only_tests: bool = False) -> Locked:
-    """Lock notifications and their fallbacks; returns both. With `only_tests`, those of test keys."""
+    """Lock notifications and their fallbacks; returns both. `only_tests` locks only those of test keys."""
     span = span_of(ids)
     if fallbacks := [row["fallback_id"] for row in await connection.fetch(_FALLBACKS, *span)]:
         span = span_of([*span.ids, *fallbacks])
     return await _lock(connection, span, only_tests=only_tests)
 
 
-async def _lock(connection: Connection, span: Span, *, only_tests: bool = False) -> Locked:
-    rows = await connection.fetch(_LOCK, *span, only_tests)
+async def _lock(
+    connection: Connection, span: Span, *, only_tests: bool = False, with_priority: bool = False
+) -> Locked:
+    rows = await connection.fetch(_LOCK, *span, only_tests, with_priority)
     return {row[0]: LockedNotification(row[0], *_state(row[1], row[2]), *row[3:]) for row in rows}
 
 
@@ -200,13 +203,15 @@ _FALLBACKS = """
 select fallback_id from notifications
 where id = any($1::uuid[]) and id between $2 and $3 and fallback_id is not null
 """
+# A message can be large, so it is only read on request.
 _LOCK = f"""
 select id, status, reason, ({UNTOUCHED}) is true, fallback_id, redacted_at is not null, shared_part,
-    request_id, user_id, broadcast_id, channel, message ->> 'priority', coalesce(send_at, accepted_at)
+    request_id, user_id, broadcast_id, channel, coalesce(send_at, accepted_at),
+    case when $5::boolean then message ->> 'priority' else '' end
 from notifications
 where id = any($1::uuid[]) and id between $2 and $3 and (not $4::boolean or (message ->> 'sandbox')::boolean)
 order by id for update
-"""  # noqa: S608
+"""
 # Notifications that a worker has reported are marked already. The commit does not wait for the disk, because
 # the commits of callers would wait for it, too. Marks that a power failure takes are written again.
 _MARK_QUEUED = """
@@ -244,14 +249,14 @@ set status = ending.status, reason = ending.reason, updated_at = ending.at, disp
     digest_id = coalesce(ending.digest_id, n.digest_id)
 from unnest($1::uuid[], $4::text[], $5::text[], $6::timestamptz[], $7::timestamptz[], $8::uuid[])
     as ending (id, status, reason, at, queued_at, digest_id)
-where n.id = ending.id and n.id between $2 and $3 and n.status <> all($9::text[])
+where n.id = ending.id and n.id = any($1::uuid[]) and n.id between $2 and $3 and n.status <> all($9::text[])
 returning n.id, n.fallback_id
 """
 _WAITING_FALLBACKS = f"""
 select id, fallback_unless from notifications
 where id = any($1::uuid[]) and id between $2 and $3 and {UNTOUCHED} and fallback_of is not null
 order by id for update
-"""  # noqa: S608
+"""
 # A fallback that waits for a digest keeps its time.
 _MAKE_DUE = """
 update notifications set send_at = $4, dispatch_at = $4, updated_at = $4

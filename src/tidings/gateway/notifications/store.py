@@ -389,4 +389,4 @@ select array(
     select id from unnest(($1::uuid[])[:cardinality($23::text[])]) as id
     where id not in (select notification_id from claimed)
 )
-"""  # noqa: S608 - both parts are texts of ours
+"""

@@ -9,11 +9,11 @@ from functools import partial
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.templates import TemplatesClient
 from tidings.client.internal.users import UsersClient
-from tidings.gateway.access.app import Access
+from tidings.gateway.access.app import AccessParts
 from tidings.gateway.access.limits.usage import CallerLimits
-from tidings.gateway.groups import Connections, Group
 from tidings.gateway.history.providers.client import ProviderReader
-from tidings.gateway.notifications.app import Notifications
+from tidings.gateway.notifications.app import NotificationParts
+from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.accept.acceptance import Acceptance
 from tidings.gateway.sending.accept.api import Sending
 from tidings.gateway.sending.accept.client import ChannelServices
@@ -51,15 +51,15 @@ AUDIENCE_TIMEOUT = 5.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class SendingGroup(Group):
+class SendingParts(Parts):
     plain_accepts: PlainAccepts
     broadcasts: BroadcastParts
 
 
 @asynccontextmanager
 async def open_sending(
-    connections: Connections, access: Access, notifications: Notifications
-) -> AsyncIterator[SendingGroup]:
+    connections: Connections, access: AccessParts, notifications: NotificationParts
+) -> AsyncIterator[SendingParts]:
     """Keep the connection to the delivery ledger, for cancels, while the block runs."""
     settings, database = connections.settings, connections.database
     store, states, dispatcher = notifications.store, notifications.states, notifications.dispatcher
@@ -79,7 +79,7 @@ async def open_sending(
             users=UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"]),
             providers=ProviderReader(connections.services()),
         )
-        yield SendingGroup(
+        yield SendingParts(
             plain_accepts=PlainAccepts(access.authenticator, acceptance=acceptance, limits=access.limits),
             broadcasts=broadcasts,
             provides=[
@@ -97,7 +97,7 @@ async def open_sending(
             consumers=letters.consumers,
             jobs=[
                 _schedule_job(connections, resolver, access.limits, acceptance),
-                *_digest_jobs(connections, notifications),
+                *_digest_and_move_jobs(connections, notifications),
                 Job("removals", removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
                 *broadcasts.jobs,
                 *letters.jobs,
@@ -126,8 +126,8 @@ def _schedule_job(
     return Job("schedules", worker.work, due=NEXT_SCHEDULE, waits="schedules_wait", failed="schedules_failed")
 
 
-def _digest_jobs(connections: Connections, notifications: Notifications) -> list[Job]:
-    """The jobs of digests. A user's move to another time zone also changes the times of schedules."""
+def _digest_and_move_jobs(connections: Connections, notifications: NotificationParts) -> list[Job]:
+    """The jobs of digests, and the job that follows users' time zones, for digests and schedules."""
     database, users = connections.database, UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     closer = DigestCloser(database, users, notifications.states, notifications.dispatcher)
     times = DigestRescheduler(database, users)

@@ -7,8 +7,8 @@ import asyncpg
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.queues import topology
-from tidings.gateway.groups import Connections, Group
-from tidings.gateway.notifications.app import Notifications
+from tidings.gateway.notifications.app import NotificationParts
+from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
 from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, ErasureFollower, HistoryErasures
 from tidings.gateway.upkeep.retention.worker import RetentionTerms, RetentionWorker
@@ -16,7 +16,7 @@ from tidings.kit.audit.retention import audit_retention
 from tidings.kit.jobs import Job
 
 
-async def build_upkeep(connections: Connections, notifications: Notifications) -> Group:
+async def build_upkeep(connections: Connections, notifications: NotificationParts) -> Parts:
     """Create the partitions that are missing, before anything is written to them."""
     settings, database = connections.settings, connections.database
     retention = RetentionWorker(database, RetentionTerms.of(settings))
@@ -27,7 +27,7 @@ async def build_upkeep(connections: Connections, notifications: Notifications) -
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)
     )
-    return Group(
+    return Parts(
         jobs=[
             erasing("receive_erasures", erasures.receive, every=settings.erasure_seconds),
             erasing("apply_erasures", erasures.apply, due=NEXT_ERASURE, wakeup=erasures.received),

@@ -78,4 +78,4 @@ select user_id, sandbox, revision, (select {NOTIFY} from owners), coalesce((
     select max(arrived) from items where items.user_id = owners.user_id and items.sandbox = owners.sandbox
 ), 0) as latest
 from owners
-"""  # noqa: S608 - a constant of ours
+"""

@@ -233,11 +233,11 @@ _SELECTED: dict[Selection, str] = {
 }
 _EXPIRED = f"""
 (select count(*) from items where user_id = {{user_id}} and sandbox = {{sandbox}} and {HAS_EXPIRED})
-"""  # noqa: S608 - constants of ours
+"""
 _VERSION = f"""
 select coalesce((select revision from inboxes where user_id = $1 and sandbox = $2), 0),
     {_EXPIRED.format(user_id="$1", sandbox="$2")}
-"""  # noqa: S608 - constants of ours, as in all of these
+"""
 _COUNT = f"""
 (
     select count(*) from (
@@ -246,7 +246,7 @@ _COUNT = f"""
         limit {MOST_COUNTED}
     ) as counted
 )
-"""  # noqa: S608 - constants of ours
+"""
 _COUNTS = f"""
 select coalesce(revision, 0) as revision,
     {_COUNT.format(counted=_UNSEEN)} as unseen,
@@ -261,7 +261,7 @@ from unnest($1::uuid[], $2::boolean[], $3::text[], $4::text[])
     with ordinality as asked (user_id, sandbox, topic, category, place)
 left join inboxes using (user_id, sandbox)
 order by place
-"""  # noqa: S608 - constants of ours
+"""
 _PRESSED = "array(select action from presses where user_id = items.user_id and item_id = items.id) as pressed"
 # One statement, so that the page and the counts show the same moment.
 _PAGE = f"""
@@ -275,9 +275,9 @@ select * from ({_COUNTS}) as counts left join (
     order by arrived desc limit $8
 ) as listed on true
 order by arrived desc
-"""  # noqa: S608 - constants of ours
+"""
 _LOCK = "select from inboxes where user_id = $1 and sandbox = $2 for update"
-_ITEM = f"select *, {_PRESSED} from items where user_id = $1 and sandbox = $2 and id = $3 and {_VISIBLE}"  # noqa: S608 - constants of ours
+_ITEM = f"select *, {_PRESSED} from items where user_id = $1 and sandbox = $2 and id = $3 and {_VISIBLE}"
 _IS_TEST = "select sandbox from items where user_id = $1 and id = $2"
 _POSITION = "select arrived from items where user_id = $1 and sandbox = $2 and id = $3"
 # `displayed` is reported with the first mark, in the same transaction. The lock is taken by an earlier
@@ -304,7 +304,7 @@ with chosen as (
     returning user_id, sandbox
 )
 select {NOTIFY} from moved having count(*) > 0
-"""  # noqa: S608 - constants of ours
+"""
 _CHANGE_ONE = _CHANGE.format(chosen="id = $6")
 _CHANGE_MANY = _CHANGE.format(
     chosen="($6::bigint is null or arrived <= $6) and ($7::uuid[] is null or id = any($7)) "
@@ -322,7 +322,7 @@ with pressed as (
     returning user_id, sandbox
 )
 select {NOTIFY} from moved having count(*) > 0
-"""  # noqa: S608 - constants of ours
+"""
 _REPORT = "insert into reports (notification_id, reason, detail, at) values ($1, $2, $3, now())"
 _WITHDRAW = f"""
 with hidden as (
@@ -335,4 +335,4 @@ with hidden as (
     returning user_id, sandbox
 )
 select id from hidden, (select {NOTIFY} from moved having count(*) > 0) as notified
-"""  # noqa: S608 - constants of ours
+"""

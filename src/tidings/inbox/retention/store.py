@@ -98,7 +98,7 @@ _ASKED = "unnest($1::uuid[], $2::boolean[]) as asked (user_id, sandbox)"
 _LOCK = f"""
 select from inboxes where (user_id, sandbox) in (select * from {_ASKED}) order by user_id, sandbox
 for update
-"""  # noqa: S608 - constants of ours, as in all of these
+"""
 _REMOVED = f"""
 , moved as (
     update inboxes set revision = revision + 1
@@ -106,7 +106,7 @@ _REMOVED = f"""
     returning user_id, sandbox
 )
 select {NOTIFY} from moved having count(*) > 0
-"""  # noqa: S608 - constants of ours
+"""
 _WITH_EXPIRED = """
 select distinct user_id, sandbox from (
     select user_id, sandbox from items where expires_at <= now() and not hidden order by expires_at limit $1
@@ -119,7 +119,7 @@ with removed as (
     returning items.user_id, items.sandbox
 )
 {_REMOVED}
-"""  # noqa: S608 - constants of ours
+"""
 _WITH_OLD = """
 select distinct user_id, sandbox from (
     select user_id, sandbox from items where created_at < $1 limit $2
@@ -132,7 +132,7 @@ with removed as (
     returning items.user_id, items.sandbox
 )
 {_REMOVED}
-"""  # noqa: S608 - constants of ours
+"""
 _TRIM = f"""
 with removed as (
     delete from items using {_ASKED}
@@ -144,7 +144,7 @@ with removed as (
     returning items.user_id, items.sandbox
 )
 {_REMOVED}
-"""  # noqa: S608 - constants of ours
+"""
 _DELETE_ALL = f"""
 with removed as (
     delete from items using {_ASKED}
@@ -152,7 +152,7 @@ with removed as (
     returning items.user_id, items.sandbox
 )
 {_REMOVED}
-"""  # noqa: S608 - constants of ours
+"""
 _ADD_ERASURES = """
 insert into erased (user_id, look_again_at, until) select user_id, $2, $3 from unnest($1::uuid[]) as user_id
 on conflict do nothing

@@ -138,7 +138,7 @@ _VERSION = f"""
            case when archived_at is null then 'published' else 'archived' end as state
     from versions join templates on templates.id = template_id
     where template_id = $1 and version = coalesce($2, newest)
-"""  # noqa: S608 - column names of our own
+"""
 _SOURCES = f"""
     with sizes as (
         select id, newest, octet_length(content::text) + octet_length(partials::text) as bytes
@@ -152,13 +152,13 @@ _SOURCES = f"""
            case when archived_at is null then 'published' else 'archived' end as state
     from fitting join versions on template_id = fitting.id and version = fitting.newest
     join templates on templates.id = template_id
-"""  # noqa: S608 - column names of our own
+"""
 _DRAFT = f"""
     select {SOURCE}, newest + 1 as version, saved_at as created_at, saved_by as published_by,
            'draft' as state
     from drafts join templates on templates.id = template_id
     where template_id = $1
-"""  # noqa: S608 - the same
+"""
 _COMPILED = """
     select template_id as id, version, default_locale, category, when_ambiguous, schema, variables,
            forms, partials, chosen_channels as channels, fallback, provided

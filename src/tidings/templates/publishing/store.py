@@ -167,7 +167,7 @@ _ADD_VERSION = f"""
          partials, chosen_channels, fallback, provided, version, forms, created_at, note, published_by)
     values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)
     returning {SOURCE}, version, created_at, note, published_by, 'published' as state
-"""  # noqa: S608 - column names of our own
+"""
 _SAVE_DRAFT = f"""
     insert into drafts
         (template_id, default_locale, content, category, when_ambiguous, schema, sample, variables,
@@ -182,4 +182,4 @@ _SAVE_DRAFT = f"""
         saved_at = excluded.saved_at, saved_by = excluded.saved_by
     returning {SOURCE}, saved_at as created_at, saved_by as published_by, 'draft' as state,
               (select newest + 1 from templates where id = $1) as version
-"""  # noqa: S608 - the same
+"""

@@ -34,7 +34,7 @@ _ADDRESSES = ", ".join(
         select reason from {kind.suppression_table}
         where {is_address(kind, f"users.{kind.name}")} and {_STRONGEST}
     ) as {kind.name}_suppressed
-    """  # noqa: S608 - constants of ours
+    """
     for kind in SINGLE_KINDS
 )
 _OTHER_ADDRESSES = ", ".join(
@@ -57,15 +57,15 @@ _CONTACT = f"""
         {SEALED_AS_JSON} as destinations,
         {MUTES_AS_JSON} as mutes,
         {REFUSED % "$2"} as refused
-"""  # noqa: S608 - a constant of ours
+"""
 SELECT_CONTACTS = f"{_CONTACT} from users where id = any($1) and erased_at is null"
 SELECT_ADDRESSED = f"""
     {_CONTACT} from (
         select id, external_id, name, locale, time_zone, preferences, {_OTHER_ADDRESSES}
         from users where id = $1 and erased_at is null
     ) as users
-"""  # noqa: S608 - the same
-_DETAILS = f"select id::text, {DETAILS} from users where id = any($1) and erased_at is null"  # noqa: S608 - the same
+"""
+_DETAILS = f"select id::text, {DETAILS} from users where id = any($1) and erased_at is null"
 
 
 class ContactStore:

@@ -31,7 +31,7 @@ REGISTER_DEVICE = f"""
         moved_from = case when kept.user_id = excluded.user_id then kept.moved_from else kept.user_id end,
         registered_at = clock_timestamp()
     returning {DEVICE_AS_JSON} as device, moved_from
-"""  # noqa: S608 - constants of ours
+"""
 
 HAD_BY = "select user_id from push_tokens where provider = $1 and token_sha256 = $2 for update"
 
@@ -42,7 +42,7 @@ _KEEP_REMOVED = """
 
 REMOVE_DEVICE = f"""
     with gone as (delete from push_tokens where user_id = $1 and id = $2 returning *) {_KEEP_REMOVED}
-"""  # noqa: S608 - the same
+"""
 
 # If another user is just taking over a device, it is locked and skipped, because it leaves anyway.
 DROP_STALEST = f"""
@@ -51,7 +51,7 @@ DROP_STALEST = f"""
         order by registered_at desc, id desc offset $2 for update skip locked
     ),
     gone as (delete from push_tokens where id = any(array(select id from stale)) returning *) {_KEEP_REMOVED}
-"""  # noqa: S608 - the same
+"""
 
 
 class DeviceStore:

@@ -59,7 +59,7 @@ IMPORT_USERS = f"""
         readings = kept.readings || excluded.readings,
         updated_at = now()
     returning id, external_id
-"""  # noqa: S608 - constants of ours
+"""
 
 _CHANGES_ADDRESS = " or ".join(
     f"users.{name} is distinct from coalesce(given.{name}, users.{name})" for name in SINGLE_FIELDS
@@ -67,7 +67,7 @@ _CHANGES_ADDRESS = " or ".join(
 _MOVING = f"""
     select users.id from {given_rows(NAMING_TYPES)} join users on users.external_id = given.external_id
     where {_CHANGES_ADDRESS}
-"""  # noqa: S608 - the same
+"""
 
 # An email address is only set if the user has none, so that it keeps its upper and lower case.
 _OTHER_FIELDS = [name for name in SINGLE_FIELDS if name != "email"]
@@ -80,7 +80,7 @@ _UPDATE_KNOWN = f"""
         readings = users.readings || given.readings,
         updated_at = now()
     from {_GIVEN} where users.id = given.id
-"""  # noqa: S608 - the same
+"""
 _NAME = """
     update users set external_id = given.external_id
     from unnest($1::uuid[], $2::text[]) as given (id, external_id)

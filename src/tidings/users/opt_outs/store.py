@@ -15,7 +15,7 @@ _DIGESTS = f"""
     select {DIGEST.format(pads="pads", address="address")}
     from unnest(%s::bytea[]) as pads, unnest(array[{address_columns("users")}]) as address
     where address is not null
-"""  # noqa: S608 - constants of ours
+"""
 
 # Few users opt out. So a look-up only costs some index lookups, and Python evaluates the results.
 REFUSED = f"""
@@ -29,14 +29,14 @@ REFUSED = f"""
             || array(select token_sha256 from push_tokens where user_id = users.id)
         )
     )
-"""  # noqa: S608 - constants of ours
+"""
 """Opt-outs that apply to the user in a row of `users`; `%s` is the parameter with the padded keys."""
 
 _READ = f"""
     select {REFUSED % "$2"} as refused,
         array(select encode(token_sha256, 'hex') from push_tokens where user_id = users.id) as devices
     from users where id = $1
-"""  # noqa: S608 - the same
+"""
 
 _REFUSE = """
     insert into opt_outs (subject, channel, category)
@@ -73,7 +73,7 @@ _SPREAD = f"""
     where users.id = any($1)
     order by 1, 2, 3
     on conflict do nothing
-"""  # noqa: S608 - the same
+"""
 
 _TAKE_OVER = f"""
     insert into opt_outs (subject, channel, category)
@@ -82,7 +82,7 @@ _TAKE_OVER = f"""
     where users.id = any($1)
     order by 1, 2, 3
     on conflict do nothing
-"""  # noqa: S608 - the same
+"""
 
 _LIFT = f"""
     with subjects as (
@@ -95,7 +95,7 @@ _LIFT = f"""
     delete from opt_outs using unnest($3::text[], $4::text[]) as given (channel, category)
     where opt_outs.channel = given.channel and opt_outs.category = given.category
         and subject in (select subject from subjects)
-"""  # noqa: S608 - the same
+"""
 
 # Users who are being changed are skipped, because waiting for them could deadlock.
 _LIFT_CHOICE = """
@@ -114,7 +114,7 @@ _SAME_ADDRESS = " union all ".join(
         order by created_at desc, id desc
     ) as twin
     where own.id = any($1) and own.{kind.name} is not null
-    """  # noqa: S608 - constants of ours
+    """
     for kind in SINGLE_KINDS
 )
 
@@ -125,14 +125,14 @@ _REFUSE_AT_ADDRESS = f"""
     select {DIGEST.format(pads="($2::bytea[])[1]", address="$1::text")}, * from unnest($3::text[], $4::text[])
     order by 1, 2, 3
     on conflict do nothing
-"""  # noqa: S608 - the same
+"""
 
 _LIFT_AT_ADDRESS = f"""
     delete from opt_outs using unnest($3::text[], $4::text[]) as given (channel, category)
     where opt_outs.channel = given.channel and opt_outs.category = given.category and subject in (
         select {DIGEST.format(pads="pads", address="$1::text")} from unnest($2::bytea[]) as pads
     )
-"""  # noqa: S608 - the same
+"""
 
 _FORGET_PERSON = "delete from opt_outs where subject = uuid_send($1)"
 

@@ -50,12 +50,12 @@ _USER = f"""
     ) as tokens,
     {DESTINATIONS_AS_JSON} as destinations,
     {REFUSED % "$2"} as refused
-"""  # noqa: S608 - constants of ours
+"""
 
 _VALUES = ", ".join(f"${number}" for number, _ in enumerate(FIELDS, start=2))
 _SET_FIELDS = f"({FIELD_COLUMNS}, updated_at) = ({_VALUES}, now())"
 
-ADD_USER = f"insert into users (id, {FIELD_COLUMNS}) values ($1, {_VALUES})"  # noqa: S608 - the same
+ADD_USER = f"insert into users (id, {FIELD_COLUMNS}) values ($1, {_VALUES})"
 
 # A violated constraint would write the value, which may be an address, to PostgreSQL's log.
 ADD_NEW_USER = f"{ADD_USER} on conflict (external_id) do nothing returning id"
@@ -67,22 +67,22 @@ GIVE_BACK = "delete from users where id = $1"
 PUT_USER = f"{ADD_USER} on conflict (external_id) do update set {_SET_FIELDS} returning id"
 KNOWN_AS = "select id from users where external_id = $1"
 
-SELECT_USER = f"select {_USER} from users where id = $1"  # noqa: S608 - the same
+SELECT_USER = f"select {_USER} from users where id = $1"
 
 LOCK_USER = "select * from users where id = $1 for no key update"
 
-UPDATE_USER = f"update users set {_SET_FIELDS} where id = $1"  # noqa: S608 - the same
+UPDATE_USER = f"update users set {_SET_FIELDS} where id = $1"
 
 ERASE_USER = f"""
     update users set
         {", ".join(f"{name} = null" for name in TEXT_FIELDS)},
         attributes = '{{}}', preferences = '{{}}', erased_at = now(), updated_at = now()
     where id = $1
-"""  # noqa: S608 - the same
+"""
 ERASE_DEVICES = "delete from push_tokens where user_id = $1"
 ERASE_REMOVED_DEVICES = "delete from removed_push_tokens where user_id = $1"
 
-SELECT_PAGE = f"select {_USER} from users where {{}} order by created_at desc, id desc limit $1"  # noqa: S608 - the same
+SELECT_PAGE = f"select {_USER} from users where {{}} order by created_at desc, id desc limit $1"
 
 SELECT_REMOVED_DEVICES = """
     select id, provider, token, platform, reason, created_at, removed_at
@@ -96,13 +96,13 @@ SELECT_SUPPRESSIONS = f"""
         or key = any(array(select key from destinations where user_id = $2))
         or {" or ".join(is_address(kind, f"${number}") for number, kind in enumerate(SINGLE_KINDS, start=3))}
     order by created_at, id
-"""  # noqa: S608 - the same
+"""
 
 SELECT_LISTS = """
     select audiences.id from audience_members join audiences on number = audience
     where user_id = $1 order by audiences.id
 """
-_MUTES = f"select {MUTES_AS_JSON} from users where id = $1"  # noqa: S608 - the same
+_MUTES = f"select {MUTES_AS_JSON} from users where id = $1"
 _IS_ERASED = "select erased_at is not null from users where id = $1"
 _EXTERNAL_ID = "select external_id from users where id = $1"
 _FILTERS_WITH_ID = """

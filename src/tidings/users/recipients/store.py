@@ -39,7 +39,7 @@ _BY_ADDRESS = ", ".join(
     case when given.{kind.name} is not null then (
         select id from users where {is_meant(kind, "given")} order by created_at, id limit 1
     ) end
-    """  # noqa: S608 - constants of ours
+    """
     for kind in SINGLE_KINDS
 )
 # Find the user with the external id, otherwise the first one stored with one of the addresses, otherwise the
@@ -59,7 +59,7 @@ _MEANT = f"""
             )
         )
     ) limit 1) as users
-"""  # noqa: S608 - the same
+"""
 FIND = _MEANT.format("users.*")
 FIND_IDS = _MEANT.format("users.id, users.external_id")
 LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
@@ -74,11 +74,11 @@ TAKE_TURNS = """
 ADD = f"""
     insert into users (id, {FIELD_COLUMNS}) select id, {FIELD_COLUMNS} from {given_rows(USER_TYPES)}
     on conflict (external_id) do nothing returning id
-"""  # noqa: S608 - constants of ours
+"""
 CHANGE = f"""
     update users set {", ".join(f"{name} = given.{name}" for name in FIELDS)}, updated_at = now()
     from {given_rows(USER_TYPES)} where users.id = given.id
-"""  # noqa: S608 - the same
+"""
 RESERVE = """
     insert into users (id, external_id) select * from unnest($1::uuid[], $2::text[])
     on conflict (external_id) do nothing returning id, external_id

@@ -19,7 +19,7 @@ _PUT = f"""
     values ($1, {", ".join(f"${place}" for place in range(2, len(_FIELDS) + 2))})
     on conflict (id) do update set {", ".join(f"{name} = excluded.{name}" for name in _FIELDS)}
     returning *
-"""  # noqa: S608 - names of ours
+"""
 # Writers of categories take a stronger lock, so none of them can name the sender before it is deleted.
 _NO_CATEGORY_CHANGES = "lock table categories in share mode"
 _CATEGORIES = "select id from categories where sender = $1 order by id"

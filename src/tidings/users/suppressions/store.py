@@ -67,8 +67,8 @@ _ADDS[_DESTINATION] = _ADD.format(
     unique="key, reason",
 )
 
-_PAGE = f"select * from {SUPPRESSIONS} where %s order by id desc limit $1"  # noqa: S608 - constants of ours
-_READ = f"select * from {SUPPRESSIONS} where id = $1"  # noqa: S608 - the same
+_PAGE = f"select * from {SUPPRESSIONS} where %s order by id desc limit $1"
+_READ = f"select * from {SUPPRESSIONS} where id = $1"
 _AMONG = """
     select given.written from unnest($1::text[], $2::text[]) as given (written, phone)
     where exists (
@@ -83,14 +83,14 @@ _USERS_BY_ADDRESS = " union ".join(
     f"""
     select id from unnest(${number}::text[]) as held (address)
     join users on {is_address(kind, "held.address")} and erased_at is null
-    """  # noqa: S608 - constants of ours
+    """
     for number, kind in enumerate(SINGLE_KINDS, start=3)
 )
 _USERS_OF = f"""
     {_USERS_BY_ADDRESS}
     union select user_id from push_tokens where token_sha256 = any($1::bytea[])
     union select user_id from destinations where key = any($2::text[])
-"""  # noqa: S608 - the same
+"""
 _REMOVE = "delete from {} where {} returning *"
 _REMOVE_ONE = [_REMOVE.format(table, "id = $1") for table in SUPPRESSION_TABLES]
 

@@ -13,9 +13,9 @@ from tidings.gateway.front.diagnosis.digests import look_at_digests
 from tidings.gateway.front.diagnosis.lost import look_for_lost_messages
 from tidings.gateway.front.diagnosis.senders import look_at_senders
 from tidings.gateway.front.diagnosis.store import ExpectedStore
-from tidings.gateway.groups import Connections
 from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.providers.client import ProviderReader
+from tidings.gateway.parts import Connections
 from tidings.kit.diagnosis.configuration import look_at_settings
 from tidings.kit.diagnosis.examination import DiagnosticCheck, Examination
 from tidings.kit.diagnosis.findings import Area, Finding, Subject

@@ -124,7 +124,7 @@ from clock, events e join notifications n on n.id = e.notification_id
 where e."transaction" is not null and (e."transaction", e.number) > ($1::bigint, $2::bigint)
     and e."transaction" < clock.next
 order by e."transaction", e.number limit $3
-"""  # noqa: S608 - our own column names
+"""
 _LEAVE_OUT_RESTORED = """
 with clock as materialized (
     select pg_snapshot_xmax(pg_current_snapshot())::text::bigint as next
@@ -138,9 +138,9 @@ returning 1
 """
 _NOTIFICATION = f"""
 select {_DETAILS}, status, accepted_at, send_at, queued_at from notifications n where id = $1
-"""  # noqa: S608 - our own column names
+"""
 _LIFE = f"""
 select e.number, {_EVENT} from events e
 where e.notification_id = $1 and e.number > $2
 order by e.number
-"""  # noqa: S608 - our own column names
+"""

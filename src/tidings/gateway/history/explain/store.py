@@ -90,7 +90,7 @@ where n.id = $1
 _READ_TRACES = f"""
 select e.attempt, e.status, e.reason, e.target, {WHOLE_TRACE.format(event="e", row="n")} as trace
 from notifications n, events e where n.id = $1 and e.notification_id = $1 and e.trace is not null
-"""  # noqa: S608 - a constant of ours
+"""
 _COUNT_AHEAD = """
 with earlier as (
     select channel = $2 and message ->> 'priority' = $3 as alike from notifications

@@ -147,7 +147,7 @@ select hour, sandbox, channel, template_id, coalesce(broadcast_id::text, '') as 
     {", ".join(f"case when {rule} then change else 0 end as {name}" for name, rule in _COUNTED.items())},
     case when {_WAS_SENT} then change * coalesce(label[1]::integer, 0) else 0 end as parts
 from (select *, string_to_array(labels, ' ') as label from changes offset 0) as changes
-"""  # noqa: S608 - constants of ours
+"""
 _TOTAL = "sum(waiting + skipped + sent + refused + failed)"
 # One statement reads both tables, so that changes that are being added are counted once.
 _READ = f"""
@@ -170,13 +170,13 @@ select name, period, {_TOTAL} as total, {_SUMS}, {", ".join(map(_could_be, React
 from summed group by cube (name, period)
 having {_TOTAL} > 0 and (name is null or name in (select name from largest))
 order by total desc, name
-"""  # noqa: S608 - constants of ours
+"""
 _AT_LEVELS = " union all ".join(
     f"""
     select '{level} {unit}', date_trunc('{unit}', hour, 'UTC'), sandbox,
         {", ".join(one if one in kept else "''" for one in ResultSplit)}, {_SUMS}
     from added group by 2, sandbox, {_each("{}", sorted(kept))}
-    """  # noqa: S608 - constants of ours
+    """
     for level, kept in _LEVELS.items()
     for unit in _UNITS
 )
@@ -188,7 +188,7 @@ with changes as (
     on conflict on constraint results_pkey do update set {_each("{0} = results.{0} + excluded.{0}")}
 )
 select count(*) from changes
-"""  # noqa: S608 - constants of ours
+"""
 _SPAN = """
 select min(hour), max(hour) from (
     select hour from results where broadcast_id = $1 and broadcast_id <> '' and level = 'content hour'

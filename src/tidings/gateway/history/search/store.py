@@ -70,7 +70,7 @@ class SearchStore:
         `only_tests`: include only notifications sent with test keys.
         """
         search = Search(wanted, before=before, only_tests=only_tests, limit=limit)
-        statement = f"select {_SHOWN} from {search.source} order by id desc limit {limit:d}"  # noqa: S608 - our own text
+        statement = f"select {_SHOWN} from {search.source} order by id desc limit {limit:d}"
         async with (
             self._database.connection() as connection,
             connection.transaction(readonly=True),
@@ -202,14 +202,14 @@ broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, re
     from events e, jsonb_array_elements({WHOLE_TRACE.format(event="e", row="page")}) as decision
     where e.notification_id = page.id and decision ->> 0 = 'subject' order by e.attempt desc limit 1
 ) as subject
-"""  # noqa: S608 - constants of ours
+"""
 _READ = f"""
 select {_SHOWN}, deleted_secrets(message) as deleted_secrets from notifications page where id = $1
-"""  # noqa: S608 - the same
+"""
 _READ_SEVERAL = f"""
 select {_SHOWN} from notifications page
 where id = any($1::uuid[]) and id between $2 and $3 and channel = any($4::text[]) order by id desc
-"""  # noqa: S608 - the same
+"""
 _READ_EVENTS = """
 select attempt, status, at, reason, detail, provider, provider_ref, next_attempt_at, target,
     recipient ->> 'address' as address

@@ -274,8 +274,8 @@ _PAGE = f"""
 select {_SHOWN} from callback_deliveries
 where endpoint_id = $1 and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
 order by id desc limit $4
-"""  # noqa: S608 - a constant of ours
-_READ = f"select {_SHOWN}, body from callback_deliveries where endpoint_id = $1 and id = $2"  # noqa: S608 - the same
+"""
+_READ = f"select {_SHOWN}, body from callback_deliveries where endpoint_id = $1 and id = $2"
 _WAITS = "status = 'pending' and attempts > 0 and queued_at is null"
 _COUNTED = """
 (select count(*) from (
@@ -300,7 +300,7 @@ update callback_deliveries set status = 'pending',
     due_at = case when status = 'pending' and queued_at is not null then due_at else $3 end,
     queued_at = case when status = 'pending' then queued_at end
 where endpoint_id = $1 and id = $2 returning {_SHOWN}
-"""  # noqa: S608 - the same
+"""
 _RECOVER = """
 update callback_deliveries set status = 'pending', attempts = 0, due_at = $4, queued_at = null
 where id = any(array(
@@ -319,4 +319,4 @@ where id = any(array(
     order by due_at limit $3 for update skip locked
 ))
 returning 1
-"""  # noqa: S608 - a constant of ours
+"""

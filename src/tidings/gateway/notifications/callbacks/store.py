@@ -178,21 +178,21 @@ case when old_secret_until > now() then old_secret_until end as old_secret_until
     ) newest
     union all select last_failure
 ) attempts order by (attempt->>'at')::timestamptz desc nulls last limit 1) as last_attempt
-"""  # noqa: S608 - a constant of ours
+"""
 _INSERT = f"""
 insert into callback_endpoints
     (id, owner, url, events, channels, description, status, status_because, secret, created_at, updated_at)
 select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $10
 where (select count(*) from callback_endpoints where owner = $2) < $11
 returning {_SHOWN}
-"""  # noqa: S608 - constants of ours
+"""
 _PAGE = f"""
 select {_SHOWN} from callback_endpoints
 where ($1::text is null or owner = $1) and ($2::uuid is null or id < $2) order by id desc limit $3
-"""  # noqa: S608 - the same
+"""
 _KNOWS = "select exists (select from api_keys where id = $1)"
 _MINE = "where id = $1 and ($2::text is null or owner = $2)"
-_READ = f"select {_SHOWN} from callback_endpoints {_MINE}"  # noqa: S608 - the same
+_READ = f"select {_SHOWN} from callback_endpoints {_MINE}"
 _KEYS = "select url, secret, old_secret, old_secret_until from callback_endpoints where id = $1"
 _UPDATE = f"""
 update callback_endpoints
@@ -202,12 +202,12 @@ set url = $2, events = $3, channels = $4, description = $5, status = $6, status_
     rest_until = case when $8 then null else rest_until end,
     updated_at = $9
 where id = $1 returning {_SHOWN}
-"""  # noqa: S608 - the same
+"""
 _ROTATE = f"""
 update callback_endpoints
 set old_secret = secret, secret = $3, old_secret_until = $4, updated_at = $5 {_MINE} returning {_SHOWN}
-"""  # noqa: S608 - the same
-_DELETE = f"delete from callback_endpoints {_MINE} returning url"  # noqa: S608 - the same
+"""
+_DELETE = f"delete from callback_endpoints {_MINE} returning url"
 _SUBSCRIPTIONS = "select id, owner, events, channels from callback_endpoints"
 _STOP = """
 update callback_endpoints set status = $2, status_because = $3, updated_at = $4

@@ -105,7 +105,7 @@ def next_dispatch(priority: Priority) -> str:
     where message ->> 'priority' = '{priority}' and dispatch_at is not null
         and channel = any('{{{",".join(Channel)}}}'::text[])
     order by dispatch_at limit 1
-    """  # noqa: S608 - constants of ours
+    """
 
 
 # A trigger makes short rows whole. If a digest is late, the fallbacks of its events wait for it.
@@ -121,7 +121,7 @@ update notifications set dispatch_at = $2
 where id = any(array(select id from due))
     and id between (select id from due order by id limit 1) and (select id from due order by id desc limit 1)
 returning {DISPATCHED_COLUMNS}
-"""  # noqa: S608 - constants of ours
+"""
 _RELEASE = """
 with locked as (
     select id from notifications

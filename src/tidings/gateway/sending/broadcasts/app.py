@@ -6,6 +6,7 @@ from functools import partial
 from tidings.client.internal.users import UsersClient
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
+from tidings.gateway.parts import Parts
 from tidings.gateway.sending.accept.acceptance import Acceptance
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.broadcasts.api.export import RecipientAddresses
@@ -33,12 +34,10 @@ from tidings.kit.database import Database
 from tidings.kit.jobs import Job
 
 
-@dataclass(frozen=True, slots=True)
-class BroadcastParts:
-    """`provides` is for the routes of broadcasts. Changes of audiences and senders use the last two."""
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BroadcastParts(Parts):
+    """The parts of broadcasts. Changes of audiences and senders use `needs` and `receivers`."""
 
-    jobs: list[Job]
-    provides: list[object]
     needs: BroadcastNeeds
     receivers: ReceiverCopier
 
@@ -103,4 +102,4 @@ def build_broadcasts(
         retrier,
         wakeups,
     ]
-    return BroadcastParts(jobs, provides, BroadcastNeeds(database), receivers)
+    return BroadcastParts(jobs=jobs, provides=provides, needs=BroadcastNeeds(database), receivers=receivers)

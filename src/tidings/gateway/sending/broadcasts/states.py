@@ -163,7 +163,7 @@ def _update(transition: Transition) -> str:
     return f"""
     update broadcasts set status = {status}, status_because = $2, updated_at = $3, {_COLUMNS[transition]}
     where id = $1 and {_is_in(*transition.before)} returning id
-    """  # noqa: S608 - constants of ours
+    """
 
 
 IS_ONGOING: Final = _is_in(*ONGOING)
@@ -201,5 +201,5 @@ insert into broadcasts
 values ($1, $2, $3, $4, $5, $6, $7, '{SCHEDULED}', $8, $8, $9, $9, $10)
 on conflict (owner, key) do nothing
 returning {SHOWN}
-"""  # noqa: S608 - constants of ours
-_CAN_PAUSE = f"select id from broadcasts where {_is_in(*PAUSE.before)} order by id"  # noqa: S608 - the same
+"""
+_CAN_PAUSE = f"select id from broadcasts where {_is_in(*PAUSE.before)} order by id"

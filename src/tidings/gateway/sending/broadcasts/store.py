@@ -165,13 +165,13 @@ started_at is not null and (listing_at is null or looked_again) as complete,
 (select max(due_at) from broadcast_recipients r where r.broadcast_id = broadcasts.id and due_at is not null)
     as last_due_at
 """
-_BY_KEY = f"select {SHOWN} from broadcasts where owner = $1 and key = $2"  # noqa: S608 - a constant of ours
+_BY_KEY = f"select {SHOWN} from broadcasts where owner = $1 and key = $2"
 BY_ID: Final = f"""
 select {SHOWN} from broadcasts where id = $1 and ($2::text is null or owner = $2)
-"""  # noqa: S608 - the same
+"""
 _PAGE = f"""
 select {SHOWN} from broadcasts
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
 order by id desc limit $4
-"""  # noqa: S608 - the same
+"""
 _MESSAGE = "select message from broadcasts where id = $1 and status <> 'stopped' and message <> '{}'"

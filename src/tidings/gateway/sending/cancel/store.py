@@ -89,7 +89,7 @@ async def _select_by(
     waiting = msgspec.structs.replace(wanted, status=statuses)
     search = Search(waiting, before=before, only_tests=caller.sandbox, limit=most)
     await connection.execute(search.settings)
-    statement = f"select id from {search.source} order by id desc limit {most:d}"  # noqa: S608 - our own text
+    statement = f"select id from {search.source} order by id desc limit {most:d}"
     ids = [row["id"] for row in await connection.fetch(statement, *search.values)]
     return Selection(ids[:MAX_CANCELS], len(ids[MAX_CANCELS:]), [])
 
@@ -107,16 +107,16 @@ _REACHED = """
 _WAITING = f"""
 select id, request_id from notifications
 where {{condition}} and {_REACHED} and status = any($4::text[]) order by id limit $5
-"""  # noqa: S608 - constants of ours
+"""
 _COUNT = f"""
 select count(*) from (
     select from notifications where {{condition}} and {_REACHED} and status = any($4::text[]) limit $5
 ) as waiting
-"""  # noqa: S608 - the same
+"""
 _SETTLED_GROUP = f"""
 select id, request_id from notifications
 where {_OF_GROUP} and {_REACHED} and status <> all($4::text[]) order by id limit $5
-"""  # noqa: S608 - the same
+"""
 # For finished notifications, only the fact is reported. So this does not read all notifications of a name.
 _OF_NAME = """
     select id, owner, request_id, status, message from notifications
@@ -129,12 +129,12 @@ cross join lateral (
     where {_REACHED} and status <> all($4::text[]) limit $5
 ) as found
 order by id limit $5
-"""  # noqa: S608 - the same
+"""
 _UNKNOWN = f"""
 select name from unnest($1::text[]) as wanted (name)
 left join lateral (select id from ({_OF_NAME}) as of_name where {_REACHED} limit 1) as found on true
 where found.id is null
-"""  # noqa: S608 - the same
+"""
 
 
 CANCEL_MANY_TIMEOUT = 5.0

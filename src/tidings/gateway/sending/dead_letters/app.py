@@ -1,10 +1,10 @@
 """Puts the recording, the replays and the API of dead letters together."""
 
 from tidings.contracts.queues import FAILED_QUEUE
-from tidings.gateway.groups import Group, QueueConsumer
 from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.states import NotificationStates
+from tidings.gateway.parts import Parts, QueueConsumer
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.dead_letters.consumer import CONCURRENCY as DEAD_LETTERS_AT_ONCE
 from tidings.gateway.sending.dead_letters.consumer import DeadLetterRecorder
@@ -23,12 +23,12 @@ def build_dead_letters(
     dispatcher: NotificationDispatcher,
     states: NotificationStates,
     resolver: RequestResolver,
-) -> Group:
+) -> Parts:
     letters, replays = DeadLetterStore(database, states), ReplayStore(database)
     recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, resolver, dispatcher)
     worker = ReplayWorker(replays, replayer)
     reader, editor = DeadLetterReader(letters, SearchStore(database)), DeadLetterEditor(letters, resolver)
-    return Group(
+    return Parts(
         provides=[letters, reader, editor, replayer, replays, worker],
         consumers=[QueueConsumer(FAILED_QUEUE, recorder, DEAD_LETTERS_AT_ONCE)],
         jobs=[

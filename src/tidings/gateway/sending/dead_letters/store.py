@@ -243,7 +243,7 @@ select {GROUP} as "group", reason, provider, template_id, cause, count(*) as cou
 from {{letters}} where {{where}}
 group by reason, provider, template_id, cause
 order by count desc, last_at desc limit ${{limit}}
-"""  # noqa: S608 - a text of ours
+"""
 _READ = f"""
 select {{summary}}, body, edits, revision, owner, status, address from {{letters}}
 left join lateral (
@@ -252,7 +252,7 @@ left join lateral (
     from notifications where notifications.id = notification_id
 ) as its_notification on true
 where id = any($1::uuid[]) and (coalesce(is_test, false) or not $2::boolean)
-"""  # noqa: S608 - a text of ours
+"""
 _NOTE_PROVIDERS = f"""
 with chosen as materialized (
     select id from dead_letters where last_provider is null and recorded_at < $1
@@ -260,7 +260,7 @@ with chosen as materialized (
 )
 update dead_letters d set last_provider = coalesce({LAST_PROVIDER}, '')
 where id = any(array(select id from chosen)) returning 1
-"""  # noqa: S608 - a text of ours
+"""
 _EDIT = """
 update dead_letters set edits = $3, expires_at = $4, revision = revision + 1
 where id = $1 and revision = $2 returning id

@@ -24,8 +24,8 @@ MOST_KEYS: Final = 250
 """How many digests one transaction closes."""
 # Those on channels of a newer release are left to its gateways.
 _OURS: Final = f"{HELD} and channel = any('{{{','.join(Channel)}}}'::text[])"
-NEXT_DIGEST: Final = f"select send_at from notifications where {_OURS} order by send_at limit 1"  # noqa: S608 - constants of ours
-WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"  # noqa: S608 - the same
+NEXT_DIGEST: Final = f"select send_at from notifications where {_OURS} order by send_at limit 1"
+WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"
 
 _WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].address is None]
 
@@ -131,7 +131,7 @@ select digest_key, min(user_id) as user_id from (
     order by send_at, digest_key limit 20 * $2
 ) as due
 group by digest_key limit $2
-"""  # noqa: S608 - constants of ours
+"""
 _LOCK_KEYS = """
 select array(
     select key from unnest($1::bytea[]) as key
@@ -143,13 +143,13 @@ select held.* from unnest($1::bytea[]) as key cross join lateral (
     select id, fallback_id, digest_key from notifications where {HELD} and digest_key = key
     order by digest_key, send_at, id limit $2
 ) as held limit $2
-"""  # noqa: S608 - the same
+"""
 _LOCK = f"""
 select {HELD}, id, digest_key, user_id, channel, message ->> 'address', topic, accepted_at, send_at,
     case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
     fallback_id, fallback_of, group_id
 from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
-"""  # noqa: S608 - the same
+"""
 # The ids of a group begin with its own, and have the same time. So the index by user leads to a few rows,
 # however large the group or the user's history is. Only that index has the order; with `=` for the user,
 # others would have it too. For the fallback of an inbox message, its `unless` decides.
@@ -170,23 +170,23 @@ _SHIFT = f"""
 update notifications n set send_at = send_at + shift, dispatch_at = send_at + shift, updated_at = $5
 from unnest($1::uuid[], $4::interval[]) as moved (id, shift)
 where n.id = moved.id and n.id between $2 and $3 and {UNTOUCHED}
-"""  # noqa: S608
+"""
 _FORGET_KEYS = (
     "update notifications set digest_key = null where id = any($1::uuid[]) and id between $2 and $3"
 )
 _RELEASE = f"""
 update notifications set dispatch_at = $4 where id = any($1::uuid[]) and id between $2 and $3
 returning {DISPATCHED_COLUMNS}
-"""  # noqa: S608 - the same
+"""
 _OF_USERS = f"""
 select distinct digest_key from unnest($1::text[]) as its (user_id) cross join lateral (
     select digest_key from notifications n
     where n.user_id = its.user_id and channel = any($2::text[]) and ({HELD}) is true and status = 'scheduled'
     offset 0
 ) as held
-"""  # noqa: S608 - the same
+"""
 _PAGE = f"""
 select id, fallback_id, digest_key, send_at, user_id from notifications
 where {HELD} and (digest_key, send_at, id) > ($1, $2, $3) and digest_key <= $4
 order by digest_key, send_at, id limit $5
-"""  # noqa: S608 - the same
+"""

@@ -99,15 +99,15 @@ def _covers(name: str, topic: str) -> str:
 
 
 _COLUMNS = "id, user_ids, topic, only_tests, actor, removed_at"
-_ADD = f"insert into removals ({_COLUMNS}, look_again_at) values ($1, $2, $3, $4, $5, $6, $7)"  # noqa: S608 - ours
+_ADD = f"insert into removals ({_COLUMNS}, look_again_at) values ($1, $2, $3, $4, $5, $6, $7)"
 _TAKE = f"""
 update removals set look_again_at = $1 + least(greatest($1 - removed_at, $2::interval), $3::interval)
 where id = (
     select id from removals where look_again_at <= $1 order by look_again_at limit 1 for update skip locked
 )
 returning {_COLUMNS}
-"""  # noqa: S608 - constants of ours
-_SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"  # noqa: S608 - ours
+"""
+_SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"
 # Each part of the union fits an index (migrations/indexes.sql).
 _WAITING = f"""
 with of_users as (
@@ -137,7 +137,7 @@ with of_users as (
     on conflict do nothing
 )
 select id from found
-"""  # noqa: S608 - the same
+"""
 _WITHDRAWN = "select id from withdrawn_digests where user_id = any($1::text[])"
 _DIGEST = "select status, redacted_at, template_id from notifications where id = $1"
 # All removals count, because the same user may be removed from several topics at once. The events of a replay
@@ -157,6 +157,6 @@ where digest_id = any(array(table unsent)) and redacted_at is null and not exist
     where e.user_id = any(r.user_ids) and e.accepted_at <= r.removed_at and {_covers("r.topic", "e.topic")}
 )
 order by id for update
-"""  # noqa: S608 - the same
+"""
 _MOVE_EVENTS = "update notifications set digest_id = $4 where id = any($1::uuid[]) and id between $2 and $3"
 _EXPLAIN = "update events set detail = $2 where notification_id = $1 and status = 'cancelled'"

@@ -81,7 +81,7 @@ _READ = f"""
 select {WHOLE_MESSAGE.format(row="n")} as message, owner, status, redacted_at, retried_in,
     {RECIPIENT.format(row="n")} ->> 'address' as address
 from notifications n where id = $1 and (not $2::boolean or (message ->> 'sandbox')::boolean)
-"""  # noqa: S608 - a constant of ours
+"""
 # `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast.
 _RETRY = """
 select retry.id, retry.status from notifications n cross join lateral (

@@ -166,18 +166,18 @@ insert into schedules
 select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $11, 'active', $12, $12, $14
 where (select count(*) from schedules where owner = $2 and status <> 'ended') < $13
 returning {_SHOWN}
-"""  # noqa: S608 - constants of ours
+"""
 _PAGE = f"""
 select {_SHOWN} from schedules
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
   and ($5::text is null or coalesce(notification ->> 'template_id', '{INLINE_ID}') = $5)
 order by id desc limit $4
-"""  # noqa: S608 - the same
-_READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"  # noqa: S608 - the same
+"""
+_READ = f"select {_SHOWN} from schedules where id = $1 and ($2::text is null or owner = $2)"
 _READ_OF_USER = f"""
 select {_SHOWN} from schedules
 where notification ->> 'user_id' = any($1::text[]) and (sandbox or not $2) order by id
-"""  # noqa: S608 - the same
+"""
 _PAUSE = """
 update schedules
 set status = 'paused', paused_because = $2, next_local = null, next_at = null, due_at = null, updated_at = $3
@@ -205,4 +205,4 @@ _FORGOTTEN = """(notification - 'content') || '{"variables": {}, "metadata": {},
 _FORGET = f"""
 update schedules set name = null, notification = {_FORGOTTEN}, last_problem = null, updated_at = $1
 where (name is not null or last_problem is not null or notification <> {_FORGOTTEN})
-"""  # noqa: S608 - a constant of ours
+"""

@@ -38,7 +38,7 @@ select id from notifications n
 where actor_id = $1 and (status = any($2::text[]) or {UNTOUCHED})
     and coalesce((select status = any($2::text[]) from notifications where id = n.digest_id), true)
 limit $3
-"""  # noqa: S608
+"""  # noqa: S608 - a constant of ours
 # With the notifications that send them again.
 _DIGESTS = """
 with recursive digests (id) as (

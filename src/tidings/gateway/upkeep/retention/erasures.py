@@ -138,7 +138,10 @@ async def _choose(connection: Connection, user_id: UUID, names: Sequence[str]) -
 
 
 async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], list[UUID]]:
-    """Lock each table's rows in the order of ids; returns the scheduled and the finished ones."""
+    """Lock each table's rows in the order of ids; returns the scheduled and the finished ones.
+
+    All code locks in this order, which prevents deadlocks: replay jobs, notifications, dead letters.
+    """
     own = {*chosen.scheduled, *chosen.settled}
     locked = await lock(connection, [*own, *chosen.caused])
     await connection.execute(_LOCK_LETTERS, chosen.letters, list(locked))
@@ -221,8 +224,6 @@ select found.id from unnest($1::text[]) as name cross join lateral (
     select id from dead_letters where user_id >= name and user_id <= name order by user_id, id limit $2
 ) as found limit $2
 """
-# All code locks in this order, which prevents deadlocks: replay jobs, notifications, dead letters, and in
-# each table by id.
 _LOCK_LETTERS = """
 select from dead_letters where id = any($1::uuid[]) or notification_id = any($2::uuid[])
 order by id for update

@@ -1,4 +1,4 @@
-"""What each group of the gateway gets, and what it returns."""
+"""The connections that each group of the gateway gets, and the parts that it returns."""
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
@@ -61,8 +61,8 @@ class QueueConsumer:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Group:
-    """The share of one group in a gateway. A subclass adds the objects that higher groups use."""
+class Parts:
+    """The jobs, consumers and collaborators of an `app.py`. A subclass adds those that higher groups use."""
 
     jobs: Sequence[Job]
     provides: Sequence[object] = ()
