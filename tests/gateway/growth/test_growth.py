@@ -23,9 +23,9 @@ from tidings.gateway.notifications.dispatch.store import next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET
 from tidings.gateway.sending.broadcasts.listing.lister import NEXT_LISTING
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore, forget_recipient, take_due
+from tidings.gateway.sending.broadcasts.running.auto_pause import RefusalWatch
 from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING
 from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING
-from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore

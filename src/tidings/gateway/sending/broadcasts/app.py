@@ -21,11 +21,11 @@ from tidings.gateway.sending.broadcasts.listing.needs import BroadcastNeeds
 from tidings.gateway.sending.broadcasts.listing.receivers import NEXT_COPY, ReceiverCopier
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.gateway.sending.broadcasts.recipients import RecipientStore
+from tidings.gateway.sending.broadcasts.running.auto_pause import RefusalWatch
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
 from tidings.gateway.sending.broadcasts.running.halting import NEXT_HALTING, BroadcastHalter
 from tidings.gateway.sending.broadcasts.running.sender import NEXT_SENDING, WHILE_RUNNING, BroadcastSender
-from tidings.gateway.sending.broadcasts.running.watching import RefusalWatch
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.store import BroadcastStore
 from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups

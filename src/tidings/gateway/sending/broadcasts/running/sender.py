@@ -34,10 +34,10 @@ from tidings.gateway.sending.broadcasts.rules import (
     unfinished,
     untried,
 )
+from tidings.gateway.sending.broadcasts.running.auto_pause import WATCHED
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks, Unfit
 from tidings.gateway.sending.broadcasts.running.ending import UNCHECKED_SECONDS, BroadcastEnding
 from tidings.gateway.sending.broadcasts.running.speed import WorkerSpeed
-from tidings.gateway.sending.broadcasts.running.watching import WATCHED
 from tidings.gateway.sending.broadcasts.states import BroadcastStates
 from tidings.gateway.sending.broadcasts.warm_up import read_room
 from tidings.kit.database import Connection, Database
