@@ -51,7 +51,7 @@ class AtOnce:
     """The fallback is sent immediately."""
 
 
-def follows(first: First, unless: Reached) -> NotSent | AtOnce | None:
+def decide_fallback(first: First, unless: Reached) -> NotSent | AtOnce | None:
     """Decide about a waiting fallback. It is not sent if the first notification got as far as `unless`."""
     if first.reached is not None and _ORDER.index(first.reached) >= _ORDER.index(unless):
         return NotSent(Reason.NOT_NEEDED, f"The first notification was {first.reached}")

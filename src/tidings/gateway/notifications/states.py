@@ -27,7 +27,7 @@ from tidings.contracts.decoding import known
 from tidings.contracts.messages import StatusEvent
 from tidings.gateway.notifications import timeline
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
-from tidings.gateway.notifications.fallbacks import AtOnce, First, NotSent, follows
+from tidings.gateway.notifications.fallbacks import AtOnce, First, NotSent, decide_fallback
 from tidings.gateway.notifications.progress import UNMARKED, LockedNotification, Progress, reason_of
 from tidings.gateway.notifications.storage.id_spans import Span, span_of
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database, sparse
@@ -87,7 +87,7 @@ class NotificationStates:
             _, first, last = span_of(progress.locked)
             columns = _advance_columns(progress, labels)
             await connection.execute(_ADVANCE, *columns, now(), first, last, UNMARKED)
-        followed = await _follow(connection, progress.firsts())
+        followed = await _decide_fallbacks(connection, progress.firsts())
         moves = [*progress.moves, *followed]
         await self._callbacks.record(connection, moves=moves, remarks=progress.remarks())
 
@@ -107,7 +107,7 @@ class NotificationStates:
             digests: the digest of each notification that went into one.
         """
         ended, firsts = await _end(connection, endings, digests)
-        await self._callbacks.record(connection, moves=[*ended, *await _follow(connection, firsts)])
+        await self._callbacks.record(connection, moves=[*ended, *await _decide_fallbacks(connection, firsts)])
 
 
 async def mark_queued(database: Database, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:
@@ -157,7 +157,7 @@ async def _end(
     ]
 
 
-async def _follow(connection: Connection, firsts: Iterable[First]) -> list[StatusEvent]:
+async def _decide_fallbacks(connection: Connection, firsts: Iterable[First]) -> list[StatusEvent]:
     """Cancel the fallbacks that are not needed, and make the needed ones due; returns the cancellations.
 
     Repeating it is harmless: fallbacks that the sweeper has taken, or that are finished, do not change.
@@ -166,7 +166,9 @@ async def _follow(connection: Connection, firsts: Iterable[First]) -> list[Statu
     if not deciding:
         return []
     waiting = await connection.fetch(_WAITING_FALLBACKS, *span_of(deciding))
-    verdicts = {row["id"]: follows(deciding[row["id"]], Reached(row["fallback_unless"])) for row in waiting}
+    verdicts = {
+        row["id"]: decide_fallback(deciding[row["id"]], Reached(row["fallback_unless"])) for row in waiting
+    }
     moment = now()
     if needed := [one for one, verdict in verdicts.items() if isinstance(verdict, AtOnce)]:
         await connection.execute(_MAKE_DUE, *span_of(needed), moment)

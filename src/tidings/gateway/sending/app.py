@@ -97,7 +97,7 @@ async def open_sending(
             consumers=letters.consumers,
             jobs=[
                 _schedule_job(connections, resolver, access.limits, acceptance),
-                *_digest_and_move_jobs(connections, notifications),
+                *_digest_and_time_zone_jobs(connections, notifications),
                 Job("removals", removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
                 *broadcasts.jobs,
                 *letters.jobs,
@@ -126,7 +126,7 @@ def _schedule_job(
     return Job("schedules", worker.work, due=NEXT_SCHEDULE, waits="schedules_wait", failed="schedules_failed")
 
 
-def _digest_and_move_jobs(connections: Connections, notifications: NotificationParts) -> list[Job]:
+def _digest_and_time_zone_jobs(connections: Connections, notifications: NotificationParts) -> list[Job]:
     """The jobs of digests, and the job that follows users' time zones, for digests and schedules."""
     database, users = connections.database, UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     closer = DigestCloser(database, users, notifications.states, notifications.dispatcher)

@@ -31,7 +31,8 @@ class Copy(NamedTuple):
 class FanOut:
     """One event on its way from its `common` messages to a copy for each recipient.
 
-    `everyone` is without the actor, repeats and the unknown users of a list. `left_out` begins with those.
+    `everyone` is without the actor, repeats and the unknown users of a list. They are the first entries
+    of `left_out`.
     """
 
     def __init__(

@@ -1,4 +1,4 @@
-"""Polls the user service for erased users and redacts their notifications."""
+"""Polls the user service for erased users, cancels what is scheduled for them, and redacts the rest."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""Pauses a broadcast if too many of its first or latest notifications fail or are reported as spam."""
+"""Pauses a broadcast if too many of its first or latest notifications fail, bounce or count as spam."""
 
 from typing import Final
 from uuid import UUID
