@@ -59,17 +59,18 @@ def killed(report: dict[str, Any]) -> list[str]:
 @pytest.mark.long
 @pytest.mark.rabbitmq
 async def test_proof_of_all_channels_on_rabbitmq(folder: Path) -> None:
-    """With everything killed twice, all messages arrive, and all three forms of the report say so."""
+    """With everything killed, all messages arrive, and all three forms of the report say so."""
     channels = " ".join(f"--channel {name}" for name in CHANNELS)
-    arguments = ("--notifications", "600", "--rate", "30", "--kills", "2", *channels.split())
+    # Sending lasts much longer than a restart of RabbitMQ, during which workers have nothing to lose.
+    arguments = ("--notifications", "1000", "--rate", "20", "--kills", "1", *channels.split())
     code, shown = await prove(folder, *arguments)
     assert code == 0, shown
     report = report_of(folder)
     found = report["findings"]
     assert (report["proven"], report["broker"], report["channels"]) == (True, "RabbitMQ", CHANNELS)
     assert channels in report["command"]
-    assert (found["accepted"], found["settled"], found["arrived"], found["missing"]) == (600, 600, 600, [])
-    assert killed(report) == sorted(["postgresql", "rabbitmq", "valkey", *SERVICES, *CHANNELS] * 2)
+    assert (found["accepted"], found["settled"], found["arrived"], found["missing"]) == (1000, 1000, 1000, [])
+    assert killed(report) == sorted(["postgresql", "rabbitmq", "valkey", *SERVICES, *CHANNELS])
     assert all(duplicate["why"] for duplicate in found["duplicates"])
     assert report["verdict"] == "Nothing was lost."
     assert all(report["summary"] in place for place in (shown, (folder / "report.html").read_text()))
@@ -124,14 +125,14 @@ async def test_proof_with_losses_on_existing_servers(folder: Path) -> None:
         await asyncio.to_thread(postgres.start)
         before = await names_on(postgres.admin_dsn)
         arguments = ("--database", postgres.admin_dsn, "--cache", valkey.hasty_url, *ON_DATABASE)
-        code, shown = await prove(folder, *FEW, *arguments, "--kills", "1", "--lose", "2")
+        code, shown = await prove(folder, *FEW, *arguments, "--kills", "2", "--lose", "2")
         assert code == 1, shown
         assert "Not proven: 2 never arrived." in shown
         report = report_of(folder)
         missing = report["findings"]["missing"]
         assert [one["status"] for one in missing] == ["sent", "sent"]
         assert all(one["id"] in shown for one in missing)
-        assert killed(report) == sorted([*SERVICES, "email", "sms"])
+        assert killed(report) == sorted([*SERVICES, "email", "sms"] * 2)
         assert await names_on(postgres.admin_dsn) == before
         async with Redis.from_url(valkey.hasty_url) as redis:
             assert await redis.keys() == []
