@@ -76,15 +76,18 @@ async def test_proof_of_all_channels_on_rabbitmq(folder: Path) -> None:
     assert all(report["summary"] in place for place in (shown, (folder / "report.html").read_text()))
 
 
-async def test_proof_of_a_broadcast(folder: Path) -> None:
+@pytest.mark.parametrize(
+    "broker", ["PostgreSQL", pytest.param("RabbitMQ", marks=[pytest.mark.long, pytest.mark.rabbitmq])]
+)
+async def test_proof_of_a_broadcast(folder: Path, broker: str) -> None:
     """With every process killed, each user of a broadcast gets the email, and no other."""
     arguments = ("--broadcast", "120", "--rate", "30", "--kills", "1")
-    code, shown = await prove(folder, *arguments, *ON_DATABASE)
+    code, shown = await prove(folder, *arguments, *(ON_DATABASE if broker == "PostgreSQL" else ()))
     assert code == 0, shown
     report = report_of(folder)
     found = report["findings"]
-    assert report["broker"] == "PostgreSQL"
-    assert killed(report) == sorted(["postgresql", "valkey", *SERVICES, "email"])
+    assert report["broker"] == broker
+    assert killed(report) == sorted({"postgresql", broker.lower(), "valkey", *SERVICES, "email"})
     assert (found["accepted"], found["settled"], found["arrived"], found["doubled"]) == (120, 120, 120, 0)
     assert found["mailboxes"] == {"expected": 120, "reached": 120, "left_out": [], "strays": []}
     assert all(duplicate["why"] for duplicate in found["duplicates"])
