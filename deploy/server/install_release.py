@@ -170,8 +170,9 @@ def _install(home: Path) -> Path:
         _run([tools / "bin/python", "-m", "pip", "install", "--quiet", "uv"])
     uv = tools / "bin/uv"
     # Packages that several releases need are stored once, because the cache is on the same disk.
-    quietly = ["--quiet", "--cache-dir", home / "cache"]
-    install = [uv, "pip", "install", *quietly, "--compile-bytecode", "--python", release / "bin/python"]
+    quietly: list[str | Path] = ["--quiet", "--cache-dir", home / "cache"]
+    python = release / "bin/python"
+    install: list[str | Path] = [uv, "pip", "install", *quietly, "--compile-bytecode", "--python", python]
     try:
         _run([uv, "venv", *quietly, "--python", sys.executable, release])
         _run([*install, "--require-hashes", "-r", wheel.with_name("requirements.txt")])
