@@ -22,6 +22,13 @@ CORES := $(shell getconf _NPROCESSORS_ONLN)
 PROCESSES := $(shell echo $$((2 * $(CORES))))
 # Long ones put the system under load.
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
+PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
+SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
+	curl git systemd
+LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
+	msmtp php-cli libphp-phpmailer node-nodemailer \
+	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel npm
+SHELL_SCRIPTS := .ci/run deploy/compose/upgrade deploy/server/deploy $(wildcard scripts/*.sh tests/*/*/*.sh)
 # These scripts define names for other scripts, which the linter takes for unused.
 SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layout/preview.js
 
@@ -29,14 +36,15 @@ SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layou
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help up test test-quick test-long check format docs reference dist
+.PHONY: help up test test-quick test-system test-long packages check format docs reference dist
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
-	@echo "make test        run the tests against real servers (about fifteen minutes)"
-	@echo "make test-quick  run only the tests that need no server (under a minute)"
+	@echo "make test        run the tests that need nothing but .venv (about five minutes)"
+	@echo "make test-quick  run only those of them that need no server (under a minute)"
+	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
-	@echo "make check       check style, format, types and imports"
+	@echo "make check       check style, format, types, imports and shell scripts"
 	@echo "make format      format the code and fix what the linter can fix"
 	@echo "make docs        build the manual as a website into site"
 	@echo "make reference   generate the pages of the API, the commands and the settings"
@@ -45,27 +53,32 @@ help:
 up: $(READY)
 	@exec $(BIN)/tidings up $(ARGS)
 
+# Each test belongs to exactly one of `test`, `test-system` and `test-long`.
 test: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
-	@scripts/install-packages.sh rabbitmq-server chromium chromium-headless-shell prometheus pgbouncer
-	@exec $(BIN)/pytest -n $(PROCESSES) --dist loadfile --no-loadscope-reorder $(ARGS)
+	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES) $(ARGS)
 
 test-quick: $(READY_TO_TEST)
-	@exec $(BIN)/pytest -m "not process and not long" -n $(PROCESSES) --dist loadfile --no-loadscope-reorder $(ARGS)
+	@exec $(PYTEST) -m "not process and not long" -n $(PROCESSES) $(ARGS)
 
-test-long: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
-	@scripts/install-packages.sh rabbitmq-server chromium chromium-headless-shell prometheus pgbouncer \
-		prometheus-alertmanager buildah mmdebstrap openssh-server nginx-light \
-		msmtp php-cli libphp-phpmailer node-nodemailer \
-		mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel npm
-	@exec $(BIN)/pytest -m long -n $(PROCESSES_UNDER_LOAD) --dist loadfile --no-loadscope-reorder $(ARGS)
+test-system: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
+	@scripts/install-packages.sh $(SYSTEM_PACKAGES)
+	@exec $(PYTEST) -m "system and not long" -n $(PROCESSES) $(ARGS)
+
+test-long: packages
+	@exec $(PYTEST) -m long -n $(PROCESSES_UNDER_LOAD) $(ARGS)
+
+# Everything that any test needs.
+packages: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
+	@scripts/install-packages.sh $(LONG_PACKAGES)
 
 check: $(READY_TO_TEST) $(TYPESCRIPT_BUILT) $(MERMAID)
 	$(BIN)/ruff check
 	$(BIN)/ruff format --check
 	$(BIN)/mypy
-	$(BIN)/mypy scripts/site
+	$(BIN)/mypy scripts/site deploy/server/install_release.py
 	$(BIN)/lint-imports
 	$(BIN)/python scripts/check_lengths.py
+	$(BIN)/shellcheck $(SHELL_SCRIPTS)
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint --ignore=$(SHARING_NAMES) src tests
 	DENO_NO_UPDATE_CHECK=1 $(BIN)/deno lint $(TYPESCRIPT)
 	$(FORMAT_TYPESCRIPT) --check
@@ -93,10 +106,8 @@ $(READY): uv.lock pyproject.toml
 	@scripts/setup.sh --no-dev --group up --inexact
 	@touch $@
 
-# Collecting the tests also compiles them, so that the processes of the first run do not have to.
 $(READY_TO_TEST): uv.lock pyproject.toml
 	@scripts/setup.sh
-	@$(BIN)/pytest --collect-only --quiet >/dev/null 2>&1 &
 	@touch $(READY) $(READY_FOR_DOCS) $@
 
 $(READY_FOR_DOCS): uv.lock pyproject.toml

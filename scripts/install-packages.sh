@@ -19,6 +19,7 @@ is_there() {
   libphp-phpmailer) [ -e /usr/share/php/libphp-phpmailer ] ;;
   node-nodemailer) [ -e /usr/share/nodejs/nodemailer ] ;;
   prometheus-alertmanager) command -v amtool >/dev/null ;;
+  systemd) command -v systemd-analyze >/dev/null ;;
   kannel) [ -e /usr/sbin/bearerbox ] ;;
   git-email | lib*) dpkg-query --show --showformat='${Status}' "$1" 2>/dev/null | grep -q 'ok installed' ;;
   *) [ -e "/usr/sbin/$1" ] || command -v "$1" >/dev/null ;;

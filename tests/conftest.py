@@ -18,12 +18,14 @@ from xdist.remote import Producer
 from xdist.scheduler.loadfile import LoadFileScheduling
 from xdist.workermanage import WorkerController
 
+from support.collecting import SharedCompiling
 from support.leftovers import watch_this_run
-from support.needs import needs_process
+from support.needs import Needs
 from support.postgres import PostgresNode
 from support.seeds import Seeds
 from support.servers import SERVICE_SECRET, ValkeyNode, create_database, provision
 from support.serving import SERVICE_PROCESSES
+from support.skips import NoSilentSkips
 from support.systems import EndingSystems, system_in
 from tidings.kit.auth import ServiceTokens
 from tidings.kit.http.process import COLLECT_EVERY
@@ -76,8 +78,11 @@ def pytest_configure(config: pytest.Config) -> None:
     """End everything that the tests started, and ignore the installation that the shell names."""
     for name in [name for name in os.environ if name.startswith("TIDINGS_")]:
         del os.environ[name]
-    config.pluginmanager.register(EndingSystems())
-    if "PYTEST_XDIST_WORKER" not in os.environ:
+    for plugin in (EndingSystems(), Needs(), NoSilentSkips()):
+        config.pluginmanager.register(plugin)
+    if "PYTEST_XDIST_WORKER" in os.environ:
+        config.pluginmanager.register(SharedCompiling())
+    else:
         config.stash[_WATCH] = watch_this_run(small=config.option.markexpr != "long")
         os.environ["SSL_CERT_FILE"] = _one_authority(Path(tempfile.gettempdir()))
 
@@ -151,11 +156,8 @@ def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> _BySyst
     return _BySystemOrFile(config, log)
 
 
-def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Slow tests run first, above all those that share a system. Small files fill the gaps."""
-    if "process" in config.option.markexpr:  # finding them takes a quarter of a second in each process
-        for item in filter(needs_process, items):
-            item.add_marker("process")
     items.sort(key=_order)
 
 

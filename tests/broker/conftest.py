@@ -1,6 +1,5 @@
 """The servers for the tests of the broker: one of each kind for the whole run."""
 
-import os
 import secrets
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AbstractAsyncContextManager
@@ -10,13 +9,11 @@ from typing import Protocol
 import pytest
 
 from support.postgres import PostgresNode
-from support.rabbitmq import SERVER, RabbitNode, rabbitmq_is_installed
+from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, provision
 from tidings.contracts.queues import QueueSpec, Topology
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Broker
-
-NOT_RUN = f"RabbitMQ IS NOT INSTALLED ({SERVER}): THE RABBITMQ HALF OF THE BROKER SUITE DID NOT RUN"
 
 OpenAnother = Callable[..., AbstractAsyncContextManager[Broker]]
 
@@ -41,10 +38,6 @@ class Engine:
 
 @pytest.fixture(scope="session")
 def rabbit_engine() -> Iterator[Engine]:
-    if not rabbitmq_is_installed():
-        if "CI" in os.environ:
-            pytest.fail(NOT_RUN)
-        pytest.skip("RabbitMQ is not installed")
     node = RabbitNode()
     try:
         node.start()
@@ -101,8 +94,3 @@ def open_another(engine: Engine, topology: Topology) -> OpenAnother:
 async def broker(open_another: OpenAnother) -> AsyncIterator[Broker]:
     async with open_another() as broker:
         yield broker
-
-
-def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
-    if not rabbitmq_is_installed():
-        terminalreporter.write_line(NOT_RUN, red=True, bold=True)

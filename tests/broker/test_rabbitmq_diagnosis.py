@@ -8,7 +8,7 @@ import aiohttp
 import pytest
 
 from support.polling import eventually
-from support.rabbitmq import RabbitNode, rabbitmq_is_installed
+from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE
 from tidings.contracts.queues import topology
 from tidings.kit.broker import open_broker
@@ -20,8 +20,6 @@ pytestmark = [pytest.mark.rabbitmq, pytest.mark.long]
 @pytest.fixture
 def node():
     """A separate node with the management plugin, which other tests do not need."""
-    if not rabbitmq_is_installed():
-        pytest.skip("RabbitMQ is not installed")
     node = RabbitNode(management=True)
     try:
         node.start()
@@ -75,8 +73,6 @@ async def test_diagnosis_of_policies_and_alarms(node):
 @pytest.fixture
 def cluster():
     """Three nodes of a cluster, and a fourth that has not joined it yet."""
-    if not rabbitmq_is_installed():
-        pytest.skip("RabbitMQ is not installed")
     with ExitStack() as stack:
         first = RabbitNode(management=True)
         nodes = [first, *(RabbitNode(beside=first) for _ in range(3))]

@@ -3,7 +3,6 @@
 import asyncio
 import json
 import re
-import shutil
 import signal
 from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import AsyncIterator
@@ -16,6 +15,7 @@ import pytest
 from support.commands import folder_for_homes, run_command
 from support.polling import eventually
 from support.ports import free_port
+from support.programs import require_program
 from support.stack import QUICK_RETRIES, Stack
 
 pytestmark = pytest.mark.journey
@@ -101,9 +101,9 @@ async def test_pulling_ready_made_templates(stack: Stack, tmp_path: Path) -> Non
     assert (code, shown.splitlines()[-1]) == (0, "8 templates, 0 errors, 0 warnings")
 
 
-@pytest.mark.skipif(shutil.which("curl") is None, reason="curl is not installed")
 async def test_printed_request(stack: Stack) -> None:
     """The printed request can be pasted: it is accepted and arrives as an email."""
+    require_program("curl")
     shown = stack.output[stack.output.index("export ") :].partition("\n\n")[0]
     shell = await asyncio.create_subprocess_exec("sh", "-c", shown, stdout=PIPE, stderr=DEVNULL)
     answer = (await shell.communicate())[0].decode()

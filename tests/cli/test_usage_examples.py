@@ -5,7 +5,6 @@ They change the first user's preferences, so this file's name puts it last among
 
 import re
 import shlex
-import shutil
 import subprocess
 import sys
 import textwrap
@@ -18,6 +17,7 @@ from click.testing import CliRunner
 from docs.markdown import ROOT, blocks
 from docs.shell import examples, languages, run, shows
 from support.polling import eventually
+from support.programs import require_program
 from support.stack import Stack
 from tidings.cli.app import app
 from tidings.kit.ids import now
@@ -57,15 +57,13 @@ TYPED = [
     if line.startswith("$ ")
 ]
 
-pytestmark = [
-    pytest.mark.journey,
-    pytest.mark.skipif(shutil.which("curl") is None, reason="the pages use curl, which is not installed"),
-]
+pytestmark = pytest.mark.journey
 
 
 @pytest.fixture(scope="module")
 async def started(stack: Stack) -> Stack:
     """The Tidings that the reader of a page has started: nothing waits, and the simulator is empty."""
+    require_program("curl")
     await stack.clear()
     await eventually(lambda: EXPORT in stack.output)  # it is printed just after everything is ready
     return stack

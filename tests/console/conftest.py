@@ -73,7 +73,7 @@ async def stack(receiver_port: int, provider: OpenIdProviderProcess) -> AsyncIte
 @pytest.fixture(scope="session")
 async def browser() -> AsyncIterator[Browser]:
     """One browser for the suite."""
-    async with open_browser("THE CONSOLE") as browser:
+    async with open_browser() as browser:
         yield browser
 
 

@@ -2,19 +2,17 @@
 
 import os
 import re
-import shutil
 import subprocess
 from pathlib import Path
 
 import promql_parser
-import pytest
 import yaml
+
+from support.programs import require_program
 
 ROOT = Path(__file__).parents[2]
 RULES = ROOT / "deploy/chart/files/alerts.yaml"
 TESTS = Path(__file__).with_name("alerts.test.yaml")
-
-with_promtool = pytest.mark.skipif(shutil.which("promtool") is None, reason="Prometheus is not installed")
 
 
 def rules():
@@ -29,19 +27,18 @@ def alerts():
 
 def promtool(*arguments):
     """The exit code and output of promtool."""
+    command = [require_program("promtool"), *arguments]
     environ = {**os.environ, "GOGC": "1000"}  # collecting garbage would take a quarter of its time
-    done = subprocess.run(["promtool", *arguments], env=environ, capture_output=True, text=True, check=False)
+    done = subprocess.run(command, env=environ, capture_output=True, text=True, check=False)
     return done.returncode, done.stdout + done.stderr
 
 
-@with_promtool
 def test_prometheus_accepts_the_rules():
     """Prometheus finds no error in the file, such as two rules with the same name and labels."""
     code, output = promtool("check", "rules", "--lint-fatal", str(RULES))
     assert code == 0, output
 
 
-@with_promtool
 def test_alerts_fire_on_time():
     """Each alert is silent a minute before its time, and then fires with its labels, texts and runbook."""
     code, output = promtool("test", "rules", str(TESTS))

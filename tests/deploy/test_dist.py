@@ -2,8 +2,6 @@
 
 import asyncio
 import json
-import os
-import shutil
 import sys
 import tarfile
 import zipfile
@@ -17,12 +15,10 @@ from support.connections import http_client
 from support.npm import NODE
 from support.polling import eventually
 from support.ports import free_port_base
+from support.programs import require_program
 from support.stack import PATIENT, READY_SECONDS, Stack
 
-pytestmark = [
-    pytest.mark.long,
-    pytest.mark.skipif(not shutil.which("npm") and "CI" not in os.environ, reason="needs npm"),
-]
+pytestmark = pytest.mark.long
 
 PYTHON = """
 from tidings_client import tidings
@@ -47,6 +43,7 @@ await inbox.open();
 
 @pytest.fixture(scope="module")
 def dist(tmp_path_factory):
+    require_program("npm")
     folder = tmp_path_factory.mktemp("dist")
     run(ROOT / "scripts/dist.sh", folder)
     return folder

@@ -1,8 +1,6 @@
 """The deployment files are valid, and only name settings and files that exist."""
 
-import os
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -11,13 +9,17 @@ from typing import Any
 import pytest
 import yaml
 
+from support.programs import require_program
+
 ROOT = Path(__file__).parents[2]
-TOOLS = f"{sys.prefix}/bin:{os.environ['PATH']}"
+TOOLS = Path(sys.executable).parent
 LINTERS = {
-    "Dockerfile": ["hadolint"],
-    "compose.yaml": ["check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
-    "compose.small.yaml": ["check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
-    "compose.production.yaml": ["check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
+    "Dockerfile": [TOOLS / "hadolint"],
+    "compose.yaml": [TOOLS / "check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
+    "compose.small.yaml": [TOOLS / "check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
+    "compose.production.yaml": [TOOLS / "check-jsonschema", "--builtin-schema", "vendor.compose-spec"],
+}
+INSTALLED_LINTERS = {
     "deploy/prometheus/prometheus.yaml": ["promtool", "check", "config", "--syntax-only"],
     "deploy/prometheus/alertmanager.yaml": ["amtool", "check-config"],
 }
@@ -27,11 +29,18 @@ COMPOSE_FILES = [name for name in LINTERS if name.startswith("compose")]
 @pytest.mark.parametrize("name", LINTERS)
 def test_files_pass_their_linters(name: str) -> None:
     """The program for each file can read it."""
-    program, *options = LINTERS[name]
-    path = shutil.which(program, path=TOOLS)
-    if path is None:
-        pytest.skip(f"needs {program}")
-    done = subprocess.run([path, *options, ROOT / name], capture_output=True, text=True, check=False)
+    lint(name, *LINTERS[name])
+
+
+@pytest.mark.parametrize("name", INSTALLED_LINTERS)
+def test_monitoring_files_pass_their_linters(name: str) -> None:
+    """Prometheus and Alertmanager can read their files."""
+    program, *options = INSTALLED_LINTERS[name]
+    lint(name, require_program(program), *options)
+
+
+def lint(name: str, *command: str | Path) -> None:
+    done = subprocess.run([*command, ROOT / name], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 

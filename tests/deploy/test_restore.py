@@ -18,7 +18,6 @@ from docs.markdown import ROOT, blocks
 from simulator.running import Simulator, running, settings_in
 from support.commands import folder_for_homes
 from support.polling import eventually
-from support.rabbitmq import rabbitmq_is_installed
 
 BACKUP, RESTORE, COPY, CHANGES, REQUEUE, *_ = (block.text for block in blocks(ROOT / "docs" / "backup.md"))
 BEFORE, AFTER = 200, 40
@@ -31,7 +30,6 @@ PATIENT = 300.0
 pytestmark = [
     pytest.mark.long,
     pytest.mark.timeout(1800),
-    pytest.mark.skipif(not rabbitmq_is_installed(), reason="RabbitMQ is not installed"),
 ]
 
 

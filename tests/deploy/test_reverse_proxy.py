@@ -14,16 +14,13 @@ import pytest
 from kit.slow_process import running
 from support.polling import eventually
 from support.ports import free_port
+from support.programs import require_program
 
 MANUAL = Path(__file__).parents[2] / "docs" / "reference" / "operating.md"
-NGINX = Path("/usr/sbin/nginx")
 PATHS = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
 CALLERS = 8
 
-pytestmark = [
-    pytest.mark.long,
-    pytest.mark.skipif(not NGINX.exists(), reason="nginx is not installed"),
-]
+pytestmark = pytest.mark.long
 
 
 @contextmanager
@@ -33,7 +30,8 @@ def nginx(folder, servers):
     config = folder / "nginx.conf"
     http = f"access_log off; {paths} {servers}"
     config.write_text(f"pid {folder}/pid; error_log {folder}/errors; events {{}} http {{ {http} }}")
-    command = [NGINX, "-p", folder, "-c", config, "-g", "daemon off; master_process off;"]
+    program = require_program("nginx")
+    command = [program, "-p", folder, "-c", config, "-g", "daemon off; master_process off;"]
     with subprocess.Popen(command, stderr=subprocess.DEVNULL) as process:
         yield
         process.terminate()

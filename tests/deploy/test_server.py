@@ -13,24 +13,22 @@ import httpx
 import pytest
 
 from support.ports import free_port
+from support.programs import require_program
 from support.servers import SERVICE_SECRET
 
 ROOT = Path(__file__).parents[2]
-SSHD = Path("/usr/sbin/sshd")
 RESTART = Path(__file__).with_name("restart.py")
 PATIENCE = 45
 PACKAGES = ("PIP_", "UV_", "SSL_CERT_DIR")
 """How variables begin that say where this machine gets its packages."""
 
-pytestmark = [
-    pytest.mark.long,
-    pytest.mark.skipif(not SSHD.exists(), reason="openssh-server is not installed"),
-]
+pytestmark = pytest.mark.long
 
 
 @pytest.fixture
 def ssh_config(tmp_path):
     """What `ssh -F` needs to reach a server of this test alone, as the host `server`."""
+    sshd = require_program("sshd")
     for name in ("host_key", "user_key"):
         command = ["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", name, "-f", tmp_path / name]
         subprocess.run(command, check=True)
@@ -58,7 +56,7 @@ def ssh_config(tmp_path):
         f"IdentityFile {tmp_path}/user_key\nIdentitiesOnly yes\nUserKnownHostsFile {tmp_path}/known_hosts\n"
         "ConnectionAttempts 60\n"  # sshd may not listen yet
     )
-    with subprocess.Popen([SSHD, "-D", "-e", "-f", tmp_path / "sshd_config"], cwd=tmp_path) as server:
+    with subprocess.Popen([sshd, "-D", "-e", "-f", tmp_path / "sshd_config"], cwd=tmp_path) as server:
         yield config
         server.terminate()
 

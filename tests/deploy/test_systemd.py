@@ -1,7 +1,6 @@
 """The systemd units."""
 
 import re
-import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +9,7 @@ import pytest
 from msgspec.structs import fields
 
 from deploy.variables import SERVICES, WITHOUT_SECRET, known_variables, variables_in
+from support.programs import require_program
 from tidings.cli.ports import set_up
 from tidings.kit.settings import HttpSettings, load_settings
 
@@ -32,9 +32,9 @@ def lines_of(service):
     return "\n".join(file.read_text() for file in files)
 
 
-@pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="systemd is not installed")
 def test_systemd_takes_them(tmp_path):
     """Systemd understands every line, and finds each service well locked in."""
+    program = require_program("systemd-analyze")
     for file in UNITS.rglob("*.*"):
         if file.is_file():
             copy = tmp_path / file.relative_to(UNITS)
@@ -47,9 +47,7 @@ def test_systemd_takes_them(tmp_path):
         ["verify", "--man=no", *services, "tidings.target"],
         ["--offline=true", f"--threshold={MOST_EXPOSED}", "--no-pager", "security", *services],
     ):
-        done = subprocess.run(
-            ["systemd-analyze", *command], cwd=tmp_path, capture_output=True, text=True, check=False
-        )
+        done = subprocess.run([program, *command], cwd=tmp_path, capture_output=True, text=True, check=False)
         assert (done.returncode, "Unknown" in done.stderr) == (0, False), done.stdout + done.stderr
 
 

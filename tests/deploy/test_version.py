@@ -11,6 +11,8 @@ from pathlib import Path
 import pytest
 from packaging.version import Version
 
+from support.programs import require_program
+
 ROOT = Path(__file__).parents[2]
 UV = shutil.which("uv") or ROOT / ".venv-tools/bin/uv"
 # Tests trust a single certificate authority, which may not be that of the package index.
@@ -25,8 +27,12 @@ def run(*command, **more):
     return done.stdout.strip()
 
 
+def uv(*arguments, **environ):
+    return run(require_program(UV), *arguments, **environ)
+
+
 def build(checkout, dist, *options, **environ):
-    run(UV, "build", *options, "--out-dir", dist, checkout, **environ)
+    uv("build", *options, "--out-dir", dist, checkout, **environ)
     return next(dist.glob("*.whl"))
 
 
@@ -49,10 +55,10 @@ def test_newer_wheel_replaces_an_older_one(package, folder, files, tmp_path):
     newer = build(checkout, tmp_path / "newer", "--wheel")
 
     # pip has the same rules, but takes ten times as long.
-    run(UV, "venv", "--python", sys.executable, environment)
+    uv("venv", "--python", sys.executable, environment)
     for wheel in (older, newer):
-        run(UV, "pip", "install", "--python", environment, "--no-deps", "--no-index", wheel)
-        shown = run(UV, "pip", "list", "--python", environment, "--format", "freeze")
+        uv("pip", "install", "--python", environment, "--no-deps", "--no-index", wheel)
+        shown = uv("pip", "list", "--python", environment, "--format", "freeze")
         assert f"{package}=={wheel.name.split('-')[1]}" in shown.replace("-", "_")
     assert older.name < newer.name
 
@@ -70,7 +76,8 @@ COMMITTED = "dev20200131090000"
 def git(folder, *arguments):
     person = {f"GIT_{role}_{field}": "a" for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")}
     time_of_commit = {"GIT_COMMITTER_DATE": "2020-01-31T10:00:00+01:00"}
-    run("git", "-C", folder, *arguments, GIT_CONFIG_GLOBAL=os.devnull, **person, **time_of_commit)
+    command = [require_program("git"), "-C", folder, *arguments]
+    run(*command, GIT_CONFIG_GLOBAL=os.devnull, **person, **time_of_commit)
 
 
 def version_in(folder):

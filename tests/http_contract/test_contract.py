@@ -6,7 +6,6 @@ automatically.
 
 import json
 import re
-import shutil
 from collections import defaultdict
 from dataclasses import replace
 
@@ -19,6 +18,7 @@ from http_contract.copying import commands_on, copied
 from http_contract.descriptions import examples_of, operations_in, parts_of
 from http_contract.hostile import hostile_bodies, hostile_queries
 from http_contract.stocking import TIMES
+from support.programs import require_program
 from support.servers import PATIENCE
 from tidings.contracts.scopes import RECIPIENT_SCOPE
 from tidings.gateway.notifications.callbacks.examples import NEW as CALLED_BACK
@@ -135,10 +135,10 @@ async def test_examples_are_accepted(apis, stock):
     assert stock.refused == []
 
 
-@pytest.mark.skipif(shutil.which("curl") is None, reason="the pages use curl, which is not installed")
 @pytest.mark.parametrize("page", ["/schema/gateway", "/schema/users", "/schema/templates"])
 async def test_commands_work_as_they_are_copied(gateway_url, apis, stock, page, subtests):
     """All commands on the gateway's pages without placeholders succeed with an API key."""
+    require_program("curl")
     assert apis  # templates exist after the first start
     async with httpx.AsyncClient(base_url=gateway_url, timeout=PATIENCE) as http:
         commands = commands_on((await http.get(page)).text)

@@ -3,7 +3,6 @@
 Each has a name that begins with `@` and is part of its tests' ids, so that these run in one process.
 """
 
-import os
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
@@ -15,7 +14,7 @@ from support.commands import folder_for_homes
 from support.email_world import EmailWorld, email_world
 from support.ports import free_port, free_port_base
 from support.postgres import PostgresNode
-from support.rabbitmq import RabbitNode, rabbitmq_is_installed
+from support.rabbitmq import RabbitNode
 from support.servers import ValkeyNode, create_database
 from support.stack import QUICK_RETRIES, Stack, default_stack
 
@@ -70,8 +69,6 @@ async def stack(shared_stack: Stack) -> Stack:
 @pytest.fixture(scope="session")
 def rabbit() -> Iterator[RabbitNode]:
     """A RabbitMQ node for `real_world`."""
-    if not rabbitmq_is_installed():
-        (pytest.fail if "CI" in os.environ else pytest.skip)("RabbitMQ is not installed")
     node = RabbitNode()
     try:
         node.start()

@@ -2,8 +2,6 @@
 
 import asyncio
 import json
-import os
-import shutil
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
@@ -20,6 +18,7 @@ from support.commands import folder_for_homes
 from support.polling import eventually
 from support.ports import free_port, free_port_base
 from support.postgres import PostgresNode
+from support.programs import require_program
 from support.prometheus import RULES, Prometheus, watching
 from support.rabbitmq import RabbitNode
 from support.servers import ValkeyNode, create_database
@@ -83,8 +82,7 @@ class Watched:
 @pytest.fixture(scope="module")
 async def watched(rabbit: RabbitNode) -> AsyncIterator[Watched]:
     """A system on its own servers, because nearly all of it fails."""
-    if shutil.which("prometheus") is None:
-        (pytest.fail if "CI" in os.environ else pytest.skip)("Prometheus is not installed")
+    require_program("prometheus")
     rabbit.control("add_vhost", "watched")
     rabbit.control("set_permissions", "--vhost", "watched", "guest", ".*", ".*", ".*")
     postgres, cache = PostgresNode(), ValkeyNode()

@@ -104,7 +104,7 @@ async def test_nextjs_example(shop: tuple[Stack, httpx.AsyncClient]) -> None:
         assert (await http.post(f"/{runtime}", content=f"{runtime}@example.com")).is_success
         assert "It works." in await email_to(stack, f"{runtime}@example.com", "Hello")
 
-    async with open_browser("THE NEXT.JS EXAMPLE") as browser:
+    async with open_browser() as browser:
         page = await browser.new_page()
         page.set_default_timeout(SECONDS * 1_000)
         errors = []

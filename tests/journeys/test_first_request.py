@@ -5,6 +5,7 @@ from functools import partial
 import httpx
 import pytest
 
+from journeys.devices import person_with
 from support.commands import run_command
 from support.polling import eventually
 from support.stack import Stack
@@ -12,6 +13,7 @@ from support.stack import Stack
 pytestmark = pytest.mark.journey
 
 
+@pytest.mark.smoke
 async def test_email_arrives(world: Stack) -> None:
     """An accepted email is in the inbox, and its timeline leads from accepted to sent."""
     notification_id = await world.accept(request_id="first-email")
@@ -24,6 +26,7 @@ async def test_email_arrives(world: Stack) -> None:
     assert notification_id in email["message_id"]
 
 
+@pytest.mark.smoke
 async def test_push_arrives(world: Stack) -> None:
     """An accepted push notification reaches FCM with the seeded user's token."""
     settled = await world.wait_settled(await world.accept("push", request_id="first-push"))
@@ -32,6 +35,48 @@ async def test_push_arrives(world: Stack) -> None:
     assert push["message"]["notification"]["title"] == "Welcome, Ada"
     assert push["message"]["data"]["link"] == "https://example.com/start"
     assert settled["timeline"][-1]["provider_ref"] == push["name"]
+
+
+@pytest.mark.smoke
+async def test_text_message_arrives(stack: Stack) -> None:
+    """An accepted text message reaches the user's phone."""
+    user_id = await person_with(stack, phone="+447911123456")
+    await _send(stack, "sms", user_id, text="Your table is ready")
+    (message,) = (await stack.http.get(f"{stack.simulator}/api/sms")).json()["messages"]
+    assert (message["to"], message["text"]) == ("+447911123456", "Your table is ready")
+
+
+@pytest.mark.smoke
+async def test_chat_message_arrives(stack: Stack) -> None:
+    """An accepted chat message is posted to the user's destination."""
+    user_id, address = await person_with(stack), f"{stack.simulator}/chat/webhook/first-chat-message"
+    destination = {"provider": "webhook", "address": address}
+    added = await stack.http.post(f"{stack.gateway}/v1/users/{user_id}/destinations", json=destination)
+    assert added.is_success, added.text
+    await _send(stack, "chat", user_id, title="Your table is ready")
+    posted = await stack.http.get(f"{stack.simulator}/api/chat", params={"address": address})
+    (message,) = posted.json()["messages"]
+    assert "Your table is ready" in message["text"]
+
+
+@pytest.mark.smoke
+async def test_inbox_message_arrives(stack: Stack) -> None:
+    """The user reads an accepted message in their inbox, with a token of their own."""
+    user_id = await person_with(stack)
+    await _send(stack, "inbox", user_id, title="Your table is ready")
+    token = await stack.http.post(f"{stack.gateway}/v1/tokens", json={"recipient": {"user_id": user_id}})
+    headers = {"Authorization": f"Bearer {token.json()['access_token']}"}
+    (item,) = (await stack.http.get(f"{stack.gateway}/v1/inbox", headers=headers)).json()["items"]
+    assert item["title"] == "Your table is ready"
+
+
+async def _send(stack: Stack, channel: str, user_id: str, **content: str) -> None:
+    """Send content without a template, and wait until it has left."""
+    request = {"request_id": user_id, "channel": channel, "user_id": user_id, "content": {channel: content}}
+    accepted = await stack.http.post(f"{stack.gateway}/v1/notifications", json=request)
+    assert accepted.status_code == httpx.codes.ACCEPTED, accepted.text
+    settled = await stack.wait_settled(accepted.json()["id"])
+    assert settled["status"] in {"sent", "delivered"}, settled
 
 
 async def test_repeated_request(world: Stack) -> None:

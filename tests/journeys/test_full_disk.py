@@ -1,7 +1,6 @@
 """A full disk of the database."""
 
 import asyncio
-import os
 from collections.abc import AsyncIterator
 
 import pytest
@@ -13,6 +12,7 @@ from support.polling import eventually
 from support.postgres import PostgresNode
 from support.rabbitmq import RabbitNode
 from support.servers import ValkeyNode, create_database
+from support.skips import needs_root
 from support.small_disk import SmallDisk, small_disk
 from support.stack import READY_SECONDS, Stack
 
@@ -20,7 +20,7 @@ pytestmark = [
     pytest.mark.journey,
     pytest.mark.rabbitmq,
     pytest.mark.long,
-    pytest.mark.skipif(os.geteuid() != 0, reason="only root can mount a disk to fill"),
+    needs_root,  # to mount a disk
 ]
 
 CALLERS = 20

@@ -1,13 +1,12 @@
 """Debian's Kannel, with both sides as docs/reference/sms-gateways.md prints them."""
 
-import os
-
 import pytest
 
 from docs.markdown import ROOT, blocks
 from support.kannel import BOXES, running_kannel
 from support.polling import eventually
 from support.ports import free_port
+from support.programs import require_program
 from support.stack import default_stack
 
 pytestmark = [pytest.mark.journey, pytest.mark.long]
@@ -29,8 +28,7 @@ def printed(language, places):
 
 async def test_kannel_as_printed(tmp_path):
     """Long texts arrive whole and are reported, STOP counts, and Kannel sends the phones nothing else."""
-    if not all(box.exists() for box in BOXES):
-        (pytest.fail if "CI" in os.environ else pytest.skip)("Kannel is not installed")
+    require_program(BOXES[0])
     admin, box, send = free_port(), free_port(), free_port()
     providers = tmp_path / "sms.toml"
     providers.write_text(printed("toml", {"kannel.internal:13013": f"127.0.0.1:{send}"}))

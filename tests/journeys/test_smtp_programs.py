@@ -3,7 +3,6 @@
 import asyncio
 import json
 import os
-import shutil
 import smtplib
 import sys
 from email.message import EmailMessage
@@ -16,6 +15,7 @@ import pytest
 
 from support.polling import eventually
 from support.ports import free_port
+from support.programs import require_program
 from support.stack import READY_SECONDS, Stack
 
 pytestmark = pytest.mark.journey
@@ -29,11 +29,6 @@ select pid from pg_stat_activity where application_name = 'tidings-gateway' and 
 
 def port_of(stack: Stack) -> int:
     return int(stack.ready["intake"]["smtp"].rpartition(":")[2])
-
-
-def require(command: str) -> None:
-    if shutil.which(command, path=f"{os.environ['PATH']}:/usr/lib/git-core") is None:
-        (pytest.fail if "CI" in os.environ else pytest.skip)(f"{command} is not installed")
 
 
 async def output_of(home: Path, *command: object) -> str:
@@ -70,7 +65,7 @@ async def _has(stack: Stack, count: int) -> bool:
 )
 async def test_programs(stack: Stack, command: str, script: str) -> None:
     """Each recipient gets the email of an unchanged program, with names and files in Japanese."""
-    require(command)
+    require_program(command)
     process = await asyncio.create_subprocess_exec(
         "sh" if command == "msmtp" else command,
         str(PROGRAMS / script),
@@ -91,7 +86,7 @@ async def test_programs(stack: Stack, command: str, script: str) -> None:
 @pytest.mark.long
 async def test_mutt_without_a_text(stack: Stack, tmp_path: Path) -> None:
     """An email with only a file arrives."""
-    require("mutt")
+    require_program("mutt")
     await output_of(tmp_path, "sh", PROGRAMS / "mutt.sh", port_of(stack), stack.ready["api_key"])
     [email] = await arrived(stack, 1)
     assert (email["subject"], str(email["text"]).strip()) == ("Report", "")
@@ -104,7 +99,7 @@ async def test_mutt_without_a_text(stack: Stack, tmp_path: Path) -> None:
 @pytest.mark.long
 async def test_git_send_email(stack: Stack, tmp_path: Path) -> None:
     """A patch from a sender's address applies with its author, its subject and its exact lines."""
-    require("git-send-email")
+    require_program("git-send-email")
     sender = f"{stack.gateway}/v1/senders/patches"
     created = await stack.http.put(sender, json={"address": "joerg@tidings.example", "name": "Patches"})
     assert created.is_success, created.text
@@ -126,7 +121,7 @@ async def test_git_send_email(stack: Stack, tmp_path: Path) -> None:
 @pytest.mark.long
 async def test_alertmanager(stack: Stack, tmp_path: Path) -> None:
     """Alertmanager logs in, and its email about an alert arrives."""
-    require("prometheus-alertmanager")
+    require_program("prometheus-alertmanager")
     receiver = {
         "to": "grace@example.com",
         "from": "alerts@example.com",

@@ -112,7 +112,6 @@ async def test_rows_that_are_not_due(outbox, rows):
     assert (await outbox.row(row))["notification_id"]
 
 
-@pytest.mark.skipif(pgbouncer.PROGRAM is None, reason="PgBouncer is not installed")
 async def test_pgbouncer(outbox):
     """Relays share one session of a pooler in transaction mode, and leave nothing in it."""
     url = outbox.settings.database_url

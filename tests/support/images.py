@@ -1,16 +1,15 @@
 """Builds and runs container images with Debian's buildah, without a container engine or a registry."""
 
 import json
-import os
 import platform
-import shutil
 import subprocess
 import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
-NEEDS = ("buildah", "mmdebstrap")
+from support.programs import require_program
+
 _CERTIFICATES = "/etc/ssl/certs"
 _BASE_ENVIRONMENT = {
     "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -20,16 +19,12 @@ _BASE_ENVIRONMENT = {
 }
 
 
-def images_can_be_built() -> bool:
-    """Whether this is Debian or Ubuntu with the necessary packages and permissions."""
-    return os.geteuid() == 0 and all(map(shutil.which, NEEDS))
-
-
 class ImageStore:
-    """Images and containers in a separate folder, until `remove`."""
+    """Images and containers in a separate folder, until `remove`. This needs root."""
 
     def __init__(self, folder: Path) -> None:
-        self._buildah = ["buildah", "--root", str(folder / "images"), "--runroot", str(folder / "run")]
+        buildah = require_program("buildah")
+        self._buildah = [buildah, "--root", str(folder / "images"), "--runroot", str(folder / "run")]
 
     def make_python_image(self, name: str) -> None:
         """Create an image that replaces the official Python image `name`, from this system's packages."""
@@ -38,7 +33,8 @@ class ImageStore:
         packages = "base-files,coreutils,dash,python3,python3-venv"
         root = self._run("mount", container)
         # The packages are only unpacked, which is enough for Python and much faster than an installation.
-        command = ["mmdebstrap", "--mode=root", "--variant=extract", "--format=directory", "--quiet"]
+        mmdebstrap = require_program("mmdebstrap")
+        command = [mmdebstrap, "--mode=root", "--variant=extract", "--format=directory", "--quiet"]
         _run([*command, f"--include={packages}", "--dpkgopt=path-exclude=/usr/share/man/*", suite, root])
         Path(root, "usr/bin/python").symlink_to("python3")
         variables = [word for pair in _BASE_ENVIRONMENT.items() for word in ("--env", "=".join(pair))]

@@ -10,7 +10,8 @@ import subprocess
 from pathlib import Path
 
 import playwright
-import pytest
+
+from support.programs import require_program
 
 NODE = Path(playwright.__file__).parent / "driver" / "node"
 NEXT = "node_modules/next/dist/bin/next"
@@ -33,10 +34,8 @@ def run(folder: Path, *command: object, **variables: str) -> subprocess.Complete
 
 
 def install(project: Path, folder: Path) -> None:
-    """Copy a project, and install its locked packages. Without npm, the test is skipped, or fails in CI."""
-    if shutil.which("npm") is None:
-        message = f"NPM IS NOT INSTALLED: THE PROJECT `{project.name}` WAS NOT TRIED"
-        (pytest.fail if "CI" in os.environ else pytest.skip)(message)
+    """Copy a project, and install its locked packages."""
+    require_program("npm")
     generated = shutil.ignore_patterns("node_modules", ".next")
     shutil.copytree(project, folder, ignore=generated, dirs_exist_ok=True)
     run(folder, "npm", "ci")

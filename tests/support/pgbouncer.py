@@ -15,8 +15,8 @@ from urllib.parse import urlsplit, urlunsplit
 import httpx
 
 from support.ports import free_port
+from support.programs import require_program
 
-PROGRAM = shutil.which("pgbouncer", path=f"{os.environ['PATH']}:/usr/sbin")
 _START_SECONDS = 60.0
 _SETTINGS = """
 [databases]
@@ -54,8 +54,7 @@ def pgbouncer(
 
     With a certificate, whose file also contains its key, clients must use TLS.
     """
-    if PROGRAM is None:
-        raise RuntimeError("PgBouncer is not installed")
+    program = require_program("pgbouncer")
     port, folder = port or free_port(), Path(tempfile.mkdtemp(prefix="tidings-pgbouncer-"))
     server = httpx.URL(server_url).params["host"]
     settings = _SETTINGS.format(
@@ -65,7 +64,7 @@ def pgbouncer(
     if certificate is not None:
         shutil.copy(certificate, folder / "certificate.pem")
         settings += _TLS.format(folder=folder)
-    command = [PROGRAM, str(folder / "settings.ini")]
+    command = [program, str(folder / "settings.ini")]
     if os.geteuid() == 0:  # it does not run as root
         owner = pwd.getpwuid(Path(server).stat().st_uid)
         settings += f"user = {owner.pw_name}\n"

@@ -11,6 +11,7 @@ import time
 from pathlib import Path
 
 from support.ports import free_port
+from support.programs import require_program
 
 SERVER = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")  # the wrapper in /usr/sbin needs the service's user
 
@@ -50,6 +51,7 @@ class RabbitNode:
         management: bool = False,
         beside: "RabbitNode | None" = None,
     ) -> None:
+        require_program(SERVER)
         self._folder = Path(tempfile.mkdtemp(prefix="tidings-rabbit-"))
         # The name is not seeded, because all nodes on this machine need different ones.
         self.name = f"tidings-{os.urandom(4).hex()}@localhost"

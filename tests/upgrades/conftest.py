@@ -14,6 +14,7 @@ import pytest
 import tidings
 from simulator.running import running, settings_in
 from support.ports import free_port
+from support.programs import require_program
 from support.servers import PATIENCE, SERVICE_SECRET, client_of, create_database, provision
 from support.serving import service_process
 from tidings.users.app import open_app
@@ -67,9 +68,8 @@ def process_of_release(tmp_path_factory, release):
     """Starts a service with an earlier release's code. Tests share its files, so that these compile once."""
     folder = tmp_path_factory.getbasetemp() / release
     if not folder.exists():
-        archive = subprocess.run(
-            ["git", "archive", release, "src"], cwd=PACKAGE.parents[1], capture_output=True, check=False
-        )
+        command = [require_program("git"), "archive", release, "src"]
+        archive = subprocess.run(command, cwd=PACKAGE.parents[1], capture_output=True, check=False)
         if archive.returncode:
             pytest.skip(f"this clone lacks the commit {release}: {archive.stderr.decode()}")
         folder.mkdir()

@@ -1,7 +1,6 @@
 """A rolling upgrade from an earlier release under load, and back."""
 
 import asyncio
-import os
 from collections import Counter
 from contextlib import AsyncExitStack
 from functools import partial
@@ -13,7 +12,7 @@ import pytest
 from support.load_balancer import load_balancer
 from support.polling import eventually
 from support.ports import free_port
-from support.rabbitmq import RabbitNode, rabbitmq_is_installed
+from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, SERVICE_SECRET, ValkeyNode, provision
 from support.serving import SERVICE_PROCESSES, service_process
 from tidings.email.settings import EmailSettings
@@ -44,8 +43,6 @@ async def database(postgres_admin_url):
 @pytest.fixture
 def rabbit():
     """A RabbitMQ node for this test alone."""
-    if not rabbitmq_is_installed():
-        (pytest.fail if "CI" in os.environ else pytest.skip)("RabbitMQ is not installed")
     node = RabbitNode()
     node.start()
     yield node

@@ -85,7 +85,7 @@ class Site:
 @pytest.fixture(scope="session")
 async def browser() -> AsyncIterator[Browser]:
     """One browser for the suite."""
-    async with open_browser("THE INBOX") as browser:
+    async with open_browser() as browser:
         yield browser
 
 

@@ -14,6 +14,7 @@ from typing import Any
 import aiohttp
 
 from support.polling import eventually
+from support.programs import require_program
 
 COMMANDS = ("chromium", "chromium-browser", "google-chrome")
 CHEAP_FLAGS = (
@@ -53,12 +54,12 @@ FLAGS = (
 Answer = dict[str, Any]
 
 
-def chromium() -> str | None:
-    """The browser's command, if it is installed."""
-    return next((found for name in COMMANDS if (found := shutil.which(name))), None)
+def chromium() -> str:
+    """The browser's command."""
+    return require_program(*COMMANDS)
 
 
-def lean_chromium() -> str | None:
+def lean_chromium() -> str:
     """Chromium without the parts around pages, if it is installed. It uses half the CPU, but has no push."""
     return shutil.which("chromium-headless-shell") or chromium()
 

@@ -107,10 +107,7 @@ class Site:
 @pytest.fixture(scope="session", params=["@chromium"])
 async def browser() -> AsyncIterator[Browser]:
     """One browser for the suite."""
-    command = chromium()
-    if command is None:
-        pytest.skip("Chromium is not installed: Web Push was not tried in a browser")
-    async with browsing(command) as browser:
+    async with browsing(chromium()) as browser:
         yield browser
 
 

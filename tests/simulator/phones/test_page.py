@@ -52,7 +52,7 @@ async def test_notification_id_leads_to_phone(simulator: Simulator) -> None:
 async def test_reply_in_browser(simulator: Simulator) -> None:
     """A reply appears below the message, and so does the next message."""
     sms_id = await send(simulator, "Reply STOP to opt out")
-    async with open_browser("the simulated phone") as browser:
+    async with open_browser() as browser:
         page = await browser.new_page()
         await page.goto(f"{simulator.http.base_url}/phones/{sms_id}")
         await page.get_by_label("Reply").fill("STOP")

@@ -4,7 +4,6 @@ One more mistake, a replaced RabbitMQ node, needs a cluster: `tests/broker/test_
 """
 
 import json
-import os
 from asyncio import to_thread
 from contextlib import AsyncExitStack, suppress
 from pathlib import Path
@@ -27,7 +26,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.postgres import PostgresNode
 from support.postgres_replica import PostgresReplica
-from support.rabbitmq import RabbitNode, rabbitmq_is_installed
+from support.rabbitmq import RabbitNode
 from support.servers import PATIENCE, ValkeyNode, create_database, provision
 from support.serving import service_process
 from tidings.email.settings import EmailSettings
@@ -77,8 +76,6 @@ MISTAKES = {
 @pytest.fixture(scope="module")
 def rabbit():
     """RabbitMQ, set up with the commands in the manual."""
-    if not rabbitmq_is_installed():
-        (pytest.fail if "CI" in os.environ else pytest.skip)("RabbitMQ is not installed")
     node = RabbitNode(management=True)
     try:
         node.start()
