@@ -19,13 +19,14 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [check, test, test-long]
+        target: [check, test, test-system, test-long]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          fetch-depth: 0 # the tests of upgrades run earlier commits
       # The Makefile installs what it needs.
       - run: make "$TARGET"
         env:
