@@ -47,7 +47,7 @@ help:
 	@echo "make check       check style, format, types, imports and shell scripts"
 	@echo "make format      format the code and fix what the linter can fix"
 	@echo "make docs        build the manual as a website into site"
-	@echo "make reference   generate the pages of the API, the commands and the settings"
+	@echo "make reference   generate the pages of the API, the commands and the settings, and each schema.sql"
 	@echo "make dist        build both wheels and both npm packages into dist"
 
 up: $(READY)
@@ -94,7 +94,7 @@ docs: $(READY_FOR_DOCS) $(MERMAID)
 	@$(BUILD_SITE)
 	@echo "To read the manual, run \`python3 -m http.server -b 127.0.0.1 -d site 8080\` and open http://127.0.0.1:8080"
 
-reference: $(READY)
+reference: $(READY_TO_TEST)
 	@PYTHONPATH=tests $(BIN)/python -m docs.generate
 
 dist: $(READY)
