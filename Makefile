@@ -20,6 +20,8 @@ BUILD_SITE := NO_MKDOCS_2_WARNING=1 $(BIN)/mkdocs build
 CORES := $(shell getconf _NPROCESSORS_ONLN)
 # Tests wait for servers as much as they compute.
 PROCESSES := $(shell echo $$((2 * $(CORES))))
+# Those of `make test` wait even more. With two further processes, they end a tenth sooner on two cores.
+PROCESSES_OFTEN_WAITING := $(shell echo $$(($(PROCESSES) + 2)))
 # Long ones put the system under load.
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
 PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
@@ -40,7 +42,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
-	@echo "make test        run the tests that need nothing but .venv (about five minutes)"
+	@echo "make test        run the tests that need nothing but .venv (about seven minutes)"
 	@echo "make test-quick  run only those of them that need no server (under a minute)"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
@@ -55,7 +57,7 @@ up: $(READY)
 
 # Each test belongs to exactly one of `test`, `test-system` and `test-long`.
 test: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)
-	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES) $(ARGS)
+	@exec $(PYTEST) -m "not system and not long" -n $(PROCESSES_OFTEN_WAITING) $(ARGS)
 
 test-quick: $(READY_TO_TEST)
 	@exec $(PYTEST) -m "not process and not long" -n $(PROCESSES) $(ARGS)
