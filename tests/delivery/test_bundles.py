@@ -18,7 +18,7 @@ from support.answering import answering, http
 from support.collector import collecting_spans
 from support.polling import eventually
 from support.ports import free_port
-from support.rabbitmq import RabbitNode, rabbitmq_is_installed
+from support.rabbitmq import RabbitNode
 from support.reports import Reports, collecting
 from support.servers import PATIENCE, ValkeyNode
 from support.serving import SERVICE_PROCESSES, service_process
@@ -49,8 +49,6 @@ async def broker_url(
     if request.param == "postgresql":
         yield await service_database("broker")
         return
-    if not rabbitmq_is_installed():
-        (pytest.fail if "CI" in os.environ else pytest.skip)("RabbitMQ is not installed")
     node = RabbitNode()
     try:
         await asyncio.to_thread(node.start)

@@ -32,11 +32,6 @@ _FEW_TICKS = " -rabbit quorum_tick_interval 60000 collect_statistics_interval 60
 """By default, each queue computes its statistics every 5 s. Only the management API shows them."""
 
 
-def rabbitmq_is_installed() -> bool:
-    """Whether this machine can start a node."""
-    return SERVER.exists() and shutil.which("epmd") is not None
-
-
 class RabbitNode:
     """One node with its data in a separate folder, until `remove`.
 

@@ -1,6 +1,5 @@
 """Gateways as separate processes, which can be overloaded, disconnected and killed."""
 
-import os
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass
@@ -11,7 +10,7 @@ import pytest
 
 from gateway.conftest import API_KEY
 from support.ports import free_port
-from support.rabbitmq import RabbitNode, rabbitmq_is_installed
+from support.rabbitmq import RabbitNode
 from support.serving import ServiceProcess, service_process
 from tidings.gateway.settings import GatewaySettings
 
@@ -42,8 +41,6 @@ def full_size(request: pytest.FixtureRequest) -> bool:
 @pytest.fixture
 def stopped_rabbit() -> Iterator[RabbitNode]:
     """A RabbitMQ node that is not running yet."""
-    if not rabbitmq_is_installed():
-        (pytest.fail if "CI" in os.environ else pytest.skip)("RabbitMQ is not installed")
     node = RabbitNode()
     yield node
     node.remove()
