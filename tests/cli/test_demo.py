@@ -9,6 +9,7 @@ import httpx
 import pytest
 
 from support.commands import run_command, run_process
+from support.servers import PATIENCE
 from support.stack import Stack
 
 pytestmark = [pytest.mark.journey, pytest.mark.long]  # the demo takes minutes
@@ -67,7 +68,9 @@ async def test_links_of_the_demo(stack: Stack, plays: list[dict[str, Any]]) -> N
         "question search": "mia.berger@demo.example",
         "question notification": "has turned off marketing",
     }
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], follow_redirects=True) as browser:
+    async with httpx.AsyncClient(
+        base_url=stack.ready["console"]["url"], follow_redirects=True, timeout=PATIENCE
+    ) as browser:
         await browser.post("/sign-in", data={"key": stack.ready["api_key"]})
         pages = dict(zip(links, await asyncio.gather(*map(browser.get, links.values())), strict=True))
     assert {name: page.status_code for name, page in pages.items()} == dict.fromkeys(links, 200)

@@ -4,6 +4,7 @@ import httpx
 import pytest
 
 from console.conftest import SECONDS, open_context, sign_in
+from support.servers import PATIENCE
 from tidings.client.sdk import Tidings
 
 
@@ -26,7 +27,7 @@ async def test_signing_in_opens_the_requested_page(stack, browser):
 
 async def test_sign_in_page_shows_how_to_get_a_key(stack):
     """The command that prints a key is marked as code."""
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"]) as client:
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=PATIENCE) as client:
         assert "<code>make up</code> prints one" in (await client.get("/sign-in")).text
 
 
@@ -48,7 +49,9 @@ async def test_signing_out_ends_the_session(stack, browser):
 async def test_forms_of_other_sites_are_refused(stack):
     """A form that comes from another site changes nothing, and no button here would send it again."""
     url = stack.ready["console"]["url"]
-    async with httpx.AsyncClient(base_url=url, headers={"Origin": "https://elsewhere.example"}) as client:
+    async with httpx.AsyncClient(
+        base_url=url, headers={"Origin": "https://elsewhere.example"}, timeout=PATIENCE
+    ) as client:
         for path in ("/sign-in", "/sign-out", "/access/01990c3e-0000-7000-8000-000000000000/revoke"):
             answer = await client.post(path, data={"key": stack.ready["api_key"]})
             assert (answer.status_code, "<form" in answer.text) == (403, False)
@@ -57,7 +60,7 @@ async def test_forms_of_other_sites_are_refused(stack):
 
 async def test_signing_out_of_an_expired_session(stack):
     """A person whose session has already ended can still sign out."""
-    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"]) as client:
+    async with httpx.AsyncClient(base_url=stack.ready["console"]["url"], timeout=PATIENCE) as client:
         await client.post("/sign-in", data={"key": stack.ready["api_key"]})
         async with Tidings(stack.gateway, client.cookies["tidings_session"]) as tidings:
             await tidings.sessions.end()
@@ -93,7 +96,7 @@ async def test_forged_sign_in_link_stays_on_the_console(stack):
         "/%09/elsewhere.example": "/",
         "/people/a%2Fb?name=50%25&next=//x": "/people/a%2Fb?name=50%25&next=//x",
     }
-    async with httpx.AsyncClient(base_url=url) as client:
+    async with httpx.AsyncClient(base_url=url, timeout=PATIENCE) as client:
         for where, there in leads.items():
             answer = await client.post("/sign-in", data={"key": stack.ready["api_key"], "next": where})
             assert (answer.status_code, answer.headers["location"]) == (303, there)

@@ -7,6 +7,7 @@ import httpx
 
 from inbox.conftest import API_KEY, TEST_API_KEY
 from support.polling import eventually
+from support.servers import PATIENCE
 from tidings.kit.ids import now
 
 
@@ -130,7 +131,7 @@ async def test_export_contains_what_still_waits(installation):
 
 async def test_description_of_the_inbox(installation):
     """The API page lists the paths for people and for back ends, and none for other services."""
-    async with httpx.AsyncClient(base_url=installation.url) as client:
+    async with httpx.AsyncClient(base_url=installation.url, timeout=PATIENCE) as client:
         assert 'href="schema/inbox"' in (await client.get("/schema")).text
         document = (await client.get("/schema/inbox/openapi.json")).json()
     assert {path.split("/")[2] for path in document["paths"]} == {"inbox", "users"}

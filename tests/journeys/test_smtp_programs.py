@@ -16,6 +16,7 @@ import pytest
 from support.polling import eventually
 from support.ports import free_port
 from support.programs import require_program
+from support.servers import PATIENCE
 from support.stack import READY_SECONDS, Stack
 
 pytestmark = pytest.mark.journey
@@ -149,7 +150,7 @@ async def test_alertmanager(stack: Stack, tmp_path: Path) -> None:
             return False
 
     try:
-        async with httpx.AsyncClient() as client:
+        async with httpx.AsyncClient(timeout=PATIENCE) as client:
             await eventually(takes_the_alert, within=READY_SECONDS)
         [email] = await arrived(stack, 1)
     finally:

@@ -12,6 +12,7 @@ import httpx
 
 from support.polling import eventually
 from support.ports import free_port
+from support.servers import PATIENCE
 
 CLIENT = "tidings"
 SECRET = "s" * 43
@@ -24,7 +25,7 @@ class OpenIdProviderProcess:
     def __init__(self, port: int) -> None:
         self.url = f"http://127.0.0.1:{port}"
         self.other_url = f"http://localhost:{port}"
-        self._http = httpx.AsyncClient()
+        self._http = httpx.AsyncClient(timeout=PATIENCE)
 
     async def add(self, subject: str, **claims: object) -> None:
         """Add a person who can sign in there."""

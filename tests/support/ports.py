@@ -11,8 +11,7 @@ import socket
 from collections.abc import Iterator, Sequence
 from itertools import cycle
 
-FIRST, LAST = map(int, os.environ.get("TEST_PORTS", "10240-32767").split("-"))
-"""Two runs at the same time need separate ranges, for the same reason."""
+FIRST, LAST = 10_240, 32_767
 OFFSETS = (*range(7), 25, 26, 27)
 """The ports of `tidings up`, relative to its first one."""
 

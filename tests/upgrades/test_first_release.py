@@ -185,7 +185,9 @@ async def test_first_release_works_beside_current_gateway(gateway, settings, pro
     port = free_port()
     async with (
         service_process("gateway", msgspec.structs.replace(settings, port=port), process_of_then),
-        httpx.AsyncClient(base_url=f"http://127.0.0.1:{port}", headers=gateway.headers) as old,
+        httpx.AsyncClient(
+            base_url=f"http://127.0.0.1:{port}", headers=gateway.headers, timeout=PATIENCE
+        ) as old,
     ):
         old.timeout = PATIENCE
         for first, second in ((old, gateway), (gateway, old)):

@@ -25,6 +25,7 @@ from schemathesis.specs.openapi.checks import (
 from gateway.conftest import API_KEY, NewBody
 from gateway.sending.dead_letters.letters import Letters
 from support.ports import free_port
+from support.servers import PATIENCE
 from support.serving import BESIDE_EXAMPLES, FEW_OR_MANY_CASES, serving
 from support.world import World, fresh_address
 from tidings.contracts.broadcasts import EVERYONE
@@ -109,7 +110,7 @@ async def some_ids(url: str, gateway: httpx.AsyncClient, world: World, new_body:
         ),
     }
     made["dry_run_id"] = ("broadcasts/dry-runs", made["broadcast_id"][1])
-    async with httpx.AsyncClient(base_url=url, headers=AUTHORIZED) as caller:
+    async with httpx.AsyncClient(base_url=url, headers=AUTHORIZED, timeout=PATIENCE) as caller:
         for name, (path, body) in made.items():
             answer = await caller.post(f"/v1/{path}", json=body)
             assert answer.is_success, answer.text

@@ -60,7 +60,10 @@ async def test_streams_end_with_their_credential(
         path = f"/v1/notifications/{await workers.accept()}/events"
     async with follow(path) as own:  # so that the request reaches the same gateway
         url = str(own.answer.url.join("/"))
-    async with reader_of(url, token)(path) as reader, httpx.AsyncClient(headers=gateway.headers) as client:
+    async with (
+        reader_of(url, token)(path) as reader,
+        httpx.AsyncClient(headers=gateway.headers, timeout=PATIENCE) as client,
+    ):
         await reader.next()
         assert (await client.delete(f"{url}v1/api-keys/{key['id']}")).status_code == 204
         assert (await reader.rest())[-1].data["code"] == "credential_ended"

@@ -227,5 +227,5 @@ async def test_dry_run_without_a_key(caller: httpx.AsyncClient, new_body: NewBod
 
 async def test_dry_runs_need_a_service_token(email_service: EmailService) -> None:
     """A channel's service refuses requests without a token."""
-    async with httpx.AsyncClient(base_url=email_service.url) as stranger:
+    async with httpx.AsyncClient(base_url=email_service.url, timeout=PATIENCE) as stranger:
         assert (await stranger.post("/rehearsals", json={})).status_code == 401
