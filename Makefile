@@ -42,7 +42,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
-	@echo "make test        run the tests that need nothing but .venv (about seven minutes)"
+	@echo "make test        run the tests that need nothing but .venv (about eight minutes)"
 	@echo "make test-quick  run only those of them that need no server (about a minute)"
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"

@@ -214,6 +214,7 @@ async def test_interrupted_send_without_claim_is_repeated_with_a_remark(
 ) -> None:
     """A send that began while Redis was down is claimed later. If its worker dies, the next one says so."""
     message = new_message()
+    key = ledger_key(message.notification_id)
     async with answering(http(202)) as provider:
         settings = replace(ways(sendgrid("one", provider.url)), cache_url=own_valkey.url)
         provider.speak.clear()
@@ -223,8 +224,13 @@ async def test_interrupted_send_without_claim_is_repeated_with_a_remark(
             await eventually(lambda: bool(provider.requests))
             own_valkey.start()
             await eventually(lambda: is_in_ledger(own_valkey, message))
+            async with open_redis(own_valkey.url) as redis:
+                claim = await redis.dump(key)
             sending.cancel()
             await asyncio.wait([sending])
+        # A worker that closes may still record the missing response. One that dies leaves only its claim.
+        async with open_redis(own_valkey.url) as redis:
+            await redis.restore(key, 0, claim, replace=True)
         provider.speak.set()
         async with open_handler(settings) as other:
             assert await other.deliver(message, redelivered=True) == Acknowledge()
