@@ -1,1 +1,1 @@
-"""Access: who is calling, what the caller may do, and how often."""
+"""Access: credentials, rate limits, idempotency keys and the audit log."""
