@@ -1,5 +1,6 @@
 """Recipients as callers name them in `to`, and the response of the user service."""
 
+from datetime import datetime
 from typing import Annotated, Any
 from uuid import UUID
 
@@ -65,15 +66,17 @@ class Recipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 To = WrittenAddress | Recipient
 
 
-class WantedRecipient(Incoming, frozen=True, kw_only=True):
+class WantedRecipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """A recipient to look up, and the caller who asks.
 
     `id_is_enough`: a new user needs neither an address nor a device, because the channel uses their id.
+    `written_at`: when the caller wrote `to`. The stored user keeps the details that were set later.
     """
 
     to: To
     actor: str
     id_is_enough: bool = False
+    written_at: Annotated[datetime, Meta(tz=True)] | None = None
 
 
 class RecipientQuery(Incoming, frozen=True, kw_only=True):
