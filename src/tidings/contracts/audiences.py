@@ -8,6 +8,7 @@ from msgspec import Meta
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import User
+from tidings.contracts.users.fields import OR_NUMBER
 from tidings.contracts.warnings import RequestWarning
 
 MAX_AUDIENCES: Final = 500
@@ -50,7 +51,7 @@ class Audiences(Outgoing, frozen=True, kw_only=True):
 
 
 MemberIds = Annotated[
-    list[Annotated[str, Meta(min_length=1, max_length=200)]],
+    list[Annotated[str, Meta(min_length=1, max_length=200), OR_NUMBER]],
     Meta(max_length=MAX_CHANGES, description="Ids of users, or their `external_id`"),
 ]
 

@@ -13,6 +13,7 @@ from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.contents import InlineContent, MessageContent
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import TimelineEvent, ToCurrentAddress
+from tidings.contracts.users.fields import OR_NUMBER
 
 DEFAULT_RATE = 50.0
 MAX_RATE = 1_000.0
@@ -25,7 +26,7 @@ GroupId = Annotated[
     ),
 ]
 ProviderName = Annotated[str, Meta(pattern=r"^[\w.-]{1,100}(?!\n)$", examples=["smtp"])]
-UserId = Annotated[str, Meta(pattern=r"^[^\x00]{1,100}(?!\n)$")]
+UserId = Annotated[str, Meta(pattern=r"^[^\x00]{1,255}(?!\n)$"), OR_NUMBER]
 TemplateVersion = Annotated[int, Meta(ge=1, le=2**31 - 1)]
 Rate = Annotated[float, Meta(ge=0.01, le=MAX_RATE, description="Maximum number of replays per second")]
 

@@ -10,6 +10,7 @@ from uuid_utils import uuid7
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _RANDOM_BITS = 80
 _in_our_form = re.compile(r"[0-9a-f]{8}-(?:[0-9a-f]{4}-){3}[0-9a-f]{12}").fullmatch
+_is_version_7 = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[0-9a-f]{4}-[0-9a-f]{12}").fullmatch
 
 
 def new_id() -> UUID:
@@ -61,6 +62,11 @@ def in_one_form(text: str) -> str:
         return str(UUID(text))
     except ValueError:
         return text
+
+
+def may_be_ours(text: str) -> bool:
+    """Whether `new_id` can have created this id. Callers' own ids can look the same."""
+    return bool(_is_version_7(text) or _is_version_7(in_one_form(text)))
 
 
 def uuid_of(text: str) -> UUID | None:

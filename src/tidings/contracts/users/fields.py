@@ -4,7 +4,19 @@ from typing import Annotated
 
 from msgspec import Meta
 
-ExternalId = Annotated[str, Meta(min_length=1, max_length=200, examples=["customer-4711"])]
+OR_NUMBER = Meta(extra={"spelling": "id"})
+"""Marks a text that can be the id of a user. In JSON, a whole number then means its digits."""
+
+ExternalId = Annotated[str, Meta(min_length=1, max_length=200, examples=["customer-4711"]), OR_NUMBER]
+EitherId = Annotated[
+    str,
+    Meta(
+        min_length=1,
+        max_length=255,
+        description="The `id` that Tidings gave the user, or your own `external_id`",
+    ),
+    OR_NUMBER,
+]
 Name = Annotated[str, Meta(max_length=200, examples=["Ada Lovelace"])]
 EmailAddress = Annotated[str, Meta(max_length=254, examples=["ada@example.com"])]
 PhoneNumber = Annotated[

@@ -1,7 +1,7 @@
 """Accepts other spellings of a value if they have only one meaning.
 
 This applies to times (`2027-01-31T09:00`), bytes (base64 with line breaks), and text fields whose
-`Meta.extra` names one of `SPELLINGS`.
+`Meta.extra` names one of `SPELLINGS`, such as an id that is given as a number.
 """
 
 import re
@@ -37,7 +37,20 @@ def _source(text: str) -> str:
     return text.removeprefix("\ufeff")
 
 
-SPELLINGS: Mapping[str, Callable[[str], str]] = {"language tag": spelled_tag, "source": _source}
+def _id(value: object) -> object:
+    """Convert a whole number to its digits. `true` is an `int` in Python, but it is not an id."""
+    return str(value) if type(value) is int else value
+
+
+def _on_texts(spelling: Callable[[str], str]) -> Respell:
+    return lambda value: spelling(value) if isinstance(value, str) else value
+
+
+SPELLINGS: Mapping[str, Respell] = {
+    "language tag": _on_texts(spelled_tag),
+    "source": _on_texts(_source),
+    "id": _id,
+}
 
 
 def _moment(text: str) -> str:
@@ -67,8 +80,7 @@ def _respelling(kind: object) -> Respell | None:
 
 def _of(kind: inspect.Type) -> Respell | None:
     if isinstance(kind, inspect.Metadata):
-        spelling = SPELLINGS.get((kind.extra or {}).get("spelling", ""))
-        return _on_texts(spelling) if spelling else _of(kind.type)
+        return SPELLINGS.get((kind.extra or {}).get("spelling", "")) or _of(kind.type)
     if isinstance(kind, inspect.DateTimeType | inspect.BytesType):
         return _on_texts(_moment if isinstance(kind, inspect.DateTimeType) else _base64)
     return _of_members(kind)
@@ -85,10 +97,6 @@ def _of_members(kind: inspect.Type) -> Respell | None:
         case inspect.DictType():
             return _in_members(_of(kind.key_type), _of(kind.value_type))
     return None
-
-
-def _on_texts(spelling: Callable[[str], str]) -> Respell:
-    return lambda value: spelling(value) if isinstance(value, str) else value
 
 
 def _one_after_the_other(members: list[Respell | None]) -> Respell | None:
