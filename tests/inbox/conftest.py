@@ -148,7 +148,7 @@ class Installation:
 
     async def token_for(self, recipient, **fields) -> str:
         """The token of a recipient, as the back end of an application gets it."""
-        answer = await self.api.post("/v1/tokens", json={"recipient": recipient, **fields})
+        answer = await self.api.post("/v1/tokens/inbox", json={"recipient": recipient, **fields})
         assert answer.status_code == httpx.codes.OK, answer.text
         return answer.json()["access_token"]
 

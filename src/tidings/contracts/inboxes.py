@@ -7,7 +7,9 @@ from uuid import UUID
 from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing, Slug
+from tidings.contracts.keys import MAX_TOKEN_SECONDS, TokenRecipient
 from tidings.contracts.topics import TopicOrPrefix
+from tidings.contracts.users.fields import ExternalId
 
 MOST_COUNTED = 100
 """The highest count. Show it as `99+`."""
@@ -83,6 +85,17 @@ class ChangedItem(Outgoing, frozen=True, kw_only=True):
 
     item: InboxItem
     counts: InboxCounts
+
+
+class NewInboxToken(Incoming, frozen=True, kw_only=True):
+    """A token that opens the inbox of one user, and with `preferences` also their preferences.
+
+    If `recipient` is a text or a whole number, it is the user's `external_id`.
+    """
+
+    recipient: ExternalId | TokenRecipient
+    seconds: Annotated[int, Meta(ge=1, le=MAX_TOKEN_SECONDS)] = 900
+    preferences: bool = False
 
 
 class InboxClick(Incoming, frozen=True, kw_only=True):

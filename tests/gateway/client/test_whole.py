@@ -21,6 +21,7 @@ from tidings.contracts.callbacks import CallbackEndpointPatch, NamedCallbackEndp
 from tidings.contracts.cancels import NewCancels
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch, NewReplayJob
+from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import NewApiKey
 from tidings.contracts.lookups import NewLookup
 from tidings.contracts.notifications import NewNotification
@@ -98,6 +99,7 @@ CALLS: dict[str, Call] = {
     "DELETE /v1/sessions/current": lambda t: t.sessions.end(),
     "DELETE /v1/sessions/{}": lambda t: t.sessions.end(ID),
     "POST /v1/tokens": lambda t: t.tokens.exchange(),
+    "POST /v1/tokens/inbox": lambda t: t.tokens.for_inbox(NewInboxToken(recipient="ada")),
     "POST /v1/tokens/rotate-keys": lambda t: t.tokens.rotate_keys(),
     "GET /.well-known/jwks.json": lambda t: t.tokens.public_keys(),
     "GET /v1/audit-log": lambda t: anext(t.audit_log.find("users")),

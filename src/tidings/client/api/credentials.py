@@ -4,6 +4,7 @@ from uuid import UUID
 
 from tidings.client.http import ServiceHttp
 from tidings.client.paging import Listing, each, query
+from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import (
     AccessToken,
     ApiKey,
@@ -103,10 +104,14 @@ class TokensClient:
     async def exchange(self, token: NewAccessToken | None = None) -> AccessToken:
         """Create an access token, by default for 15 minutes and with all permissions of the API key.
 
-        Use it in places where the API key should not be.
+        Use it in places where the API key should not be. For the inbox of a user, use `for_inbox`.
         """
         answer = await self._http.call("POST", TOKENS, body=token or NewAccessToken(), attempts=3)
         return answer.read(AccessToken)
+
+    async def for_inbox(self, token: NewInboxToken) -> AccessToken:
+        """Create a token that opens the inbox of one user and nothing else."""
+        return (await self._http.call("POST", f"{TOKENS}/inbox", body=token, attempts=3)).read(AccessToken)
 
     async def rotate_keys(self) -> VerificationKey:
         """Sign new tokens with a new key. Existing tokens stay valid."""

@@ -81,7 +81,7 @@ export interface Mute {
   readonly channel?: Channel;
 }
 
-/** Returns the token, or the whole response of `POST /v1/tokens`. */
+/** Returns the token, or the whole response of `POST /v1/tokens/inbox`. */
 export type GetToken = () => Promise<string | { access_token: string }>;
 
 export interface InboxOptions {

@@ -137,7 +137,7 @@ class RecipientChecks:
         if token.startswith(ANY_PREFIX):
             raise Unauthenticated(
                 "This needs the token of a recipient, not an API key. To create one, send a `recipient` to "
-                "POST /v1/tokens",
+                "POST /v1/tokens/inbox",
                 code="invalid_token",
             )
         claims = await self._tokens.claims(token)

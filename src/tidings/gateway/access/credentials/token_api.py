@@ -6,8 +6,9 @@ import jwt
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
-from msgspec import UNSET, UnsetType
+from msgspec import UNSET, UnsetType, structs
 
+from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import AccessToken, NewAccessToken, VerificationKey, VerificationKeys
 from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.management import refuse_missing
@@ -84,10 +85,13 @@ class TokenExchange:
 
 UNAVAILABLE = "`database_unavailable`"
 
-NEW = {
-    "A token for a part of your permissions": NewAccessToken(scopes=[Scope.NOTIFICATIONS_READ], seconds=900),
-    "A token for a user of your application": NewAccessToken(recipient="customer-4712", preferences=True),
+ERRORS = {
+    403: "`api_key_required` or `cannot_grant`: A token cannot have more permissions than its API key",
+    422: "`unknown_user`, or `invalid_request`: `errors` lists each invalid field",
+    503: "`database_unavailable` or `users_unavailable`",
 }
+
+NEW = NewAccessToken(scopes=[Scope.NOTIFICATIONS_READ], seconds=900)
 EXAMPLE = AccessToken(
     access_token="eyJhbGciOiJFZERTQSIs...",  # noqa: S106 - the beginning of any token
     expires_in=900,
@@ -107,12 +111,8 @@ routes = Routes(guards=[authenticated], tags=["access tokens"])
     "/v1/tokens",
     status_code=200,
     summary="Create an access token",
-    operation_class=example_of(requests=NEW, answer=EXAMPLE),
-    errors={
-        403: "`api_key_required` or `cannot_grant`: A token cannot have more permissions than its API key",
-        422: "`unknown_user`, or `invalid_request`: `errors` lists each invalid field",
-        503: "`database_unavailable` or `users_unavailable`",
-    },
+    operation_class=example_of(request=NEW, answer=EXAMPLE),
+    errors=ERRORS,
 )
 async def issue_access_token(
     data: JSONBody[NewAccessToken],
@@ -121,9 +121,39 @@ async def issue_access_token(
 ) -> Response[AccessToken]:
     """Exchanges an API key for a short-lived JWT (EdDSA), for places such as a browser.
 
-    The token cannot be renewed. With a `recipient`, it opens the inbox of one user and nothing else.
+    The token cannot be renewed. For the inbox of a user, use `POST /v1/tokens/inbox`: here, a request that
+    lacks its `recipient` gets all permissions of the API key.
     """
-    token = await token_exchange.exchange(data, request.user, credential_in(request))
+    return await _issue(data, request, token_exchange)
+
+
+@routes.post(
+    "/v1/tokens/inbox",
+    status_code=200,
+    summary="Create a token for a user's inbox",
+    operation_class=example_of(
+        request=NewInboxToken(recipient="customer-4712", preferences=True),
+        answer=structs.replace(EXAMPLE, scope="inbox preferences"),
+    ),
+    errors=ERRORS,
+)
+async def issue_inbox_token(
+    data: JSONBody[NewInboxToken],
+    request: AuthenticatedRequest,
+    token_exchange: NamedDependency[TokenExchange],
+) -> Response[AccessToken]:
+    """Returns a short-lived token that opens the inbox of one user and nothing else, for their browser.
+
+    The API key needs the scopes `notifications:read` and `notifications:write`, and for `preferences` also
+    `users:write`.
+    """
+    return await _issue(NewAccessToken(**structs.asdict(data)), request, token_exchange)
+
+
+async def _issue(
+    wanted: NewAccessToken, request: AuthenticatedRequest, token_exchange: TokenExchange
+) -> Response[AccessToken]:
+    token = await token_exchange.exchange(wanted, request.user, credential_in(request))
     return Response(token, headers={"Cache-Control": "no-store"})
 
 

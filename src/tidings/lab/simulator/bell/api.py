@@ -55,7 +55,8 @@ async def show_script() -> Response[bytes]:
 @routes.get("/token")
 async def create_token(settings: Settings) -> Response[bytes]:
     """Exchange the API key, which browsers must not see, for a token of the signed-in user."""
-    return await _post(settings, "/v1/tokens", {"recipient": PERSON["external_id"], "preferences": True})
+    wanted = {"recipient": PERSON["external_id"], "preferences": True}
+    return await _post(settings, "/v1/tokens/inbox", wanted)
 
 
 @routes.post("/ring")
