@@ -50,3 +50,20 @@ async def test_all_writes_validate_the_header(gateway: httpx.AsyncClient) -> Non
             answer = await gateway.request(method, asked, json={}, headers={"Idempotency-Key": "k" * 300})
             assert status_and_code(answer) == (422, "invalid_request"), (method, path)
             assert re.search("(?i)idempotency.key", answer.json()["detail"]), (method, path, answer.text)
+
+
+async def test_header_says_when_to_leave_it_out(gateway: httpx.AsyncClient) -> None:
+    """The header names the field that it overrides, or the largest body that can have it."""
+    headers = {
+        path: one
+        for (_, path), operation in (await operations(gateway)).items()
+        for one in operation.get("parameters", [])
+        if one["name"] == "Idempotency-Key"
+    }
+    overriding = {path for path, one in headers.items() if one.get("x-overrides") == "request_id"}
+    assert overriding == {
+        f"/v1/{name}{end}" for name in ("notifications", "broadcasts") for end in ("", "/dry-run")
+    }
+    others = {path: one.get("x-max-body-bytes") for path, one in headers.items() if path not in overriding}
+    assert others.pop("/v1/notifications/batch") is others.pop("/v1/notifications/batch/dry-run") is None
+    assert set(others.values()) == {2 * 1024**2}

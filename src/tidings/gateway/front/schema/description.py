@@ -1,15 +1,19 @@
 """The parts of the OpenAPI description that all operations share."""
 
 from collections.abc import Mapping
-from typing import Any
+from typing import Any, get_type_hints
 
 import msgspec
 from litestar.handlers import HTTPRouteHandler
 from litestar.openapi import ResponseSpec
-from litestar.openapi.spec import Operation, Parameter, Schema
-from litestar.openapi.spec.enums import OpenAPIType
+from litestar.openapi.spec import Operation
 
-from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, MAX_KEY_LENGTH, WRITES
+from tidings.gateway.access.idempotency.middleware import (
+    HAS_KEYS_OF_ITS_OWN,
+    MAX_BODY_BYTES,
+    MAX_KEY_LENGTH,
+    WRITES,
+)
 from tidings.kit.errors import Problem
 from tidings.kit.http.problems import PROBLEM_JSON, refusals, with_refusals
 from tidings.kit.http.query_parameters import has_known_parameters
@@ -30,17 +34,19 @@ _OF_WRITES = refusals(
         "used for this request",
     }
 )
-_KEY = Parameter(
-    name="Idempotency-Key",
-    param_in="header",
-    required=False,
-    description=(
+_KEY = {
+    "name": "Idempotency-Key",
+    "in": "header",
+    "schema": {"type": "string", "minLength": 1, "maxLength": MAX_KEY_LENGTH},
+    "description": (
         "Makes the request safe to repeat. Repeated requests do nothing and get the same "
         "response, with `Idempotent-Replayed: true`. The key is kept for 24 hours unless the "
         "installation sets another time"
     ),
-    schema=Schema(type=OpenAPIType.STRING, min_length=1, max_length=MAX_KEY_LENGTH),
-)
+    "required": False,
+    "x-max-body-bytes": MAX_BODY_BYTES,
+}
+_OWN_KEY = "request_id"
 
 
 def describe(route: HTTPRouteHandler) -> None:
@@ -48,9 +54,10 @@ def describe(route: HTTPRouteHandler) -> None:
     if not has_known_parameters(route):
         return
     route.responses = {503: _WITHOUT_DATABASE[503], **with_refusals(route.responses, {429: _OF_ALL[429]})}
-    if route.http_methods & WRITES and not route.opt.get(HAS_KEYS_OF_ITS_OWN):
-        route.responses = with_refusals(route.responses, _OF_WRITES)
-        route.operation_class = _taking_a_key(route.operation_class)
+    if route.http_methods & WRITES:
+        if not route.opt.get(HAS_KEYS_OF_ITS_OWN):
+            route.responses = with_refusals(route.responses, _OF_WRITES)
+        route.operation_class = _describing_its_key(route)
 
 
 def described_by(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
@@ -67,12 +74,12 @@ def described_by(service: str, item: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _with_more(
-    operation: Mapping[str, Any], errors: Mapping[int, ResponseSpec], *parameters: Parameter
+    operation: Mapping[str, Any], errors: Mapping[int, ResponseSpec], *parameters: Mapping[str, Any]
 ) -> dict[str, Any]:
     responses = dict(operation["responses"])
     for status, spec in errors.items():
         responses[str(status)] = _joined(responses.get(str(status)), spec)
-    all_parameters = [*operation.get("parameters", []), *(one.to_schema() for one in parameters)]
+    all_parameters = [*operation.get("parameters", []), *parameters]
     return {**operation, "parameters": all_parameters, "responses": responses}
 
 
@@ -97,13 +104,21 @@ def _joined(known: Mapping[str, Any] | None, spec: ResponseSpec) -> dict[str, An
     }
 
 
-def _taking_a_key(kind: type[Operation]) -> type[Operation]:
-    """The route's own operation class, with the header added."""
-    base: Any = kind
+def _describing_its_key(route: HTTPRouteHandler) -> type[Operation]:
+    """The operation class of a write, which also tells clients when they may add an `Idempotency-Key`.
+
+    A route with keys of its own declares the header itself, if it reads it.
+    """
+    base: Any = route.operation_class
 
     class Keyed(base):  # type: ignore[misc]  # its base is only known at run time
-        def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
-            super().__init__(**fields)
-            self.parameters: list[Any] = [*(self.parameters or []), _KEY]
+        def to_schema(self) -> dict[str, Any]:
+            operation: dict[str, Any] = super().to_schema()
+            if not route.opt.get(HAS_KEYS_OF_ITS_OWN):
+                return _with_more(operation, {}, _KEY)
+            for one in operation.get("parameters", ()):
+                if one["name"] == _KEY["name"] and hasattr(get_type_hints(route.fn)["data"], _OWN_KEY):
+                    one["x-overrides"] = _OWN_KEY
+            return operation
 
     return Keyed
