@@ -9,7 +9,15 @@ from msgspec import UNSET, Meta, UnsetType
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Priority, Status
 from tidings.contracts.explaining import DryRun
-from tidings.contracts.notifications import AcceptedBeside, Addressees, LeftOut, TimedFields, UserId
+from tidings.contracts.notifications import (
+    AcceptedBeside,
+    Addressees,
+    LeftOut,
+    Metadata,
+    TimedFields,
+    UserId,
+    Variables,
+)
 from tidings.contracts.warnings import RequestWarning
 
 MAX_ITEMS = 1_000
@@ -32,6 +40,8 @@ class BatchDefaults(TimedFields, frozen=True, kw_only=True, omit_defaults=True):
     """
 
     priority: Priority | None = None  # type: ignore[assignment] # each notification may have its own
+    variables: Variables | None = {}  # type: ignore[assignment] # null in a notification removes the default
+    metadata: Metadata | None = {}  # type: ignore[assignment] # see above
     # A null recipient has to reach the notifications, which would otherwise go to the followers of a topic.
     to: Addressees | UnsetType = UNSET  # type: ignore[assignment] # see above
     user_id: UserId | UnsetType | None = UNSET  # type: ignore[assignment] # see above
@@ -40,9 +50,9 @@ class BatchDefaults(TimedFields, frozen=True, kw_only=True, omit_defaults=True):
 class NewBatch(Incoming, frozen=True, kw_only=True):
     """A request to send many notifications.
 
-    Fields of a notification override those of `defaults`; `variables` and `metadata` are merged by name. A
-    notification with a template ignores the `content` and `category` of `defaults`. A notification with
-    content ignores the template and the `variables`.
+    Fields of a notification override those of `defaults`; `variables` and `metadata` are merged by name.
+    Null removes a default. A notification with a template ignores the `content` and `category` of `defaults`.
+    A notification with content ignores the template and the `variables`.
     """
 
     notifications: Annotated[

@@ -11,7 +11,7 @@ from tidings.contracts.codes import Channel, Priority, Reached, Reason, Status
 from tidings.contracts.contents import InlineContent
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.messages import RecordedRecipient
-from tidings.contracts.recipients import To
+from tidings.contracts.recipients import Recipient, To
 from tidings.contracts.topics import Topic, TopicOrPrefix
 from tidings.contracts.warnings import RequestWarning
 
@@ -79,8 +79,16 @@ Addressees = Annotated[
         title="Addressees",
         description="Recipient, or a list of up to 1,000: an email address, your own id of a user, or a"
         " device. New recipients are stored as users. In a list, other strings are an `id` or an"
-        " `external_id`. You can give a `user_id` instead. Without either, the followers of the `topic`"
-        " get the notification",
+        " `external_id`. You can give a `user_id` instead. With `followers`, or without either field, the"
+        " followers of the `topic` get the notification",
+    ),
+]
+WrittenAt = Annotated[
+    datetime,
+    Meta(
+        tz=True,
+        description="Time at which you wrote the details in `to`, with a UTC offset, if the request has"
+        " waited since then. Details of the user that were set later stay",
     ),
 ]
 OwnChannel = Annotated[
@@ -156,6 +164,18 @@ CONTENT_OPTIONS: Final = ("category", "confidential")
 """The fields that only apply to `content`, and not to a template."""
 
 
+class AllFollowers(Recipient, frozen=True, kw_only=True):
+    """All followers of the `topic`. It is the whole of `to`, and cannot be an entry of a list."""
+
+    undescribed: ClassVar = Recipient.__struct_fields__
+
+    followers: Literal[True]
+
+
+FOLLOWERS: Final = AllFollowers(followers=True)
+"""The value of `to` that sends to all followers of the `topic`."""
+
+
 class Fallback(Incoming, frozen=True, kw_only=True):
     """Another channel, used if the first one does not get as far as `unless` within `after_seconds`.
 
@@ -207,7 +227,11 @@ class AddressedFields(NotificationFields, frozen=True, kw_only=True):
 class TimedFields(AddressedFields, frozen=True, kw_only=True):
     """The fields of a notification that is sent once. The defaults of batches have these."""
 
+    # msgspec allows one struct in a union. The gateway takes `AllFollowers` out before it reads the rest.
+    also_takes: ClassVar = {"to": AllFollowers}
+
     to: Addressees = None
+    written_at: WrittenAt | None = None
     actor: Actor | None = None
     expires_at: ExpiresAt | None = None
     send_at: SendAt | None = None
@@ -218,8 +242,8 @@ class TimedFields(AddressedFields, frozen=True, kw_only=True):
 class NewNotification(TimedFields, frozen=True, kw_only=True):
     """A request to send a notification to one recipient or several.
 
-    Name them with either `to` or `user_id`. Otherwise the followers of the `topic` get it. Give either a
-    `template_id` with its `variables`, or your own `content`.
+    Name them with either `to` or `user_id`. Give either a `template_id` with its `variables`, or your own
+    `content`.
     """
 
     needs_one_of: ClassVar = (("to", "user_id", "topic"), ("template_id", "content"))

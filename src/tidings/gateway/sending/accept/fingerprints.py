@@ -28,8 +28,11 @@ _Ordered = msgspec.defstruct("_Ordered", [*ORDERED_FIELDS, "others"])
 _ordered_values = attrgetter(*ORDERED_FIELDS)
 _DEFAULTS = NewNotification(channel=Channel.EMAIL)
 _OTHER_DEFAULTS = {
-    name: default for name, default in msgspec.structs.asdict(_DEFAULTS).items() if name not in ORDERED_FIELDS
+    name: getattr(_DEFAULTS, name)
+    for name in NewNotification.__struct_fields__
+    if name not in {*ORDERED_FIELDS, "written_at"}
 }
+"""A request that is repeated may have another `written_at`, or none, and is still the same."""
 _ENDINGS = [
     "".join(f',"{name}":null' for name in ORDERED_FIELDS[first:]).encode() + b"}"
     for first in range(ORDERED_FIELDS.index("email"), len(ORDERED_FIELDS))

@@ -1,22 +1,55 @@
 """Reads a request to notify from its JSON."""
 
+from typing import Any
+
 from tidings.contracts.notifications import NewNotification
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.json_bodies import read_as
 
+_NEVER_NULL = ("priority", "variables", "metadata")
+"""The fields whose default is not None. Null stands for their default."""
+
 
 def read_notification(fields: object, *, subject: str = "request") -> NewNotification:
-    """The request in decoded JSON. `subject` names it in errors.
+    """The request in decoded JSON. `subject` names it in errors. A request to followers has no `to`.
 
     Raises:
         Unprocessable: it is not valid, or a null recipient would send it to all followers of its topic.
     """
-    request = read_as(NewNotification, fields, subject=subject)
-    if request.is_for_several and request.to is None and isinstance(fields, dict):
+    if not isinstance(fields, dict):
+        return read_as(NewNotification, fields, subject=subject)
+    request = read_as(NewNotification, readable(fields), subject=subject)
+    if names_followers(fields):
+        if request.user_id is not None:
+            raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
+        if request.topic is None:
+            raise invalid_field("$.topic", "To send to followers, name their `topic`")
+    elif request.topic is not None and request.to is None and request.user_id is None:
         for name in ("to", "user_id"):
             if name in fields:
                 message = (
-                    f"`{name}` is null. Name a recipient, or leave the field out to send to all followers"
+                    f"`{name}` is null. Name a recipient. To send to all followers, leave the field out, "
+                    'and write `"to": {"followers": true}`'
                 )
                 raise invalid_field(f"$.{name}", message)
     return request
+
+
+def names_followers(fields: dict[str, Any]) -> bool:
+    """Whether `to` has the field `followers`, which need not be valid."""
+    return isinstance(to := fields.get("to"), dict) and "followers" in to
+
+
+def readable(fields: dict[str, Any], place: str = "$") -> dict[str, Any]:
+    """The fields without those that mean the same as leaving them out. `place` is their JSONPath.
+
+    Raises:
+        Unprocessable: `to` has the field `followers`, but is not exactly `{"followers": true}`.
+    """
+    needless = [name for name in _NEVER_NULL if fields.get(name, ...) is None]
+    if names_followers(fields):
+        if fields["to"]["followers"] is not True or len(fields["to"]) > 1:
+            message = 'Write exactly `{"followers": true}`, or name a recipient without `followers`'
+            raise invalid_field(f"{place}.to.followers", message)
+        needless.append("to")
+    return {name: value for name, value in fields.items() if name not in needless} if needless else fields

@@ -8,16 +8,10 @@ from typing import Any
 
 import msgspec
 
-from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem, NewBatch
+from tidings.contracts.batches import BatchAnswer, BatchFault, BatchItem, BatchProblem
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Submission
-from tidings.gateway.sending.batches.rules import (
-    key_within,
-    keys_of,
-    order_matters,
-    read_item,
-    shared_members,
-)
+from tidings.gateway.sending.batches.rules import Batch
 from tidings.kit.auth import Principal
 from tidings.kit.errors import ProblemError, Unavailable
 
@@ -30,52 +24,42 @@ IN_ORDER = 100
 PART_BYTES = 2 * 1024 * 1024
 """How much of a batch is committed together. Small requests share the transaction, so it has to be short."""
 
-AcceptPart = Callable[[int, Sequence[object]], Coroutine[Any, Any, list[Outcome]]]
-"""Accepts some notifications of a batch. The number is the index of the first one."""
+AcceptPart = Callable[[range], Coroutine[Any, Any, list[Outcome]]]
+"""Accepts the notifications of a batch that have these indexes."""
 
 
 async def accept_batch(
-    acceptance: Acceptance,
-    batch: NewBatch,
-    idempotency_key: str | None,
-    caller: Principal,
-    usage: RateLimitUsage,
-    *,
-    size: int,
+    acceptance: Acceptance, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
 ) -> BatchAnswer:
     """Accept each notification that is valid, and return the outcome of every one.
 
-    A notification without a `request_id` has the key `<idempotency_key>/<index>`. `size` is the size of the
-    request in bytes. Batches of more than 2 MiB are accepted one after the other, and each in parts.
+    `size` is the size of the request in bytes. Batches of more than 2 MiB are accepted one after the other,
+    and each in parts.
 
     Raises:
-        Unprocessable: the batch as a whole is not valid.
         TooManyRequests: the caller sends too many requests. Nothing was accepted.
         Unavailable: the database is not responding, and no notification is known to be accepted.
     """
-    shared, keys = shared_members(batch), keys_of(batch, idempotency_key)
     # Counted here, so that the limit on requests refuses the batch and not its first notification.
     await usage.count_request()
 
-    async def accept(first: int, items: Sequence[object]) -> list[Outcome]:
-        read = [_read(index, item) for index, item in enumerate(items, start=first)]
+    async def accept(items: range) -> list[Outcome]:
+        read = [_read(index) for index in items]
         accepted = iter(await acceptance.accept_each([one for one in read if isinstance(one, Submission)]))
         return [next(accepted) if isinstance(one, Submission) else one for one in read]
 
-    def _read(index: int, item: object) -> Submission | ProblemError:
+    def _read(index: int) -> Submission | ProblemError:
         try:
-            request = read_item(item, shared)
+            request, key = batch.read(index)
         except ProblemError as problem:
             return problem
-        return Submission(
-            request, key_within(idempotency_key, index, request), caller, usage, batch_keys=keys, room=room
-        )
+        return Submission(request, key, caller, usage, batch_keys=batch.keys, room=room)
 
-    items = batch.notifications
+    items = range(len(batch.items))
     count = max(1, len(items) * PART_BYTES // size)
     async with acceptance.large_batch if size > PART_BYTES else nullcontext():
         with acceptance.room() as room:
-            if order_matters(items, shared):
+            if batch.order_matters:
                 outcomes = await _in_parts(accept, items, min(count, IN_ORDER))
             else:
                 outcomes = await _in_parts(partial(_together, accept), items, count)
@@ -90,20 +74,20 @@ def response_to(outcomes: Sequence[Outcome]) -> BatchAnswer:
     return BatchAnswer(accepted=accepted, refused=len(results) - accepted, items=results)
 
 
-async def _together(accept: AcceptPart, first: int, items: Sequence[object]) -> list[Outcome]:
+async def _together(accept: AcceptPart, items: range) -> list[Outcome]:
     """Accept notifications at the same time, so that they share look-ups and transactions."""
     tasks = []
     for start in range(0, len(items), WITHOUT_PAUSE):
-        tasks.append(asyncio.create_task(accept(first + start, items[start : start + WITHOUT_PAUSE])))
+        tasks.append(asyncio.create_task(accept(items[start : start + WITHOUT_PAUSE])))
         await asyncio.sleep(0)
     return [outcome for part in await asyncio.gather(*tasks) for outcome in part]
 
 
-async def _in_parts(accept: AcceptPart, items: Sequence[object], count: int) -> list[Outcome]:
+async def _in_parts(accept: AcceptPart, items: range, count: int) -> list[Outcome]:
     """Accept `count` notifications at a time. If the database is not responding, the rest is not tried."""
     outcomes: list[Outcome] = []
     while len(outcomes) < len(items):
-        part = await accept(len(outcomes), items[len(outcomes) : len(outcomes) + count])
+        part = await accept(items[len(outcomes) : len(outcomes) + count])
         outcomes += part
         if all(isinstance(one, Unavailable) for one in part):
             outcomes += part[-1:] * (len(items) - len(outcomes))

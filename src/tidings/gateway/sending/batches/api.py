@@ -7,7 +7,7 @@ from litestar import Request, Response
 from litestar.datastructures import State
 from litestar.di import NamedDependency
 from litestar.exceptions.http_exceptions import RequestEntityTooLarge
-from litestar.params import HeaderParameter
+from litestar.params import HeaderParameter, SkipValidation
 
 from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
 from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
@@ -17,6 +17,7 @@ from tidings.gateway.sending.accept.api import MAX_BODY_BYTES
 from tidings.gateway.sending.batches import examples
 from tidings.gateway.sending.batches.acceptance import accept_batch
 from tidings.gateway.sending.batches.dry_runs import DryBatches
+from tidings.gateway.sending.batches.rules import read_batch
 from tidings.gateway.sending.batches.together import accept_all_or_nothing
 from tidings.kit.auth import Principal, requires
 from tidings.kit.errors import ContentTooLarge, Problem
@@ -73,7 +74,7 @@ routes = Routes("/v1/notifications/batch", guards=[requires("notifications:write
     },
 )
 async def send_batch(
-    data: Annotated[NewBatch, examples.BATCH_BODY],
+    data: SkipValidation[Annotated[NewBatch, examples.BATCH_BODY]],
     request: Request[Principal, None, State],
     batches: NamedDependency[BatchSending],
     idempotency_key: BatchKey = None,
@@ -89,15 +90,13 @@ async def send_batch(
     If you send the batch again, notifications that were accepted are `replayed`, and the others are tried
     again.
     """
-    key = None if idempotency_key is None else read_key(idempotency_key)
+    batch = read_batch(data, None if idempotency_key is None else read_key(idempotency_key))
     usage = usage_of(request)
     if dry_run or is_dry_run(request):
-        return Response(await batches.dry_batches.run(data, key, request.user, usage), status_code=200)
+        return Response(await batches.dry_batches.run(batch, request.user, usage), status_code=200)
     size = len(await request.body())
-    accept = accept_all_or_nothing if data.all_or_nothing else accept_batch
-    return Response(
-        await accept(batches.acceptance, data, key, request.user, usage, size=size), status_code=202
-    )
+    accept = accept_all_or_nothing if batch.all_or_nothing else accept_batch
+    return Response(await accept(batches.acceptance, batch, request.user, usage, size=size), status_code=202)
 
 
 routes.add_dry_run(

@@ -5,11 +5,12 @@ from collections import Counter
 
 import msgspec
 
-from tidings.contracts.batches import DryBatch, DryBatchItem, NewBatch
-from tidings.contracts.explaining import DryRun, Would
+from tidings.contracts.batches import DryBatch, DryBatchItem
+from tidings.contracts.codes import Step, Verdict
+from tidings.contracts.explaining import DryRun, ExplainedStep, Would
 from tidings.gateway.access.limits.usage import RateLimitUsage
 from tidings.gateway.sending.accept.dry_runs import DryRuns, refused
-from tidings.gateway.sending.batches.rules import key_within, keys_of, read_item, shared_members
+from tidings.gateway.sending.batches.rules import Batch
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable
 
@@ -24,34 +25,28 @@ class DryBatches:
         self._dry_runs = dry_runs
         self._turns = asyncio.Semaphore(AT_ONCE)
 
-    async def run(
-        self, batch: NewBatch, idempotency_key: str | None, caller: Principal, usage: RateLimitUsage
-    ) -> DryBatch:
-        """The outcome that each notification would have now. Its key is the same as in `accept_batch`.
+    async def run(self, batch: Batch, caller: Principal, usage: RateLimitUsage) -> DryBatch:
+        """The outcome that each notification would have now.
 
         Raises:
-            Unprocessable: the batch as a whole is not valid.
             TooManyRequests: the caller sends too many requests.
         """
-        shared, keys = shared_members(batch), keys_of(batch, idempotency_key)
         await usage.count_request()
 
-        async def run_item(item: object, index: int) -> DryRun:
+        async def run_item(index: int) -> DryRun:
             try:
-                request = read_item(item, shared)
+                request, key = batch.read(index)
             except Unprocessable as error:
                 return refused([], error)
-            key = key_within(idempotency_key, index, request)
-            return await self._dry_runs.run(request, key, caller, usage, keys)
+            return await self._dry_runs.run(request, key, caller, usage, batch.keys)
 
-        items: dict[int, DryBatchItem] = {}
-        waiting = iter(enumerate(batch.notifications))
+        found: dict[int, DryRun] = {}
+        waiting = iter(range(len(batch.items)))
 
         async def work() -> None:
-            for index, item in waiting:
+            for index in waiting:
                 async with self._turns:
-                    dry_run = await run_item(item, index)
-                items[index] = DryBatchItem(index=index, **msgspec.structs.asdict(dry_run))
+                    found[index] = await run_item(index)
 
         try:
             async with asyncio.TaskGroup() as group:
@@ -60,10 +55,30 @@ class DryBatches:
         except ExceptionGroup as errors:
             # The first error has cancelled the other dry runs.
             raise errors.exceptions[0] from errors
-        return _response([items[index] for index in range(len(items))])
+        outcomes = [found[index] for index in range(len(found))]
+        return _response(_all_or_nothing(outcomes) if batch.all_or_nothing else outcomes)
 
 
-def _response(items: list[DryBatchItem]) -> DryBatch:
+def _all_or_nothing(outcomes: list[DryRun]) -> list[DryRun]:
+    """The outcomes if the first error applies to all notifications that have not been accepted before."""
+    errors = [(index, one) for index, one in enumerate(outcomes) if one.code]
+    if not errors:
+        return outcomes
+    # A certain rejection counts before a service that is not responding.
+    index, error = min(errors, key=lambda pair: pair[1].would is Would.UNKNOWN)
+    detail = f"The batch has `all_or_nothing`, and `$.notifications[{index}]` is not accepted: {error.detail}"
+    verdict = Verdict.UNKNOWN if error.would is Would.UNKNOWN else Verdict.STOPPED
+    step = ExplainedStep(step=Step.REQUEST, verdict=verdict, detail=detail)
+    stopped = DryRun(would=error.would, code=error.code, detail=detail, steps=[step])
+    return [one if one.code or _was_accepted(one) else stopped for one in outcomes]
+
+
+def _was_accepted(outcome: DryRun) -> bool:
+    return outcome.replay_of is not None and outcome.steps[-1].step is Step.IDEMPOTENCY
+
+
+def _response(outcomes: list[DryRun]) -> DryBatch:
+    items = [DryBatchItem(index=index, **msgspec.structs.asdict(one)) for index, one in enumerate(outcomes)]
     counts = Counter(item.would for item in items)
     return DryBatch(
         send=counts[Would.SEND],

@@ -1,16 +1,24 @@
-"""Reads the notifications of a batch one by one, so that a malformed one does not refuse the others."""
+"""Reads a batch, for both of its modes and for its dry run.
 
-from collections.abc import Mapping, Sequence
+Notifications are read one by one, so that a malformed one does not reject the others.
+"""
+
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
 
-from tidings.contracts.batches import BatchDefaults, NewBatch
+from tidings.contracts.batches import MAX_TOGETHER, BatchDefaults, NewBatch
+from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import CONTENT_OPTIONS, NewNotification
-from tidings.gateway.sending.accept.reading import read_notification
-from tidings.kit.errors import invalid_field
+from tidings.gateway.sending.accept.reading import names_followers, read_notification, readable
+from tidings.kit.errors import ContentTooLarge, invalid_field
+from tidings.kit.http.json_bodies import read_as
 
 MAX_DEFAULTS_BYTES = 64 * 1024
+MAX_TOGETHER_BYTES = 32 * 1024 * 1024
+"""The limit for all copies of the defaults with `all_or_nothing`, without attachments. They are stored within
+a second or two."""
 MERGED = ("variables", "metadata")
 _INSTEAD = {
     "template_id": ("content", *CONTENT_OPTIONS),
@@ -21,71 +29,114 @@ _INSTEAD = {
 """The defaults that do not apply to a notification with one of these fields."""
 
 
-def shared_members(batch: NewBatch) -> dict[str, Any]:
-    """The defaults of a batch, as plain values.
+@dataclass(frozen=True, slots=True)
+class Batch:
+    """A batch that is valid as a whole. Its `items` and `defaults` are decoded JSON.
+
+    `email` is the default for `email`. All notifications that get this default share the one object.
+    `keys` are the idempotency keys of all items.
+    """
+
+    items: list[Any]
+    defaults: dict[str, Any]
+    email: EmailOptions | None
+    all_or_nothing: bool
+    idempotency_key: str | None
+    keys: frozenset[str]
+
+    def read(self, index: int) -> tuple[NewNotification, str | None]:
+        """A notification with the defaults, and the key that it gets unless it has a `request_id`.
+
+        Raises:
+            Unprocessable: it is not valid. The error names fields of the notification.
+        """
+        request = read_notification(self._merged(self.items[index]), subject="notification")
+        if self.all_or_nothing and self._repeats_key(index):
+            raise invalid_field(
+                "$.request_id", "Another notification in this batch has the same `request_id`"
+            )
+        key = self.idempotency_key if request.request_id is None else None
+        return request, key and f"{key}/{index}"
+
+    @property
+    def order_matters(self) -> bool:
+        """Whether two items have a common key or `external_id`."""
+        names = []
+        for item in self.items:
+            if isinstance(item, dict):
+                to = item.get("to", self.defaults.get("to"))
+                external_id = to.get("external_id") if isinstance(to, dict) else None
+                own = enumerate((item.get("request_id"), item.get("dedupe_key"), external_id))
+                names += [(kind, str(name)) for kind, name in own if isinstance(name, str | int)]
+        return len(set(names)) < len(names)
+
+    def _repeats_key(self, index: int) -> bool:
+        *earlier, own = _keys(self.items[: index + 1], self.idempotency_key)
+        return own is not None and own in earlier
+
+    def _merged(self, item: object) -> object:
+        if not self.defaults or not isinstance(item, dict):
+            return item
+        unwanted = [name for own, others in _INSTEAD.items() if item.get(own) is not None for name in others]
+        if "user_id" in item and names_followers(self.defaults):
+            unwanted.append("to")  # A look-up that found no user must not reach the followers.
+        shared = {name: value for name, value in self.defaults.items() if name not in unwanted}
+        merged = {**shared, "email": self.email, **item}
+        for name in MERGED:
+            common, own = shared.get(name), item.get(name)
+            if common and isinstance(own, dict):
+                merged[name] = {**common, **own}
+        return merged
+
+
+def read_batch(fields: object, idempotency_key: str | None) -> Batch:
+    """The batch in decoded JSON.
 
     Raises:
-        Unprocessable: the defaults have more than 64 KiB.
+        Unprocessable: the batch as a whole is not valid.
+        ContentTooLarge: the copies of its defaults are too large.
     """
-    encoded = msgspec.json.encode(batch.defaults or BatchDefaults())
-    if len(encoded) > MAX_DEFAULTS_BYTES:
+    defaults = {}
+    if isinstance(fields, dict) and isinstance(fields.get("defaults"), dict):
+        defaults = fields["defaults"]
+        fields = {**fields, "defaults": readable(defaults, "$.defaults")}
+    batch = read_as(NewBatch, fields)
+    typed, items = batch.defaults or BatchDefaults(), batch.notifications
+    if batch.all_or_nothing:
+        _check_together(typed, len(items))
+    else:
+        _check_apart(typed)
+    keys = frozenset(filter(None, _keys(items, idempotency_key)))
+    return Batch(items, defaults, typed.email, batch.all_or_nothing, idempotency_key, keys)
+
+
+def _keys(items: list[Any], idempotency_key: str | None) -> list[str | None]:
+    keys = (
+        isinstance(item, dict)
+        and (item.get("request_id") or (idempotency_key and f"{idempotency_key}/{index}"))
+        for index, item in enumerate(items)
+    )
+    return [key if isinstance(key, str) else None for key in keys]
+
+
+def _check_apart(defaults: BatchDefaults) -> None:
+    size = len(msgspec.json.encode(defaults))
+    if size > MAX_DEFAULTS_BYTES:
         message = (
-            f"The defaults have {len(encoded):,} bytes. The limit is {MAX_DEFAULTS_BYTES:,} (64 "
-            "KiB), because each notification gets a copy. Put large files on a server, and give "
-            "their `url`"
+            f"The defaults have {size:,} bytes. The limit is {MAX_DEFAULTS_BYTES:,} (64 KiB), because each "
+            "notification gets a copy. Put large files on a server, and give their `url`"
         )
         raise invalid_field("$.defaults", message)
-    shared: dict[str, Any] = msgspec.json.decode(encoded)
-    return shared
 
 
-def read_item(item: object, shared: Mapping[str, Any]) -> NewNotification:
-    """One notification of a batch, with the defaults.
-
-    Raises:
-        Unprocessable: it is not valid. The error names fields of the notification.
-    """
-    return read_notification(_merged(item, shared), subject="notification")
-
-
-def key_within(idempotency_key: str | None, index: int, request: NewNotification) -> str | None:
-    """The idempotency key that a notification gets from its batch; None if it has a `request_id`."""
-    if idempotency_key is None or request.request_id is not None:
-        return None
-    return f"{idempotency_key}/{index}"
-
-
-def keys_of(batch: NewBatch, idempotency_key: str | None) -> frozenset[str]:
-    """The idempotency keys of all notifications in a batch, which need not be valid."""
-    keys = (
-        item.get("request_id") or (idempotency_key and f"{idempotency_key}/{index}")
-        for index, item in enumerate(batch.notifications)
-        if isinstance(item, dict)
-    )
-    return frozenset(key for key in keys if isinstance(key, str))
-
-
-def order_matters(items: Sequence[object], shared: Mapping[str, Any]) -> bool:
-    """Whether two notifications, which need not be valid, have a common key or `external_id`."""
-    names = []
-    for item in items:
-        if isinstance(item, dict):
-            to = item.get("to", shared.get("to"))
-            external_id = to.get("external_id") if isinstance(to, dict) else None
-            own = enumerate((item.get("request_id"), item.get("dedupe_key"), external_id))
-            names += [(kind, str(name)) for kind, name in own if isinstance(name, str | int)]
-    return len(set(names)) < len(names)
-
-
-def _merged(item: object, shared: Mapping[str, Any]) -> object:
-    if not shared or not isinstance(item, dict):
-        return item
-    unwanted = [name for own, others in _INSTEAD.items() if item.get(own) is not None for name in others]
-    if unwanted:
-        shared = {name: value for name, value in shared.items() if name not in unwanted}
-    merged = {**shared, **item}
-    for name in MERGED:
-        common, own = shared.get(name), item.get(name)
-        if common and isinstance(own, dict):
-            merged[name] = {**common, **own}
-    return merged
+def _check_together(defaults: BatchDefaults, count: int) -> None:
+    if count > MAX_TOGETHER:
+        message = f"With `all_or_nothing`, a batch can have up to {MAX_TOGETHER} notifications"
+        raise invalid_field("$.notifications", message)
+    size = len(msgspec.json.encode(msgspec.structs.replace(defaults, email=None)))
+    if size * count > MAX_TOGETHER_BYTES:
+        raise ContentTooLarge(
+            f"Each of the {count} notifications gets a copy of the defaults, which have {size:,} bytes. The "
+            f"limit is {MAX_TOGETHER_BYTES:,} (32 MiB) together. Send it to fewer recipients at a time",
+            code="body_too_large",
+        )

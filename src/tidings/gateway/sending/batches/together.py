@@ -4,9 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from contextlib import nullcontext
 
-import msgspec
-
-from tidings.contracts.batches import MAX_TOGETHER, BatchAnswer, BatchDefaults, NewBatch
+from tidings.contracts.batches import BatchAnswer
 from tidings.contracts.codes import Channel
 from tidings.contracts.email import EmailOptions
 from tidings.gateway.access.limits.usage import RateLimitUsage
@@ -14,23 +12,13 @@ from tidings.gateway.sending.accept.acceptance import KEY_REUSED, Acceptance, Su
 from tidings.gateway.sending.accept.email_options import enclosed
 from tidings.gateway.sending.accept.fingerprints import with_digests
 from tidings.gateway.sending.batches.acceptance import PART_BYTES, response_to
-from tidings.gateway.sending.batches.rules import key_within, keys_of, read_item
+from tidings.gateway.sending.batches.rules import Batch
 from tidings.kit.auth import Principal
-from tidings.kit.errors import ContentTooLarge, FieldFault, ProblemError, invalid_field
-
-MAX_BYTES = 32 * 1024 * 1024
-"""The limit for all notifications with their copies of the defaults, but without attachments. They are
-stored within a second or two."""
+from tidings.kit.errors import FieldFault, ProblemError
 
 
 async def accept_all_or_nothing(
-    acceptance: Acceptance,
-    batch: NewBatch,
-    idempotency_key: str | None,
-    caller: Principal,
-    usage: RateLimitUsage,
-    *,
-    size: int,
+    acceptance: Acceptance, batch: Batch, caller: Principal, usage: RateLimitUsage, *, size: int
 ) -> BatchAnswer:
     """Commit all notifications in one transaction. Those of earlier requests get their first response.
 
@@ -41,12 +29,11 @@ async def accept_all_or_nothing(
     """
     await usage.count_request()
     async with acceptance.large_batch if size > PART_BYTES else nullcontext():
-        email = batch.defaults.email if batch.defaults else None
-        submissions = await asyncio.to_thread(_read, batch, idempotency_key, caller, usage, email)
+        submissions = await asyncio.to_thread(_read, batch, caller, usage)
         await acceptance.find_earlier(submissions)
         _raise_first_error(acceptance, submissions)
         if new := [one for one in submissions if one.is_open]:
-            _share(email, new)
+            _share(batch.email, new)
             with acceptance.room() as room:
                 for one in new:
                     one.room = room
@@ -57,44 +44,19 @@ async def accept_all_or_nothing(
     return response_to(await asyncio.gather(*map(acceptance.outcome, submissions)))
 
 
-def _read(
-    batch: NewBatch,
-    idempotency_key: str | None,
-    caller: Principal,
-    usage: RateLimitUsage,
-    email: EmailOptions | None,
-) -> list[Submission]:
-    """The notifications with their keys. Those without email options of their own share `email`."""
-    if len(batch.notifications) > MAX_TOGETHER:
-        message = f"With `all_or_nothing`, a batch can have up to {MAX_TOGETHER} notifications"
-        raise invalid_field("$.notifications", message)
-    defaults = msgspec.structs.replace(batch.defaults or BatchDefaults(), email=None)
-    encoded = msgspec.json.encode(defaults)
-    if len(encoded) * len(batch.notifications) > MAX_BYTES:
-        raise ContentTooLarge(
-            f"Each of the {len(batch.notifications)} notifications gets a copy of the defaults, which have "
-            f"{len(encoded):,} bytes. The limit is {MAX_BYTES:,} (32 MiB) together. Send it to fewer "
-            "recipients at a time",
-            code="body_too_large",
-        )
-    shared = msgspec.json.decode(encoded)
-    digests = None if email is None else with_digests(email)
-    submissions: dict[str, Submission] = {}
-    batch_keys = keys_of(batch, idempotency_key)
-    for number, item in enumerate(batch.notifications):
+def _read(batch: Batch, caller: Principal, usage: RateLimitUsage) -> list[Submission]:
+    """The notifications with their keys and fingerprints."""
+    digests = batch.email and with_digests(batch.email)
+    submissions = []
+    for index in range(len(batch.items)):
         try:
-            request = read_item(item, shared)
-            if request.email is None:
-                request = msgspec.structs.replace(request, email=email)
-            key = key_within(idempotency_key, number, request)
-            one = Submission(request, key, caller, usage, batch_keys=batch_keys)
-            one.identify(digests if request.email is email else None)
+            request, key = batch.read(index)
+            one = Submission(request, key, caller, usage, batch_keys=batch.keys)
+            one.identify(digests if request.email is batch.email else None)
         except ProblemError as problem:
-            raise _within(number, problem) from problem
-        if submissions.setdefault(one.key, one) is not one:
-            message = "Another notification in this batch has the same `request_id`"
-            raise invalid_field(f"$.notifications[{number}].request_id", message)
-    return list(submissions.values())
+            raise _within(index, problem) from problem
+        submissions.append(one)
+    return submissions
 
 
 def _share(email: EmailOptions | None, submissions: Sequence[Submission]) -> None:
