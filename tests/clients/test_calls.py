@@ -97,11 +97,16 @@ async def test_own_ids_can_be_numbers(ask: Both, remote: Remote) -> None:
 
 async def test_missing_recipient_does_not_mean_followers(ask: Both, remote: Remote) -> None:
     """A recipient who is None by mistake does not turn a private message into one for all followers."""
-    for method, to in (("send", None), ("send_many", [{"to": None}])):
-        with pytest.raises(Refused, match="send_to_followers"):
-            await ask(method, to, template="comment", topic="issue:17")
+    about = {"template": "comment", "topic": "issue:17"}
+    with pytest.raises(Refused, match="send_to_followers"):
+        await ask("send", None, **about)
+    for own, default in (({"to": None}, {}), ({"to": None}, {"to": USER}), ({}, {"to": None})):
+        (item,) = (await ask("send_many", [own], **about | default)).items
+        assert "send_to_followers" in item.problem.detail
     await ask("send_to_followers", "issue:17", "comment")
-    assert [asked.body for asked in remote.asked] == [{"topic": "issue:17", "template_id": "comment"}]
+    await ask("send", {"followers": True}, **about)
+    usual = {"topic": "issue:17", "template_id": "comment"}
+    assert [asked.body for asked in remote.asked] == [usual, usual | {"to": {"followers": True}}]
 
 
 async def test_results_show_duplicates_and_warnings(ask: Both, remote: Remote) -> None:

@@ -1,5 +1,6 @@
 """Arguments that are missing or invalid by mistake do not reach other people or another installation."""
 
+from decimal import Decimal
 from math import nan
 
 import pytest
@@ -21,8 +22,11 @@ async def test_invalid_values_are_not_sent(ask: Both, remote: Remote) -> None:
             await ask("cancel_many", filter={"topic": value, "status": ["scheduled"]})
         with pytest.raises(Refused, match="`user_id` has no value"):
             await ask("find", cursor=None, user_id=value)
-    with pytest.raises(Refused, match=r"\$\.variables\.prices\[0\]"):
-        await ask("send", "ada@example.com", "welcome", {"prices": [nan]})
+    with pytest.raises(Refused, match="An id must be"):
+        await ask("unfollow", "ada", None)
+    for value in (nan, Decimal("NaN"), Decimal("-Infinity")):
+        with pytest.raises(Refused, match=r"\$\.variables\.prices\[0\]"):
+            await ask("send", "ada@example.com", "welcome", {"prices": [value]})
     assert not remote.asked
 
 
@@ -31,6 +35,8 @@ def test_users_by_external_id() -> None:
     with fake_tidings() as fake:
         tidings.send({"external_id": 17}, "welcome", actor={"external_id": 8})
         assert (fake.sent[0]["to"], fake.sent[0]["actor"]) == ({"external_id": "17"}, "8")
+        tidings.send(17, "welcome")
+        assert fake.sent[1]["to"] == {"external_id": "17"}
         tidings.set_preferences({"external_id": 17}, sms=False)
         assert fake.calls[-1].path == "/v1/users/17/preferences"
         user = tidings.put_user({"external_id": "external"})
@@ -52,3 +58,44 @@ async def test_wrong_settings(remote: Remote, monkeypatch: pytest.MonkeyPatch) -
     ):
         with Tidings(url, key) as client, pytest.raises(Refused, match=message):
             await Both(client)("find")
+
+
+async def test_filters_take_numeric_ids(ask: Both, remote: Remote) -> None:
+    """A filter names a user as every other argument does."""
+    remote.replies(problem(404, "not_found"))
+    for method, named in (
+        ("find", {"user_id": {"external_id": 17}}),
+        ("cancel_many", {"filter": {"user_id": 17}}),
+    ):
+        with pytest.raises(Refused):
+            await ask(method, **named)
+    assert (remote.asked[0].query, remote.asked[1].body) == ({"user_id": "17"}, {"filter": {"user_id": "17"}})
+
+
+def test_half_an_emoji_is_replaced() -> None:
+    """A lone surrogate becomes U+FFFD in values, names and paths, and a pair becomes its emoji."""
+    with fake_tidings() as fake:
+        batch = tidings.send_many(
+            [{"variables": {"a\ud83d": ["\ud83dx", "\ud83d\ude00"]}}], to=7, template="news"
+        )
+        assert (batch.accepted, fake.sent[0]["variables"]) == (1, {"a\ufffd": ["\ufffdx", "😀"]})
+        assert tidings.put_user("ada\ud83d").external_id == "ada\ufffd"
+
+
+@pytest.mark.parametrize(
+    ("digits", "sent"),
+    [
+        ("5", 5),
+        ("0", 0),
+        ("1E+2", 100),
+        ("19.90", "19.90"),
+        ("0E-8", "0.00000000"),
+        ("9007199254740991", 2**53 - 1),
+        ("9007199254740992", "9007199254740992"),
+    ],
+)
+def test_decimals_keep_their_digits(digits: str, sent: object) -> None:
+    """A `Decimal` among the variables is a number if that has the same digits, and otherwise text."""
+    with fake_tidings() as fake:
+        tidings.send("ada@example.com", "invoice", {"lines": [{"price": Decimal(digits)}]})
+    assert fake.sent[0]["variables"] == {"lines": [{"price": sent}]}

@@ -14,6 +14,7 @@ from docs.markdown import ROOT
 from tidings.contracts import batches, callbacks, cancels, followers, notifications, topics, users
 from tidings_client import Refused, answers, verify_callback
 from tidings_client.configuration import Target, find_target
+from tidings_client.known_fields import KNOWN_FIELDS
 from tidings_client.options import EmailOptions, Options, PreferenceChanges
 
 FOLDER = ROOT / "clients" / "python"
@@ -36,6 +37,26 @@ def test_options_match_the_api() -> None:
     assert ours | in_other_words == set(notifications.NewNotification.__struct_fields__)
     assert set(EmailOptions.__annotations__) == set(notifications.EmailOptions.__struct_fields__)
     assert set(PreferenceChanges.__annotations__) == set(users.PreferencesPatch.__struct_fields__)
+
+
+def test_double_knows_the_fields_of_the_api() -> None:
+    """The test double accepts exactly the fields that the gateway does, at every depth."""
+    found = {".to": {"followers"}}
+
+    def visit(kind: msgspec.inspect.Type, path: str) -> None:
+        if isinstance(kind, msgspec.inspect.StructType) and kind.forbid_unknown_fields:
+            for field in kind.fields:
+                found.setdefault(path, set()).add(field.encode_name)
+                visit(field.type, f"{path}.{field.encode_name}")
+        for inner in (
+            *getattr(kind, "types", ()),
+            *(getattr(kind, name, None) for name in ("type", "item_type")),
+        ):
+            if inner is not None:
+                visit(inner, path)
+
+    visit(msgspec.inspect.type_info(notifications.NewNotification), "")
+    assert found == KNOWN_FIELDS
 
 
 @pytest.mark.parametrize(

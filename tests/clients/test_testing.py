@@ -103,3 +103,41 @@ def test_wrong_requests_are_rejected(fake: FakeTidings) -> None:
     codes = [one.problem and one.problem.code for one in batch.items]
     assert codes == [None, "idempotency_key_reused", "invalid_request", "invalid_request"]
     assert (batch.refused, len(fake.sent)) == (3, 1)
+
+
+@pytest.mark.parametrize(
+    ("options", "field"),
+    [
+        ({"email": {"replyTo": "help@example.com"}}, "$.email.replyTo"),
+        ({"email": {"attachments": [{"fileName": "a"}]}}, "$.email.attachments[0].fileName"),
+        ({"to": {"externalId": "17"}}, "$.to.externalId"),
+        ({"to": {"external_id": None}, "topic": "issue:17"}, "$.to"),
+        ({"to": [None]}, "$.to"),
+        ({"to": "", "topic": "issue:17"}, "$.to"),
+        ({"to": {"followers": True}}, "$.to"),
+        ({"to": {"followers": False}, "topic": "issue:17"}, "$.to"),
+        ({"template": None}, "$.template_id"),
+        ({"subject": "Hello", "text": "Hello"}, "$.template_id"),
+    ],
+)
+def test_invalid_fields_are_named(fake: FakeTidings, options: dict, field: str) -> None:
+    """As by the gateway: unknown inner fields, a recipient without a name, and no content or two."""
+    with pytest.raises(Refused, match="invalid_request") as caught:
+        tidings.send(**{"to": "ada@example.com", "template": "welcome"} | options)
+    assert (caught.value.errors[0].field, fake.sent) == (field, [])
+
+
+def test_both_ways_to_ask_for_followers_are_one_request(fake: FakeTidings) -> None:
+    """With one `request_id`, the second is a repeat of the first."""
+    tidings.send_to_followers("issue:17", "comment", request_id="a")
+    tidings.send({"followers": True}, "comment", topic="issue:17", request_id="a")
+    assert len(fake.sent) == 1
+
+
+@pytest.mark.usefixtures("fake")
+def test_erased_user_is_not_found() -> None:
+    """Either id erases the user."""
+    tidings.put_user(17)
+    tidings.erase_user(17)
+    tidings.erase_user(tidings.put_user(18).id)
+    assert (tidings.find_user(17), tidings.find_user(18)) == (None, None)

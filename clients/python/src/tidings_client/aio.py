@@ -32,6 +32,7 @@ from tidings_client.answers import (
     User,
     Users,
 )
+from tidings_client.batches import BatchRequest
 from tidings_client.calls import make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Problem, Refused, Unavailable
@@ -48,12 +49,11 @@ from tidings_client.options import (
     UserDetails,
     UserName,
     as_broadcast,
-    as_defaults,
     as_notification,
     needs_channel,
 )
 from tidings_client.repeating import Attempts, Outage
-from tidings_client.values import as_id, check_filters
+from tidings_client.values import as_filters, as_id
 
 if TYPE_CHECKING:
     from tidings_client.connections import AsyncConnections
@@ -104,17 +104,24 @@ class AsyncTidings:
         return await self._send({"template": template, "variables": variables, **options, "topic": topic})
 
     async def send_many(
-        self, notifications: Iterable[NewNotification], **defaults: Unpack[NewNotification]
+        self,
+        notifications: Iterable[NewNotification | Mapping[str, Any]],
+        *,
+        all_or_nothing: bool = False,
+        **defaults: Unpack[NewNotification],
     ) -> Batch:
-        """Notify up to 1,000 users, each accepted or refused for itself. `defaults` are for all of them."""
-        items = [as_notification(one, defaults) for one in notifications]
-        body = {"notifications": items, "defaults": as_defaults(defaults)}
-        post = partial(self._call, Batch, "POST", "/v1/notifications/batch", body, once=uuid4())
-        batch = await post()
-        lacking = [items[one.index] for one in batch.items if needs_channel(items[one.index], one.problem)]
-        for item in lacking:
-            item["channel"] = "email"
-        return await post() if lacking else batch
+        """Send up to 1,000 notifications. Each is accepted or rejected alone: see the `problem` of its item.
+
+        `defaults` apply to each notification that does not give the option. None removes a default.
+
+        With `all_or_nothing`, up to 100 are accepted together. One rejected notification raises its error.
+        """
+        batch = BatchRequest(notifications, defaults, all_or_nothing=all_or_nothing)
+        if batch.is_all_refused:
+            return batch.result(Batch(accepted=0, refused=0, items=[]))
+        post = partial(self._call, Batch, "POST", "/v1/notifications/batch", batch.body, once=uuid4())
+        response = await post()
+        return batch.result(await post() if batch.add_channels(response) else response)
 
     async def read(self, notification_id: UUID | str) -> Notification:
         """What became of a notification."""
@@ -122,8 +129,7 @@ class AsyncTidings:
 
     async def find(self, **filters: object) -> Notifications:
         """A page of notifications, newest first, by the API's filters, such as `topic` or `digest_id`."""
-        check_filters(filters)
-        return await self._call(Notifications, "GET", f"/v1/notifications{_query(**filters)}")
+        return await self._call(Notifications, "GET", f"/v1/notifications{_query(**as_filters(filters))}")
 
     async def wait(self, notification_id: UUID | str, *, seconds: float = 60.0) -> Notification:
         """A notification once it is `settled`, or as it is after so many seconds."""
@@ -146,7 +152,7 @@ class AsyncTidings:
         While some are `left`, call it again. For a filter, set `before` to the id of the last of the `items`.
         """
         if isinstance(filters := which.get("filter"), Mapping):
-            check_filters(filters, cancels=True)
+            which["filter"] = as_filters(filters, cancels=True)
         return await self._call(Cancels, "POST", "/v1/notifications/cancel", which)
 
     async def change_followers(
@@ -173,7 +179,7 @@ class AsyncTidings:
 
     async def unfollow(self, user_id: UserName, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
-        path = f"{await self._path_of(user_id)}/topics{_query(topic=topic)}"
+        path = f"{await self._path_of(user_id)}/topics?topic={_in_path(topic)}"
         return await self._call(ChangedFollowers, "DELETE", path)
 
     async def mute(
@@ -423,7 +429,7 @@ def _ids(users: Iterable[UserName]) -> list[str]:
 
 def _query(**parameters: object) -> str:
     given = {name: value for name, value in parameters.items() if value is not None}
-    return f"?{urlencode(given, doseq=True)}" if given else ""
+    return f"?{urlencode(given, doseq=True, errors='replace')}" if given else ""
 
 
 def _in_path(part: UserName) -> str:

@@ -1,13 +1,13 @@
 """Calls as data: what goes to the gateway, and what its answer means."""
 
-from typing import Any, TypeVar
+from typing import TypeVar
 from uuid import UUID, uuid4
 
 import msgspec
 
 from tidings_client.configuration import Target
-from tidings_client.errors import Problem, Refused, Unavailable, invalid
-from tidings_client.values import check_numbers
+from tidings_client.errors import Problem, Refused, Unavailable
+from tidings_client.values import as_json
 
 T = TypeVar("T")
 
@@ -46,13 +46,7 @@ def make_call(
         headers["Idempotency-Key"] = str(uuid4() if once is True else once)
     if body is None:
         return Call(method, target.url + path, headers, None)
-    try:
-        content = msgspec.json.encode(body, enc_hook=_text)
-    except (TypeError, ValueError, RecursionError) as error:
-        raise invalid(f"This cannot be sent: {error}") from error
-    if b"null" in content:
-        check_numbers(body)
-    return Call(method, target.url + path, {**headers, "Content-Type": "application/json"}, content)
+    return Call(method, target.url + path, {**headers, "Content-Type": "application/json"}, as_json(body))
 
 
 def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
@@ -94,10 +88,3 @@ def _problem(answer: Answer) -> Problem:
         return Problem(code="unknown", status=answer.status, detail=message)
     message = answer.body[:200].decode(errors="replace")
     return Problem(code="unknown", status=answer.status, detail=f"HTTP {answer.status}: {message}")
-
-
-def _text(value: Any) -> str:  # noqa: ANN401 - whatever a caller has among the variables
-    # Text that frameworks translate when it is read, or mark as safe, behaves like `str`.
-    if isinstance(value, str) or hasattr(value, "casefold"):
-        return str.__str__(value) if isinstance(value, str) else str(value)
-    raise TypeError(f"JSON has no {type(value).__name__}")

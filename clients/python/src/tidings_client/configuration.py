@@ -96,6 +96,6 @@ def _read_ready() -> _Ready:
         return msgspec.json.decode(path.read_bytes(), type=_Ready)
     except (OSError, msgspec.DecodeError) as error:
         raise not_configured(
-            "Set TIDINGS_URL and TIDINGS_API_KEY, as `make up` prints them; without them, "
-            "this has to be the folder in which it runs"
+            "Set TIDINGS_URL and TIDINGS_API_KEY to the gateway's address and an API key. If you use "
+            "`make up`, paste the `export` line that it prints, or run this program in the same folder"
         ) from error

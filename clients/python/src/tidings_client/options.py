@@ -7,7 +7,7 @@ from typing import Any, Literal, Required, TypedDict
 from uuid import UUID
 
 from tidings_client.errors import Problem, invalid
-from tidings_client.values import as_id
+from tidings_client.values import as_id, with_numbers
 
 Channel = Literal["email", "push", "inbox", "sms", "chat"]
 """Where a notification is sent. `inbox` is the in-app inbox."""
@@ -25,11 +25,17 @@ class Recipient(TypedDict, total=False):
     attributes: Mapping[str, Any]
 
 
-To = str | Recipient | UUID
-"""An email address, a phone number that begins with `+`, or a user's details or `id`, also as a string."""
+class AllFollowers(TypedDict):
+    """The followers of the notification's `topic`."""
+
+    followers: Literal[True]
+
+
+To = str | int | Recipient | UUID | AllFollowers
+"""An email address, a phone number that begins with `+`, a user's details or `id`, or your own numeric id."""
 UserName = UUID | str | int | Recipient
 """A user's `id` in Tidings, or your own id of the user, alone or as `{"external_id": …}`."""
-Several = Sequence[To | UserName]
+Several = Sequence[UserName]
 """Up to 1,000 recipients."""
 Frequency = Literal["now", "hour", "day", "week"]
 """How often a user gets the digest of a category."""
@@ -181,7 +187,16 @@ class BroadcastOptions(TypedDict, total=False):
 
 _ID = re.compile(r"[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}", re.IGNORECASE)
 _NAMING = frozenset({"to", "user_id"})
-_CONTENT = frozenset({"content", "subject", "text", "html"})
+_OF_EMAIL = ("subject", "text", "html")
+_TEMPLATE = ("template", "template_id")
+_CONTENT = ("content", *_OF_EMAIL)
+_REPLACED_BY = {
+    **dict.fromkeys(_TEMPLATE, (*_CONTENT, "category", "confidential")),
+    **dict.fromkeys(_CONTENT, (*_TEMPLATE, "variables")),
+    **dict.fromkeys(_NAMING, _NAMING),
+}
+"""The defaults that do not apply to a notification with one of these options or fields."""
+MERGED_BY_NAME = ("variables", "metadata")
 _OF_BROADCAST = (
     "name",
     "send_at",
@@ -204,18 +219,28 @@ def as_broadcast(fields: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
-    """A notification as fields of the API, with its channel. `defaults` are those of its batch.
+    """A whole notification as fields of the API, with its channel. `defaults` are those of its batch.
 
     Raises:
         Refused: `invalid_request`: `to` is None, so the gateway would send it to all followers of its topic.
     """
-    fields = _given(defaults) | _given(own)
+    fields = with_defaults(own, _fitting(defaults, own))
     if "topic" in fields and _NAMING.isdisjoint(fields) and not _NAMING.isdisjoint({*own, *defaults}):
         raise invalid("`to` is None. For the followers of a topic, use `send_to_followers`")
-    # A notification's own content replaces the template of its batch.
-    has_template = "template" in _given(own) or ("template" in fields and _CONTENT.isdisjoint(_given(own)))
-    by_template = has_template and "also" not in fields and "fallback" not in fields
-    return as_request({**own, "channel": fields.get("channel", None if by_template else "email")})
+    if "template" not in fields or "also" in fields or "fallback" in fields:
+        fields.setdefault("channel", "email")
+    return as_request(fields)
+
+
+def with_defaults(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
+    """Options or fields of the API with their defaults, by the gateway's rules. None removes a default."""
+    replaced = {name for option in _given(own) for name in _REPLACED_BY.get(option, ())}
+    common = {name: value for name, value in defaults.items() if name not in replaced}
+    merged = {**common, **own}
+    for name in MERGED_BY_NAME:
+        if isinstance(common.get(name), Mapping) and isinstance(own.get(name), Mapping):
+            merged[name] = {**common[name], **own[name]}
+    return _given(merged)
 
 
 def needs_channel(request: Mapping[str, Any], problem: Problem | None) -> bool:
@@ -225,31 +250,56 @@ def needs_channel(request: Mapping[str, Any], problem: Problem | None) -> bool:
     return any(one.field == "$.channel" for one in problem.errors)
 
 
-def as_defaults(defaults: Mapping[str, Any]) -> dict[str, Any]:
-    """The defaults of a batch as fields of the API. Each notification has its own channel, or none."""
-    return {name: value for name, value in as_request(defaults).items() if name != "channel"}
-
-
 def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
-    """Options as fields of the API."""
+    """Options as fields of the API.
+
+    Raises:
+        Refused: `invalid_request`: an id or the type of an option is invalid.
+    """
     fields = _given(notification)
     if "template" in fields:
         fields["template_id"] = fields.pop("template")
-    if isinstance(fields.get("to"), UUID | str) and _ID.fullmatch(str(fields["to"])):
-        fields["user_id"] = fields.pop("to")
-    if isinstance(fields.get("to"), list | tuple | set):
-        fields["to"] = [_as_recipient(one) for one in fields["to"]]
-    elif isinstance(fields.get("to"), Mapping):
-        fields["to"] = _as_recipient(fields["to"])
-    if "actor" in fields:
-        fields["actor"] = as_id(fields["actor"])
+    if "variables" in fields:
+        fields["variables"] = with_numbers(fields["variables"])
+    if "to" in fields:
+        fields |= _addressed(fields.pop("to"))
+    fields |= {name: as_id(fields[name]) for name in ("actor", "user_id") if name in fields}
     if fields.get("channel") == "sms" and "text" in fields:
-        fields["content"] = {**fields.get("content", {}), "sms": {"text": fields.pop("text")}}
-    if email := {name: fields.pop(name) for name in ("subject", "text", "html") if name in fields}:
-        fields["content"] = {**fields.get("content", {}), "email": email}
+        fields["content"] = {**_inner(fields, "content"), "sms": {"text": fields.pop("text")}}
+    if email := {name: fields.pop(name) for name in _OF_EMAIL if name in fields}:
+        fields["content"] = {**_inner(fields, "content"), "email": email}
     if "sender" in fields:
-        fields["email"] = {"sender": fields.pop("sender"), **fields.get("email", {})}
+        fields["email"] = {"sender": fields.pop("sender"), **_inner(fields, "email")}
     return fields
+
+
+def _fitting(defaults: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
+    """The defaults, without those that a notification overrides under another name, or cannot use."""
+    fitting, fields = dict(defaults), _given({**defaults, **own})
+    if "sender" in own and isinstance(email := fitting.get("email"), Mapping):
+        fitting["email"] = {name: value for name, value in email.items() if name != "sender"} or None
+    parts = _given(content) if isinstance(content := own.get("content"), Mapping) else {}
+    channel = fields.get("channel", "email")
+    uses_email = channel == "email" or "also" in fields or "fallback" in fields
+    for name in _OF_EMAIL:
+        part = "sms" if (channel, name) == ("sms", "text") else "email"
+        if part in parts or (part == "email" and not uses_email):
+            fitting.pop(name, None)
+    return fitting
+
+
+def _inner(fields: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+    if not isinstance(inner := fields.get(name, {}), Mapping):
+        raise invalid(f"`{name}` must be a mapping, and not {type(inner).__name__}")
+    return inner
+
+
+def _addressed(to: object) -> dict[str, object]:
+    if isinstance(to, UUID | str) and _ID.fullmatch(str(to)):
+        return {"user_id": to}
+    if isinstance(to, list | tuple | set | frozenset):
+        return {"to": [_as_recipient(one) for one in to]}
+    return {"to": _as_recipient({"external_id": to} if isinstance(to, int) else to)}
 
 
 def _as_recipient(one: object) -> object:

@@ -13,16 +13,19 @@ from uuid import UUID, uuid4
 import msgspec
 
 from tidings_client.aio import AsyncTidings
+from tidings_client.batches import of_whole_batch
 from tidings_client.calls import make_call
 from tidings_client.configuration import Target
-from tidings_client.errors import Problem, Refused, Unavailable
-from tidings_client.options import Options
+from tidings_client.errors import Fault, Problem, Refused, Unavailable
+from tidings_client.known_fields import unknown_fields
+from tidings_client.options import with_defaults
 from tidings_client.sync import Tidings
 
 T = TypeVar("T")
 
 _NOWHERE = Target("", "")
-_FIELDS = {"to", "user_id", "template_id", "variables", *Options.__annotations__}
+_FOLLOWERS = {"followers": True}
+_NAMING = ("external_id", "email", "phone", "device")
 _STORING = {"users", "topics", "categories", "audiences", "callback-endpoints", "tokens"}
 
 
@@ -87,8 +90,7 @@ class FakeTidings:
             case ["POST", "notifications"]:
                 response = self._accept(call.body)
             case ["POST", "notifications", "batch"]:
-                requests = [call.body["defaults"] | one for one in call.body["notifications"]]
-                response = self._accept_batch(requests)
+                response = self._accept_batch(**call.body)
             case ["GET", "notifications", name]:
                 response = self._notification(name)
             case ["POST", "notifications", name, "cancel"]:
@@ -101,6 +103,11 @@ class FakeTidings:
             case ["PUT", "users", "external", name]:
                 known = self._users.get(name, {"id": uuid4()})
                 response = self._users[name] = {**call.body, "id": known["id"], "external_id": name}
+            case ["DELETE", "users", name]:
+                self._users = {
+                    own: one for own, one in self._users.items() if name not in {own, str(one["id"])}
+                }
+                response = None
             case [method, first, *rest] if method != "GET" and first in _STORING:
                 response = _plausible(kind, call.body, rest[-1] if rest else "")
             case _:
@@ -108,7 +115,18 @@ class FakeTidings:
                 raise Refused(Problem(code="not_faked", detail=message))
         return response
 
-    def _accept_batch(self, requests: list[dict[str, Any]]) -> dict[str, Any]:
+    def _accept_batch(
+        self, notifications: list[dict[str, Any]], defaults: dict[str, Any], *, all_or_nothing: bool = False
+    ) -> dict[str, Any]:
+        most = 100 if all_or_nothing else 1_000
+        if not 1 <= len(notifications) <= most:
+            raise _invalid("$.notifications", f"This batch can have 1 to {most:,} notifications")
+        own_only = (f"$.{name}" for name in ("request_id", "dedupe_key") if name in defaults)
+        for field in (*own_only, *unknown_fields(defaults)):
+            raise _invalid(field.replace("$", "$.defaults", 1), "Unknown field")
+        requests = [with_defaults(one, defaults) for one in notifications]
+        if all_or_nothing:
+            self._check_together(requests)
         items: list[dict[str, Any]] = []
         for index, request in enumerate(requests):
             try:
@@ -118,16 +136,23 @@ class FakeTidings:
         refused = sum("problem" in one for one in items)
         return {"accepted": len(items) - refused, "refused": refused, "items": items}
 
+    def _check_together(self, requests: list[dict[str, Any]]) -> None:
+        keys = [one.get("request_id") for one in requests]
+        for index, (key, request) in enumerate(zip(keys, requests, strict=True)):
+            try:
+                self._check(request)
+            except Refused as error:
+                raise of_whole_batch(index, error) from error
+            if key and key in keys[:index]:
+                message = "Another notification in this batch has the same `request_id`"
+                raise _invalid(f"$.notifications[{index}].request_id", message)
+
     def _check(self, request: dict[str, Any]) -> None:
-        if unknown := request.keys() - _FIELDS:
-            code, message = "invalid_request", f"A notification has no field `{min(unknown)}`"
-        elif request.keys().isdisjoint({"to", "user_id", "topic"}):
-            code, message = "invalid_request", "`to` has no value"
-        elif self._requests.get(request.get("request_id"), request) != request:
-            code, message = "idempotency_key_reused", "This `request_id` was used for another request"
-        else:
-            return
-        raise Refused(Problem(code=code, status=422, detail=message))
+        for field, message in _faults(request):
+            raise _invalid(field, message)
+        if self._requests.get(request.get("request_id")) not in (None, _compared(request)):
+            message = "This `request_id` was used for another request"
+            raise Refused(Problem(code="idempotency_key_reused", status=422, detail=message))
 
     def _accept(self, request: dict[str, Any]) -> dict[str, Any]:
         self._check(request)
@@ -135,7 +160,7 @@ class FakeTidings:
         if request_id not in self._by_request_id:
             name, at = str(uuid4()), datetime.now(UTC)
             accepted = {"id": name, "request_id": request_id, "status": "accepted", "accepted_at": at}
-            self._by_request_id[request_id], self._requests[request_id] = accepted, request
+            self._by_request_id[request_id], self._requests[request_id] = accepted, _compared(request)
             usual = {"channel": "email", "user_id": str(uuid4()), "template_id": "inline-content"}
             finished = {"status": "sent", "settled": True, "updated_at": at}
             timeline = [{"status": "sent", "at": at}]
@@ -170,6 +195,35 @@ def fake_tidings() -> Iterator[FakeTidings]:
             yield fake
         finally:
             _forget_senders()
+
+
+def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    """The reasons why the gateway rejects a notification, whatever it has stored: a field and a message."""
+    for field in unknown_fields(request):
+        yield field, "Unknown field"
+    to = request.get("to")
+    if "to" in request and "user_id" in request:
+        yield "$.to", "Give either `to` or `user_id`, not both"
+    if _compared(request).keys().isdisjoint({"to", "user_id", "topic"}):
+        yield "$.to", "Name a recipient, or give a `topic` for its followers"
+    for one in to if isinstance(to, list) else [to] if "to" in _compared(request) else []:
+        names = [one.get(name) for name in _NAMING] if isinstance(one, dict) else [one]
+        if not any(names) or (isinstance(one, dict) and "followers" in one):
+            yield "$.to", "Name each recipient by an address, an id or a device"
+    if ("template_id" in request) == ("content" in request):
+        yield "$.template_id", "Give either `template_id` or `content`"
+    if "content" in request and request.get("variables"):
+        yield "$.variables", "Variables only work with a template"
+
+
+def _compared(request: dict[str, Any]) -> dict[str, Any]:
+    """A request as it is compared with a repeated one. Asking for the followers equals leaving out `to`."""
+    return {name: value for name, value in request.items() if (name, value) != ("to", _FOLLOWERS)}
+
+
+def _invalid(field: str, message: str) -> Refused:
+    errors = [Fault(field, message)]
+    return Refused(Problem(code="invalid_request", status=422, detail=f"{field}: {message}", errors=errors))
 
 
 def _plausible(kind: type, body: dict[str, Any] | None, name: str) -> object:

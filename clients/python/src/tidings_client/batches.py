@@ -1,0 +1,89 @@
+"""Batches: each notification is merged with the defaults first, and then becomes fields of the API."""
+
+from collections.abc import Iterable, Mapping
+from typing import Any
+
+import msgspec
+
+from tidings_client.answers import Batch, Sent
+from tidings_client.errors import Fault, Refused, invalid
+from tidings_client.options import MERGED_BY_NAME, as_notification, as_request, needs_channel, with_defaults
+from tidings_client.values import as_json
+
+
+class BatchRequest:
+    """The request for a batch, without the notifications that the client itself refuses.
+
+    Raises:
+        Refused: `invalid_request`: the defaults are invalid or, with `all_or_nothing`, a notification is.
+    """
+
+    def __init__(
+        self, notifications: Iterable[Mapping[str, Any]], defaults: Mapping[str, Any], *, all_or_nothing: bool
+    ) -> None:
+        shared = _shared(defaults)
+        as_json(shared)
+        self._items: list[dict[str, Any]] = []
+        self._indexes: list[int] = []
+        self._refused: list[Sent] = []
+        for index, own in enumerate(notifications):
+            try:
+                self._items.append(_item(own, defaults, shared))
+            except Refused as error:
+                if all_or_nothing:
+                    raise of_whole_batch(index, error) from error
+                self._refused.append(Sent(index=index, problem=error.problem))
+            else:
+                self._indexes.append(index)
+        # Gateways of earlier releases reject the field, even if it is false.
+        mode = {"all_or_nothing": True} if all_or_nothing else {}
+        self.body = {"notifications": self._items, "defaults": shared, **mode}
+
+    @property
+    def is_all_refused(self) -> bool:
+        """Whether the client has refused every notification, so that there is nothing to send."""
+        return bool(self._refused) and not self._items
+
+    def add_channels(self, response: Batch) -> bool:
+        """Name a channel wherever the gateway has asked for one. Returns whether it has."""
+        lacking = [one.index for one in response.items if needs_channel(self._items[one.index], one.problem)]
+        for index in lacking:
+            self._items[index]["channel"] = "email"
+        return bool(lacking)
+
+    def result(self, response: Batch) -> Batch:
+        """The gateway's response with the client's own refusals, in the caller's order."""
+        sent = [msgspec.structs.replace(one, index=self._indexes[one.index]) for one in response.items]
+        items = sorted([*sent, *self._refused], key=lambda one: one.index)
+        return msgspec.structs.replace(response, refused=response.refused + len(self._refused), items=items)
+
+
+def of_whole_batch(index: int, error: Refused) -> Refused:
+    """The error of a notification as the error of its batch."""
+    place, problem = f"$.notifications[{index}]", error.problem
+    faults = problem.errors or [Fault("$", problem.detail)]
+    errors = [Fault(place + one.field.removeprefix("$"), one.message) for one in faults]
+    detail = f"{errors[0].field}: {errors[0].message}"
+    return Refused(msgspec.structs.replace(problem, detail=detail, errors=errors))
+
+
+def _shared(defaults: Mapping[str, Any]) -> dict[str, Any]:
+    """The defaults as fields of the API. Each notification has its own channel, or none."""
+    shared = as_request(defaults)
+    shared.pop("channel", None)
+    # The gateway rejects the whole batch if the email in its defaults has no subject.
+    if defaults.get("subject") is None and any(defaults.get(name) is not None for name in ("text", "html")):
+        del shared["content"]
+    return shared
+
+
+def _item(own: object, defaults: Mapping[str, Any], shared: Mapping[str, Any]) -> dict[str, Any]:
+    """The fields that give the whole notification when the gateway merges them with `shared`."""
+    if not isinstance(own, Mapping):
+        raise invalid(f"A notification must be a mapping, and not {type(own).__name__}")
+    whole, given = as_notification(own, defaults), as_request(own)
+    item = {name: value for name, value in whole.items() if name in given or value != shared.get(name)}
+    item |= {name: given[name] for name in MERGED_BY_NAME if name in given}
+    item |= {name: None for name in with_defaults(item, shared) if name not in whole}
+    as_json(item)
+    return item
