@@ -34,6 +34,7 @@ async def test_life_of_an_api_key(page, stack, tidings, check):
     await page.get_by_text("Emails over SMTP").click()
     await page.get_by_label("Category").select_option("marketing")
     await page.get_by_label("Priority").select_option("bulk")
+    await page.get_by_label("Confidential").check()
     await page.get_by_role("button", name="Create key").click()
     await page.get_by_text("It is only shown once").wait_for()
     await check()
@@ -51,7 +52,7 @@ async def test_life_of_an_api_key(page, stack, tidings, check):
     await check()
     key = await tidings.api_keys.read(UUID(page.url.rpartition("/")[2]))
     assert (key.name, key.scopes, key.created_by) == (name, ["notifications:read"], "bootstrap")
-    assert (key.smtp_category, key.smtp_priority) == ("marketing", "bulk")
+    assert (key.smtp_category, key.smtp_priority, key.smtp_confidential) == ("marketing", "bulk", True)
     assert key.revoked_at is not None
     await page.get_by_role("navigation").get_by_role("link", name="Access", exact=True).click()
     await page.get_by_role("row").filter(has_text=name).get_by_text("Revoked").wait_for()

@@ -97,6 +97,34 @@ async def test_category_and_priority_of_the_key(
     assert (sent["category"], sent.get("priority")) == expected
 
 
+@pytest.mark.parametrize(
+    ("by_key", "values", "expected"),
+    [
+        (False, [], None),
+        (False, ["false"], None),
+        (False, ["True"], True),
+        (False, ["false", "true"], True),
+        (True, [], True),
+        (True, ["false"], True),
+    ],
+)
+async def test_confidential_emails(intake: Intake, by_key, values, expected) -> None:
+    """The API key or a header makes an email confidential, and no header undoes that."""
+    intake.remote.fixed[OWN_KEY] = own_key(smtp_confidential=by_key)
+    email = new_email()
+    for value in values:
+        email["X-Tidings-Confidential"] = value
+    sent = (await intake.send(email))["defaults"]
+    assert sent.get("confidential") is expected
+    assert "X-Tidings-Confidential" not in sent["email"]["headers"]
+
+
+async def test_key_of_an_email_is_stable(intake: Intake) -> None:
+    """A program may repeat an email that an earlier release accepted, so its key must not change."""
+    (sent,) = (await intake.send(new_email()))["notifications"]
+    assert sent["request_id"] == "<17@shop.example.com>/49aee3b03ae7b5320bd5222ab5619012"
+
+
 async def test_gateway_of_an_earlier_release(intake: Intake) -> None:
     """During an upgrade, a gateway may know neither senders nor defaults of API keys."""
     intake.remote.fixed[OWN_KEY] = problem(404, "no_such_path")
@@ -185,6 +213,7 @@ async def test_errors_of_the_api(intake: Intake, answer: Reply, code: int, text:
     [
         ({"X-Tidings-Priority": "urgent"}, b"critical, normal, bulk"),
         ({"X-Tidings-Category": "two words"}, b"id of a category"),
+        ({"X-Tidings-Confidential": "yes"}, b"true or false"),
         ({"X-Tidings-Categroy": "orders"}, b"no header X-Tidings-Categroy"),
         ({"Content-Type": 'multipart/signed; boundary="x"'}, b"Signed and encrypted"),
         ({"Content-Type": "application/pkcs7-mime"}, b"Signed and encrypted"),

@@ -10,7 +10,7 @@ from tidings.contracts.base import Incoming, Outgoing, Slug
 from tidings.contracts.codes import Priority
 from tidings.contracts.scopes import Role, Scope
 from tidings.contracts.senders import SenderIds
-from tidings.contracts.users.fields import EmailAddress, ExternalId, PhoneNumber
+from tidings.contracts.users.fields import EitherId, EmailAddress, ExternalId, PhoneNumber
 from tidings.contracts.warnings import RequestWarning
 
 MAX_TOKEN_SECONDS = 3_600
@@ -27,6 +27,9 @@ SmtpCategory = Annotated[
 ]
 SmtpPriority = Annotated[
     Priority, Meta(description="Priority of emails over SMTP without the header `X-Tidings-Priority`")
+]
+SmtpConfidential = Annotated[
+    bool, Meta(description="All emails over SMTP are `confidential`, whatever their headers say")
 ]
 
 
@@ -49,7 +52,7 @@ class NewApiKey(Incoming, frozen=True, kw_only=True):
     """A new API key with either `scopes` or a `role`. Test keys reach no real provider.
 
     With `senders`, its emails can only come from these. The first one is used if neither the request nor the
-    category names a sender. `smtp_category` and `smtp_priority` apply to emails over SMTP, not to requests to
+    category names a sender. The fields that begin with `smtp_` apply to emails over SMTP, not to requests to
     this API.
     """
 
@@ -72,6 +75,7 @@ class NewApiKey(Incoming, frozen=True, kw_only=True):
     senders: SenderIds | None = None
     smtp_category: SmtpCategory | None = None
     smtp_priority: SmtpPriority | None = None
+    smtp_confidential: SmtpConfidential = False
 
 
 class KeyRotation(Incoming, frozen=True, kw_only=True):
@@ -104,6 +108,7 @@ class ApiKey(Outgoing, frozen=True, kw_only=True):
     senders: list[str] | None = None
     smtp_category: str | None = None
     smtp_priority: Priority | None = None
+    smtp_confidential: bool = False
 
 
 class IssuedApiKey(ApiKey, frozen=True, kw_only=True):
@@ -125,7 +130,7 @@ class TokenRecipient(Incoming, frozen=True, kw_only=True):
     external_id: ExternalId | None = None
     email: EmailAddress | None = None
     phone: PhoneNumber | None = None
-    user_id: UUID | None = None
+    user_id: EitherId | None = None
 
 
 class NewAccessToken(Incoming, frozen=True, kw_only=True):

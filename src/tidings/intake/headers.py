@@ -12,12 +12,13 @@ from tidings.kit.mail.headers import MAX_HEADERS, MAX_VALUE_CHARS, check_header,
 
 CATEGORY_HEADER = "X-Tidings-Category"
 PRIORITY_HEADER = "X-Tidings-Priority"
+CONFIDENTIAL_HEADER = "X-Tidings-Confidential"
 UNUSABLE_HEADER = "X-Unusable-Addresses"
 FROM_HEADER = "X-Submitted-From"
 """`X-Original-From` belongs to mail servers, so the API rejects it."""
 SUBJECTS_HEADER = "X-Other-Subjects"
 DEFAULT_CATEGORY = "transactional"
-_OWN_HEADERS = {CATEGORY_HEADER.lower(), PRIORITY_HEADER.lower()}
+_OWN_HEADERS = {CATEGORY_HEADER.lower(), PRIORITY_HEADER.lower(), CONFIDENTIAL_HEADER.lower()}
 
 
 def addresses_in(email: Part, name: str) -> list[Mailbox]:
@@ -91,6 +92,14 @@ def category_of(email: Part) -> str | None:
     return value
 
 
+def is_confidential(email: Part) -> bool:
+    """Whether a header asks for it. Another header of the same name cannot take that back."""
+    values = {value.strip().lower() for value in email.headers.get_all(CONFIDENTIAL_HEADER, [])}
+    if not values <= {"true", "false"}:
+        raise UnreadableEmail(f"{CONFIDENTIAL_HEADER} must be true or false")
+    return "true" in values
+
+
 def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
     """The `first` headers, and those of the email that the API accepts. It takes each name only once."""
     headers, spellings = dict(first), {name.lower(): name for name in first}
@@ -98,7 +107,8 @@ def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
         known = written_name.lower()
         if known.startswith("x-tidings-") and known not in _OWN_HEADERS:
             raise UnreadableEmail(
-                f"There is no header {written_name}. Use {CATEGORY_HEADER} or {PRIORITY_HEADER}"
+                f"There is no header {written_name}. Use {CATEGORY_HEADER}, {PRIORITY_HEADER} or "
+                f"{CONFIDENTIAL_HEADER}"
             )
         name, value = spellings.setdefault(known, written_name), on_one_line(decoded(written))
         if known == "references":

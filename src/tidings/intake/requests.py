@@ -26,6 +26,7 @@ from tidings.intake.headers import (
     FROM_HEADER,
     addresses_in,
     category_of,
+    is_confidential,
     options_of,
     priority_of,
     shortened,
@@ -61,7 +62,8 @@ class ReadEmail:
     def batch(self, recipients: Sequence[str], sender: str | None, key: ApiKey | None = None) -> NewBatch:
         """The request to send it to `recipients`. If `sender` is None, its From only gets the replies.
 
-        The `key` decides the category and the priority, if the email has no headers for them.
+        The `key` decides the category and the priority, if the email has no headers for them. If the key
+        is confidential, no header changes that.
         """
         email = self.defaults.email or EmailOptions()
         if self.sender is not None and self.sender.name:
@@ -79,7 +81,7 @@ class ReadEmail:
         return NewBatch(
             all_or_nothing=True,
             defaults=msgspec.structs.replace(
-                self.defaults,
+                _confidential(self.defaults) if key and key.smtp_confidential else self.defaults,
                 email=email,
                 category=self.defaults.category or (key and key.smtp_category) or DEFAULT_CATEGORY,
                 priority=self.defaults.priority or (key and key.smtp_priority),
@@ -118,9 +120,16 @@ def read_email(raw: bytes) -> ReadEmail:
         ),
         email=options,
     )
+    if is_confidential(email):
+        defaults = _confidential(defaults)
     names = {one.address.casefold(): one.name for one in [*options.shown_cc, *options.shown_to]}
     with_crlf = {number: file.with_crlf for number, file in enumerate(files) if file.with_crlf}
     return _identified(email, defaults, names, with_crlf)
+
+
+def _confidential(defaults: BatchDefaults) -> BatchDefaults:
+    # Other emails leave the field out, so that their digests and fingerprints match the stored ones.
+    return msgspec.structs.replace(defaults, confidential=True)
 
 
 def _identified(

@@ -105,7 +105,7 @@ class Sending:
         return []
 
     async def _own_key(self, key: str) -> ApiKey | None:
-        """The API key with its category and priority for emails without these headers. They never change."""
+        """The API key with its options for emails over SMTP, which never change."""
         known = self._keys.get(key)
         if known is None:
             try:

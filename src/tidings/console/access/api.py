@@ -30,7 +30,7 @@ OVERLAPS: Final = {
     "0": "stops working immediately, because it has leaked",
 }
 """How many seconds an old secret continues to work."""
-SMTP_FIELDS: Final = ("smtp_category", "smtp_priority")
+SMTP_FIELDS: Final = ("smtp_category", "smtp_priority", "smtp_confidential")
 
 routes = Routes("/access")
 
@@ -123,6 +123,7 @@ def _new_key(form: Form, context: RequestContext) -> NewApiKey:
     if senders := [*filter(None, [form.text("sender")]), *form.texts("senders")]:
         fields["senders"] = list(dict.fromkeys(senders))
     fields |= {name: form.text(name) for name in SMTP_FIELDS if form.text(name)}
+    fields["smtp_confidential"] = "smtp_confidential" in fields
     if until := form.text("until"):
         fields["expires_at"] = datetimes.typed(until, context.zone)
     return msgspec.convert(fields, NewApiKey)

@@ -261,9 +261,9 @@ async def test_used_sender_cannot_be_deleted(brands: Brands) -> None:
 
 
 async def test_smtp_defaults_of_a_key(brands: Brands) -> None:
-    """A key can have a category and a priority for SMTP. It needs the category and the category's sender."""
+    """A key can have options for SMTP. It needs the category and the category's sender."""
     await put(brands.admin, "/v1/categories/alerts", {"name": "Alerts", "sender": "shop"})
-    defaults = {"smtp_category": "alerts", "smtp_priority": "critical"}
+    defaults = {"smtp_category": "alerts", "smtp_priority": "critical", "smtp_confidential": True}
     made = await brands.new_key(name="grafana", senders=["shop"], **defaults)
     own = await brands.admin.get("/v1/api-keys/current", headers=bearer(made.json()["key"]))
     unknown = await brands.new_key(smtp_category="unknown")

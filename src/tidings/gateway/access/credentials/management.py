@@ -64,6 +64,7 @@ class KeyManagement:
             senders=senders or None,
             smtp_category=wanted.smtp_category,
             smtp_priority=wanted.smtp_priority,
+            smtp_confidential=wanted.smtp_confidential,
         )
         await self._store.add(key, secret_of(secret), actor=caller.owner)
         return issued(key, secret)

@@ -81,6 +81,7 @@ class KeyStore:
                 key.senders or [],
                 key.smtp_category,
                 key.smtp_priority,
+                key.smtp_confidential,
             )
             detail: dict[str, object] = {
                 "name": key.name,
@@ -88,8 +89,8 @@ class KeyStore:
                 "role": key.role,
                 "mode": key.mode,
             }
-            optional = {name: getattr(key, name) for name in ("senders", "smtp_category", "smtp_priority")}
-            detail |= {name: value for name, value in optional.items() if value is not None}
+            optional = ("senders", "smtp_category", "smtp_priority", "smtp_confidential")
+            detail |= {name: value for name in optional if (value := getattr(key, name))}
             await record(connection, actor, "api_key.created", str(key.id), detail)
 
     async def key(self, key_id: UUID) -> ApiKey | None:
@@ -185,6 +186,7 @@ def _key(row: asyncpg.Record) -> ApiKey:
         senders=row["senders"] or None,
         smtp_category=row["smtp_category"],
         smtp_priority=Priority(row["smtp_priority"]) if row["smtp_priority"] else None,
+        smtp_confidential=row["smtp_confidential"],
     )
 
 
@@ -240,14 +242,14 @@ select exists (
 _INSERT = """
 insert into api_keys
     (id, name, prefix, digest, scopes, role, sandbox, created_at, expires_at, created_by, creator, senders,
-    smtp_category, smtp_priority)
-values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)
+    smtp_category, smtp_priority, smtp_confidential)
+values ($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15)
 """
 # The creator is the id of a key, or a person who signed in with the OpenID provider. If no sign-in of that
 # person is stored, the creation of the key counts as their last one.
 _READ = """
 select k.id, k.name, k.prefix, k.scopes, k.role, k.sandbox, k.created_at, k.created_by, k.last_used_at,
-    k.expires_at, k.revoked_at, k.senders, k.smtp_category, k.smtp_priority,
+    k.expires_at, k.revoked_at, k.senders, k.smtp_category, k.smtp_priority, k.smtp_confidential,
     case
         when k.creator is null then null
         when maker.id is not null
