@@ -13,7 +13,9 @@ from tidings.contracts.email import EmailOptions
 from tidings.contracts.messages import RecordedRecipient
 from tidings.contracts.recipients import Recipient, To
 from tidings.contracts.topics import Topic, TopicOrPrefix
+from tidings.contracts.users.fields import OR_NUMBER, EitherId
 from tidings.contracts.warnings import RequestWarning
+from tidings.kit.ids import may_be_ours
 
 SendAt = Annotated[
     datetime,
@@ -55,11 +57,9 @@ DedupeSeconds = Annotated[
     int, Meta(ge=1, le=30 * 86_400, description="How long the `dedupe_key` applies. The default is 3,600")
 ]
 UserId = Annotated[
-    str,
+    EitherId,
     Meta(
-        min_length=1,
-        max_length=100,
-        description="Recipient by the `id` that Tidings gave them, instead of `to`",
+        description="A stored user, instead of `to`: the `id` from Tidings, or your own `external_id`",
         examples=["01990c3e-5b10-7a55-9c0e-0d5b1f2a3c4d"],
     ),
 ]
@@ -78,9 +78,9 @@ Addressees = Annotated[
     Meta(
         title="Addressees",
         description="Recipient, or a list of up to 1,000: an email address, your own id of a user, or a"
-        " device. New recipients are stored as users. In a list, other strings are an `id` or an"
-        " `external_id`. You can give a `user_id` instead. With `followers`, or without either field, the"
-        " followers of the `topic` get the notification",
+        " device. New recipients are stored as users. Other strings and whole numbers are the `id` or"
+        " `external_id` of a stored user. You can give a `user_id` instead. With `followers`, or without"
+        " either field, the followers of the `topic` get the notification",
     ),
 ]
 WrittenAt = Annotated[
@@ -134,10 +134,8 @@ DedupeKey = Annotated[
     ),
 ]
 Actor = Annotated[
-    str,
+    EitherId,
     Meta(
-        min_length=1,
-        max_length=255,
         description="User who caused it and gets nothing: your own id of the user, or the `id` from Tidings",
         examples=["customer-9"],
     ),
@@ -278,7 +276,8 @@ class NewNotification(TimedFields, frozen=True, kw_only=True):
     @property
     def is_for_one_id(self) -> bool:
         """Whether it tells without a look-up who gets it."""
-        return self.user_id is not None and self.topic is None and self.actor is None
+        user_id = self.user_id
+        return user_id is not None and self.topic is None and self.actor is None and may_be_ours(user_id)
 
     @property
     def is_for_several(self) -> bool:
@@ -416,7 +415,7 @@ class NotificationFilter(Incoming, frozen=True, kw_only=True, omit_defaults=True
     """
 
     request_id: Annotated[str, _TEXT] | None = None
-    user_id: Annotated[str, _TEXT] | None = None
+    user_id: Annotated[str, _TEXT, OR_NUMBER] | None = None
     status: Annotated[list[Status], Meta(min_length=1, max_length=len(Status))] | None = None
     channel: Channel | None = None
     template_id: Annotated[str, Meta(pattern=r"^[\w.-]{1,100}(?!\n)$")] | None = None
