@@ -206,7 +206,7 @@ async def test_unknown_ids(api, subtests):
                     elif wrong == NOBODYS and name == "user_id" and "/inbox" in operation.path:
                         # The inbox service does not store users, so the inbox of an unknown one is empty.
                         assert "unknown_user" not in answer.text
-                    elif wrong != NOBODYS and "format" in operation.parameter(name):
+                    elif wrong != NOBODYS and name in {"key_id", "session_id"}:  # the router reads these ids
                         assert (answer.status_code, answer.json()["code"]) == (404, "no_such_path")
                     else:
                         assert_refused(api, operation, answer, 404, operation.codes(404)[position])

@@ -6,7 +6,7 @@ from typing import Annotated, get_args
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 
 from tidings.contracts.base import Slug
 from tidings.contracts.inboxes import (
@@ -31,6 +31,7 @@ from tidings.kit.errors import invalid_field
 from tidings.kit.http.entity_tags import IfNoneMatch, is_known, not_modified
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import bad_cursor
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
 INVALID = "`invalid_request`: `errors` lists each invalid field"
@@ -121,7 +122,7 @@ async def count_messages(
 )
 async def mark_message(
     *,
-    item_id: FromPath[str],
+    item_id: IdInPath,
     data: JSONBody[InboxChange],
     request: AuthenticatedRequest,
     item_store: Items,
@@ -143,7 +144,7 @@ async def mark_message(
 )
 async def click_message(
     *,
-    item_id: FromPath[str],
+    item_id: IdInPath,
     request: AuthenticatedRequest,
     item_store: Items,
     reports_due: Reports,

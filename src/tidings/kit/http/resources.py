@@ -1,12 +1,17 @@
 """Objects that a path names by their id, and the 404 if they do not exist."""
 
 from dataclasses import dataclass
-from typing import TypeVar
+from typing import Annotated, TypeVar
 from uuid import UUID
+
+from litestar.params import PathParameter
 
 from tidings.kit.errors import NotFound
 
 Thing = TypeVar("Thing")
+
+IdInPath = Annotated[str, PathParameter(schema_extra={"format": "uuid"})]
+"""An id for `Resource.id_of`. In generated clients, it has the same type as the ids in responses."""
 
 
 @dataclass(frozen=True, slots=True)

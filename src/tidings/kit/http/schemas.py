@@ -13,7 +13,7 @@ from litestar.typing import FieldDefinition
 from tidings.kit.http.api_page.shapes import without_null
 from tidings.kit.http.patterns import LINE_END
 
-_HINTS = ("shown_first", "undescribed", "needs_one_of")
+_HINTS = ("shown_first", "undescribed", "needs_one_of", "also_takes")
 _SENT = re.compile(r"New[A-Z]")
 
 
@@ -24,7 +24,8 @@ class StructSchemas(OpenAPISchemaPlugin):
     too, unless the struct omits them, so there these fields are required.
 
     Fields that a struct names in `shown_first` come first, and those in `undescribed` are left out. Of each
-    group of fields in `needs_one_of`, a value must have at least one.
+    group of fields in `needs_one_of`, a value must have at least one. `also_takes` maps a field with a union
+    to a further type, which is read by other means.
     """
 
     def is_plugin_supported_field(self, field_definition: FieldDefinition) -> bool:
@@ -55,6 +56,10 @@ class StructSchemas(OpenAPISchemaPlugin):
             schema.required = sorted({*(schema.required or ()), *always_there(kind)})
         hidden = getattr(kind, "undescribed", ())
         fields = {name: one for name, one in (schema.properties or {}).items() if name not in hidden}
+        for name, further in getattr(kind, "also_takes", {}).items():
+            union: Any = fields[name]
+            kinds = union.one_of if len(union.one_of) > 1 else union.one_of[0].one_of  # `UnsetType` nests it
+            kinds.insert(-1, schema_creator.for_field_definition(FieldDefinition.from_annotation(further)))
         first = {name: fields[name] for name in getattr(kind, "shown_first", ()) if name in fields}
         schema.properties = {**first, **fields}
         if needed := [_one_of(names, fields) for names in getattr(kind, "needs_one_of", ())]:
@@ -132,6 +137,9 @@ def _schema(node: dict[str, Any]) -> dict[str, Any]:
         # For an optional field that cannot be null, Litestar lists a single type.
         case {"oneOf": [dict(only)]}:
             node = {**only, **{name: value for name, value in node.items() if name != "oneOf"}}
+        # Generators skip an operation with a flag that can only be true, or compare the flag with a text.
+        case {"enum": [True, None], **rest}:
+            node = {**rest, "description": "Only `true` is allowed"}
         # This format replaces that of the types.
         case {"oneOf": [{"format": _, **kind}, *others], "format": _}:
             node = {**node, "oneOf": [kind, *others]}

@@ -6,7 +6,7 @@ from typing import Annotated
 from uuid import UUID
 
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 from msgspec import structs
 
 from tidings.contracts.replies import NewReply, Replies, Reply
@@ -14,7 +14,7 @@ from tidings.kit.auth import AuthenticatedRequest, only_services, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.replies.store import ReplyStore
@@ -72,7 +72,7 @@ async def list_replies(
     summary="Delete a reply",
     errors={404: "`unknown_reply`: This is not a valid id, or you use a test key"},
 )
-async def delete_reply(reply_id: FromPath[str], reply_store: Store, request: AuthenticatedRequest) -> None:
+async def delete_reply(reply_id: IdInPath, reply_store: Store, request: AuthenticatedRequest) -> None:
     """Deletes a reply, also from stored callbacks. Deleting it twice is not an error."""
     wanted = REPLY.id_of(reply_id)
     if request.user.sandbox:

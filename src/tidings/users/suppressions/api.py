@@ -8,7 +8,7 @@ from uuid import UUID
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 from msgspec import structs
 
 from tidings.contracts.channels import SINGLE_FIELDS
@@ -26,7 +26,7 @@ from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.suppressions.rules import checked_suppression, with_normal_address
@@ -154,7 +154,7 @@ async def add_suppression(
     operation_class=example_of(answer=EXAMPLE),
     errors={404: "`unknown_suppression`"},
 )
-async def read_suppression(suppression_id: FromPath[str], suppression_store: Store) -> Suppression:
+async def read_suppression(suppression_id: IdInPath, suppression_store: Store) -> Suppression:
     """Returns an entry of the suppression list, even if it has expired."""
     found = await suppression_store.read(SUPPRESSION.id_of(suppression_id))
     return SUPPRESSION.found(found, suppression_id)
@@ -166,7 +166,7 @@ async def read_suppression(suppression_id: FromPath[str], suppression_store: Sto
     errors={404: "`unknown_suppression`: This is not a valid id"},
 )
 async def remove_suppression(
-    suppression_id: FromPath[str],
+    suppression_id: IdInPath,
     suppression_store: Store,
     request: AuthenticatedRequest,
     why: Why = None,

@@ -3,7 +3,6 @@
 from uuid import UUID
 
 from litestar.di import NamedDependency
-from litestar.params import FromPath
 
 from tidings.contracts.codes import Status
 from tidings.contracts.explaining import Explanation
@@ -16,6 +15,7 @@ from tidings.gateway.history.explain.store import ExplanationStore
 from tidings.gateway.history.explain.summary import WaitingConditions, is_due
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
 from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
 routes = Routes(
@@ -31,7 +31,7 @@ routes = Routes(
     errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
 )
 async def explain_notification(
-    notification_id: FromPath[str],
+    notification_id: IdInPath,
     request: AuthenticatedRequest,
     search_store: NamedDependency[SearchStore],
     explanation_store: NamedDependency[ExplanationStore],

@@ -6,7 +6,7 @@ import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import FromPath, JSONBody
+from litestar.params import JSONBody
 
 from tidings.contracts.callbacks import (
     CallbackEndpoint,
@@ -27,6 +27,7 @@ from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.kit.standard_webhooks import new_secret
@@ -116,7 +117,7 @@ async def list_callback_endpoints(
     errors={404: UNKNOWN},
 )
 async def read_callback_endpoint(
-    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+    endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpoint:
     """Returns an endpoint without its secret."""
     return await found_for(request.user, callbacks.endpoints, endpoint_id)
@@ -129,7 +130,7 @@ async def read_callback_endpoint(
     errors={404: UNKNOWN, 422: INVALID},
 )
 async def change_callback_endpoint(
-    endpoint_id: FromPath[str],
+    endpoint_id: IdInPath,
     data: JSONBody[CallbackEndpointPatch],
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
@@ -148,7 +149,7 @@ async def change_callback_endpoint(
     errors={404: UNKNOWN},
 )
 async def resume_callback_endpoint(
-    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+    endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpoint:
     """Sends new events to a suspended or disabled endpoint again. `recover` also sends missed events."""
     resumed = CallbackEndpointPatch(enabled=True)
@@ -163,7 +164,7 @@ async def resume_callback_endpoint(
     errors={404: UNKNOWN},
 )
 async def rotate_callback_secret(
-    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+    endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackEndpointWithSecret:
     """Only this response contains the new secret. For 24 hours, both secrets sign callbacks."""
     secret = new_secret()
@@ -179,7 +180,7 @@ async def rotate_callback_secret(
 
 @routes.delete("/{endpoint_id:str}", summary="Delete an endpoint", errors={404: UNKNOWN})
 async def remove_callback_endpoint(
-    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+    endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> None:
     """Stops all callbacks to the endpoint, including those that are waiting."""
     removed = await callbacks.endpoints.remove(

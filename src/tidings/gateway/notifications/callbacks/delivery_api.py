@@ -5,7 +5,7 @@ from http import HTTPStatus
 from typing import Annotated
 
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 
 from tidings.contracts.callbacks import (
     CallbackBacklog,
@@ -30,6 +30,7 @@ from tidings.kit.datetimes import storable_time
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id
 
@@ -61,7 +62,7 @@ routes = Routes(
 )
 async def list_callback_deliveries(
     *,
-    endpoint_id: FromPath[str],
+    endpoint_id: IdInPath,
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
     status: Status = None,
@@ -84,8 +85,8 @@ async def list_callback_deliveries(
     errors={404: UNKNOWN_DELIVERY},
 )
 async def read_callback_delivery(
-    endpoint_id: FromPath[str],
-    delivery_id: FromPath[str],
+    endpoint_id: IdInPath,
+    delivery_id: IdInPath,
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
 ) -> CallbackDeliveryDetail:
@@ -103,8 +104,8 @@ async def read_callback_delivery(
     errors={404: UNKNOWN_DELIVERY, 409: "`callback_endpoint_stopped`"},
 )
 async def resend_callback_delivery(
-    endpoint_id: FromPath[str],
-    delivery_id: FromPath[str],
+    endpoint_id: IdInPath,
+    delivery_id: IdInPath,
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
 ) -> CallbackDelivery:
@@ -126,7 +127,7 @@ async def resend_callback_delivery(
 )
 async def count_callback_backlog(
     *,
-    endpoint_id: FromPath[str],
+    endpoint_id: IdInPath,
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],
     since: Since = None,
@@ -144,7 +145,7 @@ async def count_callback_backlog(
     operation_class=example_of(answer=examples.TESTED),
 )
 async def post_test_callback(
-    endpoint_id: FromPath[str], request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
+    endpoint_id: IdInPath, request: AuthenticatedRequest, callbacks: NamedDependency[Callbacks]
 ) -> CallbackTest:
     """Sends a signed `callback_endpoint.test` once, and returns the endpoint's response."""
     endpoint = await found_for(request.user, callbacks.endpoints, endpoint_id)
@@ -163,7 +164,7 @@ async def post_test_callback(
     errors={409: "`callback_endpoint_stopped`", 422: "`invalid_request` or `naive_time`"},
 )
 async def recover_callback_endpoint(
-    endpoint_id: FromPath[str],
+    endpoint_id: IdInPath,
     data: JSONBody[Recovery],
     request: AuthenticatedRequest,
     callbacks: NamedDependency[Callbacks],

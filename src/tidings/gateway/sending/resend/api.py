@@ -2,7 +2,7 @@
 
 from litestar import Response
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody
+from litestar.params import JSONBody
 
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.notifications import NewRepeat, Repeated
@@ -13,6 +13,7 @@ from tidings.gateway.sending.resend import examples
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
 GONE = "`redacted_notification`: The content was deleted"
@@ -38,7 +39,7 @@ routes = Routes(
     },
 )
 async def read_notification_content(
-    notification_id: FromPath[str], request: AuthenticatedRequest, resender: NamedDependency[Resender]
+    notification_id: IdInPath, request: AuthenticatedRequest, resender: NamedDependency[Resender]
 ) -> NotificationContent:
     """Renders the content again from the variables and the template version, as the worker does."""
     return await resender.content(notification_id, request.user)
@@ -59,7 +60,7 @@ async def read_notification_content(
     },
 )
 async def repeat_notification(
-    notification_id: FromPath[str],
+    notification_id: IdInPath,
     request: AuthenticatedRequest,
     resender: NamedDependency[Resender],
     data: JSONBody[NewRepeat | None] = None,

@@ -7,7 +7,7 @@ from typing import Annotated
 import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 from msgspec import structs
 
 from tidings.contracts.schedules import (
@@ -28,7 +28,7 @@ from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 
 SCHEDULE = Resource("schedule", code="unknown_schedule")
@@ -121,7 +121,7 @@ async def list_schedules(
     "/{schedule_id:str}", summary="Read a schedule", operation_class=example_of(answer=examples.SCHEDULE)
 )
 async def read_schedule(
-    schedule_id: FromPath[str],
+    schedule_id: IdInPath,
     request: AuthenticatedRequest,
     schedules: Store,
     planner: NamedDependency[Planner],
@@ -138,7 +138,7 @@ async def read_schedule(
     errors={409: "`schedule_ended`"},
 )
 async def pause_schedule(
-    schedule_id: FromPath[str],
+    schedule_id: IdInPath,
     request: AuthenticatedRequest,
     schedules: Store,
     planner: NamedDependency[Planner],
@@ -162,7 +162,7 @@ async def pause_schedule(
     },
 )
 async def resume_schedule(
-    schedule_id: FromPath[str],
+    schedule_id: IdInPath,
     request: AuthenticatedRequest,
     schedules: Store,
     planner: NamedDependency[Planner],
@@ -177,7 +177,7 @@ async def resume_schedule(
 
 
 @routes.delete("/{schedule_id:str}", summary="End a schedule")
-async def end_schedule(schedule_id: FromPath[str], request: AuthenticatedRequest, schedules: Store) -> None:
+async def end_schedule(schedule_id: IdInPath, request: AuthenticatedRequest, schedules: Store) -> None:
     """Ends a schedule permanently. Notifications that it has created do not change."""
     found = await _found_for(request.user, schedules, schedule_id)
     await schedules.end(found.schedule.id, actor=request.user.owner)

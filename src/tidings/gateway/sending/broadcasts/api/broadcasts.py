@@ -8,7 +8,7 @@ from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
-from litestar.params import FromPath, HeaderParameter, JSONBody, QueryParameter
+from litestar.params import HeaderParameter, JSONBody, QueryParameter
 
 from tidings.contracts.broadcasts import (
     Broadcast,
@@ -43,7 +43,7 @@ from tidings.kit.errors import Conflict, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 
 BROADCAST = Resource("broadcast", code="unknown_broadcast")
@@ -211,7 +211,7 @@ async def list_broadcasts(
     "/{broadcast_id:str}", summary="Read a broadcast", operation_class=example_of(answer=examples.BROADCAST)
 )
 async def read_broadcast(
-    broadcast_id: FromPath[str],
+    broadcast_id: IdInPath,
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
@@ -235,7 +235,7 @@ async def read_broadcast(
 )
 async def list_broadcast_recipients(
     *,
-    broadcast_id: FromPath[str],
+    broadcast_id: IdInPath,
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_recipients: NamedDependency[RecipientStore],
@@ -270,7 +270,7 @@ async def list_broadcast_recipients(
     errors={409: ENDED},
 )
 async def pause_broadcast(
-    broadcast_id: FromPath[str],
+    broadcast_id: IdInPath,
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_states: States,
@@ -295,7 +295,7 @@ async def pause_broadcast(
 )
 async def resume_broadcast(
     *,
-    broadcast_id: FromPath[str],
+    broadcast_id: IdInPath,
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],
@@ -319,7 +319,7 @@ async def resume_broadcast(
     errors={409: "`broadcast_ended`: It has already finished"},
 )
 async def stop_broadcast(
-    broadcast_id: FromPath[str],
+    broadcast_id: IdInPath,
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_states: States,

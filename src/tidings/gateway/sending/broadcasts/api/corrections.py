@@ -3,7 +3,7 @@
 from http import HTTPStatus
 
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody
+from litestar.params import JSONBody
 
 from tidings.contracts.broadcast_changes import BroadcastPatch, BroadcastRetry
 from tidings.contracts.broadcasts import Broadcast
@@ -25,6 +25,7 @@ from tidings.gateway.sending.broadcasts.wakeups import BroadcastWakeups
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.dry_runs import DryRunFlag, is_dry_run
 from tidings.kit.http.examples import example_of
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
 routes = Routes(
@@ -49,7 +50,7 @@ routes = Routes(
 )
 async def edit_broadcast(
     *,
-    broadcast_id: FromPath[str],
+    broadcast_id: IdInPath,
     data: JSONBody[BroadcastPatch],
     request: AuthenticatedRequest,
     broadcasts: Store,
@@ -76,7 +77,7 @@ async def edit_broadcast(
 )
 async def retry_broadcast(
     *,
-    broadcast_id: FromPath[str],
+    broadcast_id: IdInPath,
     request: AuthenticatedRequest,
     broadcasts: Store,
     broadcast_planner: NamedDependency[BroadcastPlanner],

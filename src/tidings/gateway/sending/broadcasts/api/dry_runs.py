@@ -2,7 +2,7 @@
 
 import msgspec
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody
+from litestar.params import JSONBody
 
 from tidings.contracts.broadcast_dry_runs import BroadcastDryRun, DryRunStatus
 from tidings.contracts.broadcasts import NewBroadcast
@@ -14,7 +14,7 @@ from tidings.gateway.sending.broadcasts.dry_runs.complete import CompleteDryRuns
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 
 DRY_RUN = Resource("dry run", code="unknown_dry_run")
@@ -70,7 +70,7 @@ async def start_broadcast_dry_run(
     "/{dry_run_id:str}", summary="Read a complete dry run", operation_class=example_of(answer=_FINISHED)
 )
 async def read_broadcast_dry_run(
-    dry_run_id: FromPath[str],
+    dry_run_id: IdInPath,
     request: AuthenticatedRequest,
     complete_dry_runs: NamedDependency[CompleteDryRuns],
 ) -> BroadcastDryRun:
