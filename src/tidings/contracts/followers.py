@@ -84,18 +84,24 @@ class Mutes(Outgoing, frozen=True, kw_only=True):
 
 
 class ParticipantQuery(Incoming, frozen=True, kw_only=True, omit_defaults=True):
-    """The gateway's request for the user who is an event's `actor`, and for the followers of its `topic`."""
+    """The gateway's request for the user who is an event's `actor`, and for the followers of its `topic`.
+
+    `names` are further texts that may be the `id` or the `external_id` of a user.
+    """
 
     actor: str | None = None
     topic: Topic | None = None
+    names: list[str] = []
 
 
 class Participants(Outgoing, frozen=True, kw_only=True):
     """The actor, unless no user has that id, and all followers at one moment, whatever they have muted.
 
-    `muting` are the followers with a mute that covers the topic, for any category or channel.
+    `muting` are the followers with a mute that covers the topic, for any category or channel. `named` lists
+    the `names` that belong to a user.
     """
 
     actor_id: UUID | None = None
     followers: list[UUID] = []
     muting: list[UUID] = []
+    named: dict[str, UUID] = {}

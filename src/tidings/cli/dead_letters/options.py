@@ -46,7 +46,7 @@ def filter_options(command: Callable[..., None]) -> Callable[..., None]:
         ),
         click.option("--template", "template_id", metavar="ID", help="Template they were sent with."),
         click.option("--provider", metavar="NAME", help="Provider of the last attempt."),
-        click.option("--user", "user_id", metavar="ID", help="Id of the recipient."),
+        click.option("--user", "user_id", metavar="ID", help="Id or external id of the recipient."),
         click.option("--since", metavar="TIME", help=f"Recorded at or after {_MOMENT}"),
         click.option("--until", metavar="TIME", help="Recorded before this time."),
         click.option(

@@ -4,6 +4,7 @@ from collections.abc import Collection
 from urllib.parse import quote
 from uuid import UUID
 
+from tidings.client.api.users import path_of
 from tidings.client.http import ServiceHttp
 from tidings.client.paging import Listing, each
 from tidings.contracts.audiences import MemberChanges
@@ -52,31 +53,27 @@ class TopicsClient:
         self, user_id: UUID | str, *, topic: str | None = None
     ) -> Listing[FollowedTopic, FollowedTopics]:
         """The topics that a user follows, by name. `topic` selects one, or those with a prefix."""
-        path = _user_path(user_id, "topics")
+        path = path_of(user_id, "topics")
         return each(self._http, FollowedTopics, path, lambda page: page.topics, topic=topic)
 
     async def unfollow(self, user_id: UUID | str, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
-        path = _user_path(user_id, "topics")
+        path = path_of(user_id, "topics")
         answer = await self._http.call("DELETE", path, params={"topic": topic}, attempts=REPEATS)
         return answer.read(ChangedFollowers)
 
     def mutes(self, user_id: UUID | str) -> Listing[StoredMute, Mutes]:
         """The topics and prefixes that a user has muted, by name."""
-        return each(self._http, Mutes, _user_path(user_id, "mutes"), lambda page: page.mutes)
+        return each(self._http, Mutes, path_of(user_id, "mutes"), lambda page: page.mutes)
 
     async def change_mutes(
         self, user_id: UUID | str, *, add: Collection[Mute] = (), remove: Collection[Mute] = ()
     ) -> ChangedMutes:
         """Add mutes for a user, and remove others."""
         changes = MuteChanges(add=list(add), remove=list(remove))
-        answer = await self._http.call("POST", _user_path(user_id, "mutes"), body=changes, attempts=REPEATS)
+        answer = await self._http.call("POST", path_of(user_id, "mutes"), body=changes, attempts=REPEATS)
         return answer.read(ChangedMutes)
 
 
 def _followers_path(topic: str) -> str:
     return f"/v1/topics/{quote(topic, safe='')}/followers"
-
-
-def _user_path(user_id: UUID | str, part: str) -> str:
-    return f"/v1/users/{quote(str(user_id), safe='')}/{part}"

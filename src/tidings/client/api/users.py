@@ -89,9 +89,9 @@ class PeopleClient:
         path = f"{PATH}/import/columns"
         return await outline_table(self._http, path, content, sheet=sheet, encoding=encoding)
 
-    async def read(self, user_id: UUID) -> User:
+    async def read(self, user_id: UUID | str) -> User:
         """A user with preferences and devices."""
-        return await self._http.read(User, f"{PATH}/{user_id}")
+        return await self._http.read(User, path_of(user_id))
 
     def find(
         self,
@@ -126,22 +126,22 @@ class PeopleClient:
             (await self._http.call("POST", f"{PATH}/search", body=body, attempts=REPEATS)).read(Users).users
         )
 
-    async def change(self, user_id: UUID, patch: UserPatch) -> User:
+    async def change(self, user_id: UUID | str, patch: UserPatch) -> User:
         """Change a user. Fields that you leave out do not change, None clears, `attributes` are merged."""
-        answer = await self._http.call("PATCH", f"{PATH}/{user_id}", body=patch, attempts=REPEATS)
+        answer = await self._http.call("PATCH", path_of(user_id), body=patch, attempts=REPEATS)
         return answer.read(User)
 
-    async def erase(self, user_id: UUID) -> None:
+    async def erase(self, user_id: UUID | str) -> None:
         """Erase all personal data of a user. The id stays, so past notifications can still be read."""
-        await self._http.call("DELETE", f"{PATH}/{user_id}", attempts=REPEATS)
+        await self._http.call("DELETE", path_of(user_id), attempts=REPEATS)
 
-    async def export(self, user_id: UUID) -> UserExport:
+    async def export(self, user_id: UUID | str) -> UserExport:
         """All stored data about a user."""
-        return await self._http.read(UserExport, f"{PATH}/{user_id}/export")
+        return await self._http.read(UserExport, path_of(user_id, "export"))
 
-    async def contact(self, user_id: UUID) -> Contact:
+    async def contact(self, user_id: UUID | str) -> Contact:
         """A user's addresses, devices and preferences, as the channels request them."""
-        return await self._http.read(Contact, f"{PATH}/{user_id}/contact")
+        return await self._http.read(Contact, path_of(user_id, "contact"))
 
     async def preferences(self, user_id: UUID | str) -> Preferences:
         """A user's preferences."""
@@ -169,17 +169,17 @@ class PeopleClient:
         answer = await self._http.call("PATCH", path, body=patch, params=params, attempts=REPEATS)
         return answer.read(Preferences)
 
-    async def add_device(self, user_id: UUID, device: NewPushToken) -> PushToken:
+    async def add_device(self, user_id: UUID | str, device: NewPushToken) -> PushToken:
         """Register a device, as an app does at each start.
 
         If another user had the device, it moves to this one.
         """
-        path = f"{PATH}/{user_id}/tokens"
+        path = path_of(user_id, "tokens")
         return (await self._http.call("POST", path, body=device, attempts=REPEATS)).read(PushToken)
 
-    async def remove_device(self, user_id: UUID, token_id: UUID, *, reason: str | None = None) -> None:
+    async def remove_device(self, user_id: UUID | str, token_id: UUID, *, reason: str | None = None) -> None:
         """Remove a device; removing it twice is not an error."""
-        path = f"{PATH}/{user_id}/tokens/{token_id}"
+        path = path_of(user_id, f"tokens/{token_id}")
         await self._http.call("DELETE", path, params=query(reason=reason), attempts=REPEATS)
 
     async def add_destination(self, user_id: UUID | str, destination: NewDestination) -> AddedDestination:
@@ -232,6 +232,6 @@ def _path(category_id: str) -> str:
     return f"{CATEGORIES}/{quote(category_id, safe='')}"
 
 
-def path_of(user_id: UUID | str, part: str) -> str:
-    """The path of a part of a user's data, such as the inbox, by the `id` or the `external_id`."""
-    return f"{PATH}/{quote(str(user_id), safe='')}/{part}"
+def path_of(user_id: UUID | str, *parts: str) -> str:
+    """The path of a user, or of a part of their data such as the inbox, by `id` or `external_id`."""
+    return "/".join([PATH, quote(str(user_id), safe=""), *parts])

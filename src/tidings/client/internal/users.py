@@ -206,8 +206,15 @@ class UsersClient:
     ) -> Sequence[FoundRecipient]:
         """The same for up to 200 recipients, in a request of their own."""
         query = RecipientQuery(recipients=wanted, dry_run=dry_run)
-        # Users that were stored by an attempt without a response are found by the next attempt.
-        answer = await self._http.call("POST", "/recipients", body=query, attempts=3)
+        try:
+            # Users that were stored by an attempt without a response are found by the next attempt.
+            answer = await self._http.call("POST", "/recipients", body=query, attempts=3)
+        except RemoteProblem:
+            if not any(one.written_at for one in wanted):
+                raise
+            # A user service of an earlier release rejects the field.
+            timeless = [structs.replace(one, written_at=None) for one in wanted]
+            return await self.find_recipients(timeless, dry_run=dry_run)
         return answer.read(FoundRecipients).recipients
 
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:

@@ -5,12 +5,11 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Final
 from urllib.parse import urlencode
-from uuid import UUID
 
 import msgspec
 
 from tidings.console.layout import datetimes
-from tidings.console.layout.people import people_known_as
+from tidings.console.layout.people import is_id, people_known_as
 from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.words import in_words
 from tidings.contracts.dead_letters import DeadLetterFilter
@@ -88,10 +87,9 @@ def _moment(text: str, context: RequestContext) -> datetime:
 
 
 async def _person(context: RequestContext, text: str) -> str:
-    try:
-        return str(UUID(text))
-    except ValueError:
-        found = await people_known_as(context.tidings, text)
+    if is_id(text):
+        return text
+    found = await people_known_as(context.tidings, text)
     if len(found) == 1:
         return str(found[0].id)
     how_many = "No user has" if not found else f"{len(found)} users have"

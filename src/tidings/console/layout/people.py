@@ -67,11 +67,10 @@ async def people_known_as(tidings: Tidings, text: str) -> list[User]:
 
 
 async def _find(tidings: Tidings, text: str) -> list[User]:
-    try:
-        return [await tidings.users.read(UUID(text))]
-    except ValueError:
-        asked = [tidings.users.find(external_id=text)]
-        asked += [tidings.users.find(email=text)] if "@" in text else []
-        asked += [tidings.users.find(phone=text)] if is_phone(text) else []
+    if is_id(text):
+        return [await tidings.users.read(text)]
+    asked = [tidings.users.find(external_id=text)]
+    asked += [tidings.users.find(email=text)] if "@" in text else []
+    asked += [tidings.users.find(phone=text)] if is_phone(text) else []
     pages = await asyncio.gather(*(one.page(limit=SEVERAL) for one in asked))
     return list({user.id: user for page in pages for user in page.users}.values())

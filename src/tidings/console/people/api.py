@@ -7,8 +7,8 @@ from uuid import UUID
 from litestar import Response
 from litestar.params import FromPath, FromQuery
 
-from tidings.console.layout.pages import address_of
-from tidings.console.layout.people import is_id, people_like
+from tidings.console.layout.pages import address_of, redirect
+from tidings.console.layout.people import NOT_FOUND, is_id, people_like
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.layout.words import MARKS, asked_for
@@ -82,6 +82,9 @@ async def person(
         )
         found = await or_none(asking, only={"unknown_user"})
     if found is None:
+        own = await or_none(context.tidings.users.find(external_id=user_id).page(limit=1), only=NOT_FOUND)
+        if own and own.users:
+            return redirect(address_of(f"/people/{own.users[0].id}", **asked))
         return context.render("people/unknown.html", status=404, user_id=user_id)
     known, sent, topics = found
     path = f"/people/{user_id}"

@@ -8,7 +8,6 @@ import msgspec
 
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.inboxes import InboxesClient
-from tidings.client.internal.users import UsersClient
 from tidings.gateway.access.app import AccessParts
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.front.diagnosis.app import diagnoses
@@ -17,10 +16,8 @@ from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.proxy.changes import ForwardedChanges
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder
-from tidings.gateway.front.proxy.services import InboxPaths
 from tidings.gateway.front.proxy.webhooks import open_webhooks
 from tidings.gateway.front.schema.api import READ_SECONDS, ServicePages
-from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.sending.app import SendingParts
 from tidings.kit.jobs import Job
@@ -50,7 +47,6 @@ async def open_front(
                 ),
                 webhooks,
                 UserExports(database, inboxes),
-                InboxPaths(UsersClient(connections.services()["users"]), SearchStore(database)),
                 counts,
                 ServicePages(connections.services(READ_SECONDS), document),
                 diagnosed,

@@ -3,6 +3,7 @@
 import asyncpg
 
 from tidings.client.internal.templates import TemplatesClient
+from tidings.client.internal.users import UsersClient
 from tidings.contracts.queues import STATUS_QUEUE
 from tidings.gateway.history.events.feed import CHANNEL, Feed
 from tidings.gateway.history.events.store import EventStore
@@ -13,6 +14,7 @@ from tidings.gateway.history.results.reactions import Unsubscriptions
 from tidings.gateway.history.results.store import ResultStore
 from tidings.gateway.history.search.expected import ExpectedSubjects
 from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.history.search.user_ids import UserIds
 from tidings.gateway.history.statistics.backlog import BacklogStore
 from tidings.gateway.history.statistics.rejections import PastRequests
 from tidings.gateway.history.statistics.store import OutcomeStore
@@ -21,7 +23,7 @@ from tidings.gateway.history.tracking.consumer import Tracker
 from tidings.gateway.history.tracking.engagement import Engagements
 from tidings.gateway.history.tracking.store import TrackingStore
 from tidings.gateway.notifications.app import NotificationParts
-from tidings.gateway.parts import Connections, Parts, QueueConsumer
+from tidings.gateway.parts import READ_TIMEOUT, Connections, Parts, QueueConsumer
 from tidings.kit.jobs import Job
 from tidings.kit.listener import listening
 
@@ -32,10 +34,12 @@ def build_history(connections: Connections, notifications: NotificationParts) ->
     events, outcomes, results = EventStore(database), OutcomeStore(database), ResultStore(database)
     feed = Feed(events, most=settings.limit_event_streams)
     providers = ProviderReader(connections.services())
+    users = UsersClient(connections.services(max(READ_TIMEOUT, settings.look_up_seconds))["users"])
     return Parts(
         provides=[
             Engagements(TrackingStore(notifications.states), settings.service_secrets),
             SearchStore(database),
+            UserIds(users, SearchStore(database)),
             ExpectedSubjects(database, TemplatesClient(connections.services()["templates"])),
             TemplatesClient(connections.services()["templates"]),
             events,

@@ -3,7 +3,7 @@
 from typing import Annotated
 
 from litestar.di import NamedDependency
-from litestar.params import FromPath, PathParameter, QueryParameter
+from litestar.params import PathParameter, QueryParameter
 
 from tidings.contracts.inboxes import InboxCounts, InboxPage
 from tidings.inbox.items.api import INVALID, UNKNOWN, Before, Category, Limit, Status, Topic, position_before
@@ -12,7 +12,7 @@ from tidings.inbox.items.store import MESSAGE, ItemStore
 from tidings.inbox.people import Part, Person
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 
 USER = Resource("user", code="unknown_user")
@@ -76,7 +76,7 @@ async def count_messages_of_user(
 
 @routes.delete("/{item_id:str}", summary="Withdraw a message", errors={404: f"`unknown_user`, or {UNKNOWN}"})
 async def withdraw_message(
-    user_id: UserInPath, item_id: FromPath[str], request: AuthenticatedRequest, item_store: Items
+    user_id: UserInPath, item_id: IdInPath, request: AuthenticatedRequest, item_store: Items
 ) -> None:
     """Removes a message from the inbox, such as an offer that is sold out.
 

@@ -29,6 +29,7 @@ from tidings.users import examples
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.store import AUDIENCE, AudienceStore
+from tidings.users.people.api import UserInPath
 from tidings.users.validation import check_member_changes, refuse, unstorable
 
 UNKNOWN = "`unknown_audience`"
@@ -196,12 +197,9 @@ async def change_members(
     errors={404: "`unknown_audience` or `unknown_user`"},
 )
 async def check_member(
-    audience_id: FromPath[str], user_id: FromPath[str], audience_members: Members
+    audience_id: FromPath[str], user_id: UserInPath, audience_members: Members
 ) -> Membership:
-    """Returns whether a user is in the audience, with the result of each condition.
-
-    Name the user by `id` or `external_id`.
-    """
+    """Returns whether a user is in the audience, with the result of each condition."""
     return await audience_members.check(_known_form(audience_id), user_id)
 
 

@@ -5,7 +5,7 @@ from typing import Annotated
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 
 from tidings.contracts.users import (
     AddedDestination,
@@ -17,7 +17,7 @@ from tidings.contracts.users import (
 from tidings.kit.auth import AuthenticatedRequest, only_services, requires
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.destinations.rules import checked_destination
@@ -88,7 +88,7 @@ async def list_destinations(
 async def remove_destination(
     *,
     user_id: UserInPath,
-    destination_id: FromPath[str],
+    destination_id: IdInPath,
     destination_store: Store,
     store: People,
     request: AuthenticatedRequest,

@@ -5,17 +5,20 @@ from typing import Annotated
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 
 from tidings.contracts.users import NewPushToken, PushToken
 from tidings.kit.auth import AuthenticatedRequest, requires
+from tidings.kit.errors import Gone, NotFound
 from tidings.kit.http.examples import example_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.ids import uuid_of
 from tidings.users import examples
 from tidings.users.devices.rules import checked_device
 from tidings.users.devices.store import DeviceStore
-from tidings.users.people.store import USER
+from tidings.users.people.api import UserInPath
+from tidings.users.people.store import UserStore
 
 Devices = NamedDependency[DeviceStore]
 
@@ -46,9 +49,10 @@ routes = Routes("/users/{user_id:str}/tokens", guards=[requires("users:write")],
     },
 )
 async def add_token(
-    user_id: FromPath[str],
+    user_id: UserInPath,
     data: JSONBody[NewPushToken],
     device_store: Devices,
+    store: NamedDependency[UserStore],
     request: AuthenticatedRequest,
 ) -> Response[PushToken]:
     """Registers a push token or a Web Push subscription. Apps should do this at every start.
@@ -56,8 +60,9 @@ async def add_token(
     A token that is already registered keeps its id, and moves to this user if another user had it. If a user
     has too many devices, those that registered least recently are removed.
     """
+    device = checked_device(data)
     token, is_new = await device_store.add_device(
-        USER.id_of(user_id), checked_device(data), actor=request.user.owner
+        await store.id_of(user_id), device, actor=request.user.owner
     )
     return Response(token, status_code=201 if is_new else 200)
 
@@ -68,12 +73,20 @@ async def add_token(
     errors={404: "`unknown_user` or `unknown_token`: This is not a valid id"},
 )
 async def remove_token(
-    user_id: FromPath[str],
-    token_id: FromPath[str],
+    *,
+    user_id: UserInPath,
+    token_id: IdInPath,
     device_store: Devices,
+    store: NamedDependency[UserStore],
     request: AuthenticatedRequest,
     reason: Reason = None,
 ) -> None:
     """Removes a push token and stores the reason. Removing it twice is not an error."""
     device = TOKEN.id_of(token_id)
-    await device_store.remove_device(USER.id_of(user_id), device, reason, actor=request.user.owner)
+    try:
+        owner = await store.id_of(user_id)
+    except (NotFound, Gone):
+        if uuid_of(user_id) is None:
+            raise
+        return  # a worker may report a device after its user was erased
+    await device_store.remove_device(owner, device, reason, actor=request.user.owner)

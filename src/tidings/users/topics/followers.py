@@ -116,10 +116,13 @@ class FollowerStore:
     async def participants(self, query: ParticipantQuery) -> Participants:
         """The actor of an event, and the followers of its topic."""
         async with by_key(self._database) as connection:
-            actor_id = (await find_users(connection, [query.actor]))[query.actor] if query.actor else None
+            names = [*query.names, query.actor] if query.actor else query.names
+            found = await find_users(connection, names) if names else {}
+            actor_id = found.get(query.actor or "")
+            named = {name: user_id for name in query.names if (user_id := found[name])}
             if query.topic is None:
-                return Participants(actor_id=actor_id)
+                return Participants(actor_id=actor_id, named=named)
             ((followers, muting),) = await connection.fetch(
                 _ALL, query.topic, [query.topic, *prefixes_of(query.topic)]
             )
-        return Participants(actor_id=actor_id, followers=followers, muting=muting)
+        return Participants(actor_id=actor_id, followers=followers, muting=muting, named=named)

@@ -16,6 +16,7 @@ from support.polling import eventually
 from support.ports import free_port
 from support.world import World
 from tidings.contracts.messages import DeliveryMessage
+from tidings.kit.ids import new_id
 
 TRACEPARENT = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
 
@@ -109,7 +110,7 @@ async def test_requests_are_accepted_without_users_or_templates_service(
 ) -> None:
     """If the user or the template service is down, requests are accepted, and the worker checks them."""
     async with open_gateway(**{name: f"http://127.0.0.1:{free_port()}" for name in down}) as gateway:
-        unknown = {"users_url": {"user_id": "nobody"}, "templates_url": {"template_id": "nothing"}}
+        unknown = {"users_url": {"user_id": str(new_id())}, "templates_url": {"template_id": "nothing"}}
         changed = {field: value for name in down for field, value in unknown[name].items()}
         answer = await gateway.post("/v1/notifications", json=new_body(**changed))
     assert answer.status_code == 202, answer.text

@@ -14,6 +14,7 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.channels import kind_of
 from tidings.contracts.codes import Channel
+from tidings.contracts.followers import ParticipantQuery
 from tidings.contracts.keys import NewAccessToken, TokenRecipient
 from tidings.contracts.recipients import FoundRecipient, Recipient, WantedRecipient
 from tidings.contracts.scopes import Scope
@@ -75,11 +76,7 @@ class TokenRecipients:
             raise invalid_field("$.recipient", "The id is blank. Give the id of the user who is signed in")
         try:
             if given.user_id is not None:
-                if await self._users.contact(str(given.user_id)) is None:
-                    raise invalid_field(
-                        "$.recipient.user_id", f"There is no user {given.user_id}", code="unknown_user"
-                    )
-                return FoundRecipient(user_id=given.user_id)
+                return await self._find_stored(given.user_id)
             # A new user is stored, so that the bell works before the first message.
             to = Recipient(external_id=given.external_id, email=given.email, phone=given.phone)
             found = await self._users.token_holder(
@@ -92,6 +89,13 @@ class TokenRecipients:
             faults = [(f"$.recipient{one.field.removeprefix('$')}", one.message) for one in found.errors]
             raise invalid_fields([FieldFault(field=field, message=message) for field, message in faults])
         return found
+
+    async def _find_stored(self, name: str) -> FoundRecipient:
+        """The user with this `id`, otherwise the one with this `external_id`."""
+        user_id = (await self._users.participants(ParticipantQuery(actor=name))).actor_id
+        if user_id is None:
+            raise invalid_field("$.recipient.user_id", f"There is no user {name}", code="unknown_user")
+        return FoundRecipient(user_id=user_id)
 
 
 def warnings_about(wanted: NewAccessToken, claims: Mapping[str, Any]) -> list[RequestWarning]:

@@ -1,9 +1,7 @@
 """Forwards `/v1/users…`, `/v1/templates…` and similar paths to the services, after checking the API key."""
 
 import re
-from dataclasses import dataclass
 from urllib.parse import unquote
-from uuid import UUID
 
 import aiohttp
 from litestar import Request, route
@@ -12,20 +10,17 @@ from litestar.di import NamedDependency
 from litestar.handlers import HTTPRouteHandler
 from litestar.response.base import ASGIResponse
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable
-from tidings.client.internal.users import UsersClient
-from tidings.contracts.followers import ParticipantQuery
-from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.front.proxy.changes import MOST_READ_BYTES, ForwardedChanges
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
 from tidings.gateway.front.proxy.withdrawals import cancel_fallback, cancel_for_removed
 from tidings.gateway.history.search.store import SearchStore
+from tidings.gateway.history.search.user_ids import UserIds
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.removals.worker import Removals
 from tidings.gateway.sending.schedules.planner import Planner
 from tidings.kit.auth import Principal, ServiceTokens, authenticated
-from tidings.kit.errors import ContentTooLarge, Unavailable
+from tidings.kit.errors import ContentTooLarge
 
 LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
 """An import may take minutes, but never ten seconds without any data."""
@@ -33,7 +28,7 @@ LIMIT = aiohttp.ClientTimeout(total=None, sock_connect=2, sock_read=10)
 MAX_BODY_BYTES = 64 * 1024 * 1024
 MAX_UNREAD_BYTES = 1024**3
 REQUEST_HEADERS = ("if-match", "if-none-match", "accept")
-RESPONSE_HEADERS = ("content-type", "location", "retry-after", "etag", "cache-control", "vary")
+RESPONSE_HEADERS = ("content-type", "location", "retry-after", "etag", "cache-control", "vary", "link")
 FORWARDED = {
     "users": ("users", "audiences", "categories", "senders", "suppressions", "replies", "topics"),
     "templates": ("templates", "partials"),
@@ -41,50 +36,21 @@ FORWARDED = {
 """First parts of the paths under `/v1` that each service answers."""
 INBOX = "inbox"
 """The service that answers below `/users/{id}/inbox`, and below `/inbox` for people in your application."""
-_INBOX_OF_USER = re.compile(r"/v1/users/([^/]+)(/inbox(?:/.*)?)")
+_INBOX_OF_USER = re.compile(r"/v1/users/(?!external/inbox/?$)([^/]+)(/inbox(?:/.*)?)")
+"""In `/v1/users/external/inbox`, the last part is an `external_id`."""
 
 
-@dataclass(frozen=True, slots=True)
-class InboxPaths:
-    """Finds the user whom the path of an inbox names. The inbox service does not know any `external_id`."""
-
-    users: UsersClient
-    notifications: SearchStore
-
-    async def with_our_id(self, path: str) -> str:
-        """A percent-encoded path with the user's `id`. Other paths, and those of unknown users, stay.
-
-        Raises:
-            Unavailable: the user service is not responding, and the path may contain an `external_id`.
-        """
-        asked = _INBOX_OF_USER.fullmatch(path)
-        if asked is None:
-            return path
-        name = unquote(asked[1])
-        try:
-            user_id = (await self.users.participants(ParticipantQuery(actor=name))).actor_id
-        except (RemoteUnavailable, RemoteProblem) as error:
-            if await self._is_our_id(name):
-                return path
-            message = f"Cannot look up the user, because the user service is not responding: {error}"
-            raise Unavailable(message, code="users_unavailable", retry_after=2) from error
-        return path if user_id is None else f"/v1/users/{user_id}{asked[2]}"
-
-    async def _is_our_id(self, name: str) -> bool:
-        """Whether there is a notification for this `id`. An `external_id` can be a UUID too."""
-        try:
-            wanted = NotificationFilter(user_id=str(UUID(name)))
-        except ValueError:
-            return False
-        return bool(
-            await self.notifications.page(wanted, before=None, limit=1, only_tests=False, reads_users=False)
-        )
+async def _with_our_id(path: str, user_ids: UserIds) -> str:
+    """The percent-encoded path of an inbox with the user's `id`. Other paths, and unknown users, stay."""
+    asked = _INBOX_OF_USER.fullmatch(path)
+    user_id = asked and await user_ids.find(unquote(asked[1]))
+    return f"/v1/users/{user_id}{asked[2]}" if asked and user_id else path
 
 
 def service_of(path: str) -> str | None:
     """The service that answers a path below `/v1`, which `path` leaves out."""
-    first, *others = path.removeprefix("/").split("/")
-    if first == INBOX or (first == "users" and others[1:2] == [INBOX]):
+    first = path.removeprefix("/").partition("/")[0]
+    if first == INBOX or _INBOX_OF_USER.fullmatch(f"/v1{path}"):
         return INBOX
     return next((service for service, names in FORWARDED.items() if first in names), None)
 
@@ -112,14 +78,14 @@ def _route(name: str) -> HTTPRouteHandler:
         search_store: NamedDependency[SearchStore],
         forwarded_changes: NamedDependency[ForwardedChanges],
         user_exports: NamedDependency[UserExports],
-        inbox_owners: NamedDependency[InboxPaths],
+        user_ids: NamedDependency[UserIds],
         planner: NamedDependency[Planner],
         canceller: NamedDependency[Canceller],
         removals: NamedDependency[Removals],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
         await forwarded_changes.check(name, request)
-        path = await inbox_owners.with_our_id(request.scope["raw_path"].decode("ascii"))
+        path = await _with_our_id(request.scope["raw_path"].decode("ascii"), user_ids)
         response = await forwarder.forward(request, _policy(request, path.removeprefix("/v1"), tokens))
         if request.method == "DELETE":
             await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)

@@ -7,7 +7,7 @@ from typing import Annotated, Any
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
-from litestar.params import FromPath, HeaderParameter, QueryParameter
+from litestar.params import HeaderParameter, QueryParameter
 from litestar.response import Stream
 
 from tidings.contracts.events import NotificationStep
@@ -25,10 +25,12 @@ from tidings.gateway.history.events.streams import (
 from tidings.gateway.history.search import examples
 from tidings.gateway.history.search.filters import ChannelName, DigestId, States, Template, TopicName, User
 from tidings.gateway.history.search.store import NOTIFICATION
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.kit.auth import AuthenticatedRequest, Authenticator, requires
-from tidings.kit.errors import Unauthenticated
+from tidings.kit.errors import Unauthenticated, invalid_field
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
-from tidings.kit.ids import in_one_form
+from tidings.kit.ids import in_one_form, may_be_ours
 
 EVENT_STREAM = "text/event-stream"
 _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
@@ -78,7 +80,7 @@ routes = Routes(
     errors={404: "`unknown_notification`", 503: "`database_unavailable`"},
 )
 async def follow_notification(
-    notification_id: FromPath[str],
+    notification_id: IdInPath,
     request: AuthenticatedRequest,
     steps: Steps,
     feed: Events,
@@ -101,6 +103,7 @@ async def follow_notification(
     media_type=EVENT_STREAM,
     summary="Track many notifications",
     responses={200: _shown(f"id: 80017-0\nevent: open\ndata: {{}}\n\nid: 80022-57\n{_STEP}")},
+    errors={422: "`invalid_request` or `unknown_user`", 503: UNAVAILABLE},
 )
 async def follow_notifications(
     request: AuthenticatedRequest,
@@ -108,6 +111,7 @@ async def follow_notifications(
     feed: Events,
     last_event_id: LastEventId = None,
     *,
+    user_ids: NamedDependency[UserIds],
     status: States = None,
     channel: ChannelName = None,
     user_id: User = None,
@@ -119,7 +123,7 @@ async def follow_notifications(
     position = position_in_feed(last_event_id)
     asked: dict[str, Any] = {
         "channel": channel,
-        "user_id": user_id and in_one_form(user_id),
+        "user_id": user_id and await _followed_user(user_id, user_ids),
         "template_id": template_id,
         "digest_id": digest_id,
     }
@@ -134,6 +138,14 @@ async def follow_notifications(
 
     slot = feed.take_slot(request.user.owner)
     return _stream(follow_all(steps, feed, wants, position, _permission_of(request)), slot)
+
+
+async def _followed_user(name: str, user_ids: UserIds) -> str:
+    """The `id` that steps contain. With an unknown `external_id`, a stream would stay empty permanently."""
+    found = await user_ids.find(name)
+    if found is None and not may_be_ours(name):
+        raise invalid_field("$.user_id", f"There is no user {name!r}", code="unknown_user")
+    return found or in_one_form(name)
 
 
 def _permission_of(request: AuthenticatedRequest) -> Permission:

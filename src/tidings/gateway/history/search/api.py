@@ -1,7 +1,7 @@
 """Notifications to read: one with its timeline, those that fit a filter, or the states of many."""
 
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody
+from litestar.params import JSONBody
 from msgspec.structs import replace
 
 from tidings.contracts.lookups import Lookup, NewLookup
@@ -14,10 +14,12 @@ from tidings.gateway.history.search import examples
 from tidings.gateway.history.search.expected import ExpectedSubjects
 from tidings.gateway.history.search.filters import BY_QUERY, between
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
 routes = Routes("/v1/notifications", guards=[requires("notifications:read")], tags=["notifications"])
@@ -30,7 +32,7 @@ routes = Routes("/v1/notifications", guards=[requires("notifications:read")], ta
     errors={
         400: "`malformed_request` or `bad_cursor`",
         422: "`invalid_request` or `naive_time`: `errors` lists each invalid field",
-        503: "`database_unavailable`",
+        503: UNAVAILABLE,
     },
 )
 async def search_notifications(
@@ -60,10 +62,17 @@ async def search_notifications(
     summary="Find notifications by words of their subjects",
     operation_class=example_of(request=examples.SUBJECT_SEARCH, answer=examples.SUBJECT_MATCHES),
     opt={HAS_KEYS_OF_ITS_OWN: True},  # a stored response would keep subjects after their erasure
-    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request` or `naive_time`"},
+    errors={
+        400: "`malformed_request` or `bad_cursor`",
+        422: "`invalid_request` or `naive_time`",
+        503: UNAVAILABLE,
+    },
 )
 async def search_subjects(
-    data: JSONBody[SubjectSearch], request: AuthenticatedRequest, search_store: NamedDependency[SearchStore]
+    data: JSONBody[SubjectSearch],
+    request: AuthenticatedRequest,
+    search_store: NamedDependency[SearchStore],
+    user_ids: NamedDependency[UserIds],
 ) -> SubjectMatches:
     """Finds notifications whose `subject` contains all words. Capital letters and accents do not matter.
 
@@ -72,7 +81,7 @@ async def search_subjects(
     """
     since, until = between(data.filter.since, data.filter.until)
     return await search_store.by_subject(
-        replace(data, filter=replace(data.filter, since=since, until=until)),
+        replace(data, filter=await user_ids.in_filter(replace(data.filter, since=since, until=until))),
         only_tests=request.user.sandbox,
         reads_users=request.user.may(Scope.USERS_READ),
     )
@@ -85,7 +94,7 @@ async def search_subjects(
     errors={404: "`unknown_notification`"},
 )
 async def read_notification(
-    notification_id: FromPath[str],
+    notification_id: IdInPath,
     request: AuthenticatedRequest,
     search_store: NamedDependency[SearchStore],
     expected_subjects: NamedDependency[ExpectedSubjects],

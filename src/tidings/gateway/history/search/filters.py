@@ -4,11 +4,12 @@ from datetime import datetime
 from typing import Annotated
 from uuid import UUID
 
-from litestar.di import Provide
+from litestar.di import NamedDependency, Provide
 from litestar.params import QueryParameter
 
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.notifications import NotificationFilter
+from tidings.gateway.history.search.user_ids import UserIds
 from tidings.kit.datetimes import storable_time
 from tidings.kit.errors import invalid_field
 
@@ -31,7 +32,12 @@ _TEXT = r"^[^\x00]{1,255}(?!\n)$"
 RequestId = Annotated[
     str | None, QueryParameter(pattern=_TEXT, description="Only notifications with this `request_id`")
 ]
-User = Annotated[str | None, QueryParameter(pattern=_TEXT, description="Only notifications to this user")]
+User = Annotated[
+    str | None,
+    QueryParameter(
+        pattern=_TEXT, description="Only notifications to the user with this `id` or `external_id`"
+    ),
+]
 States = Annotated[
     list[Status] | None,
     QueryParameter(max_items=len(Status), description="Only notifications in this state. Can be repeated"),
@@ -95,6 +101,7 @@ DigestId = Annotated[UUID | None, QueryParameter(description="Only the events th
 
 async def filter_in_query(
     *,
+    user_ids: NamedDependency[UserIds],
     request_id: RequestId = None,
     user_id: User = None,
     status: States = None,
@@ -117,9 +124,10 @@ async def filter_in_query(
 
     Raises:
         Unprocessable: a time has no UTC offset, or the first is not before the second.
+        Unavailable: the user cannot be looked up.
     """
     since, until = between(since, until)
-    return NotificationFilter(
+    wanted = NotificationFilter(
         request_id=request_id,
         user_id=user_id,
         status=status,
@@ -138,6 +146,7 @@ async def filter_in_query(
         topic=topic,
         digest_id=digest_id,
     )
+    return await user_ids.in_filter(wanted)
 
 
 BY_QUERY = {"wanted": Provide(filter_in_query)}

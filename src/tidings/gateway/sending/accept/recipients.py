@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Container, Iterable, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from typing import NamedTuple, TypeVar
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -14,10 +14,11 @@ from tidings.client.http import RemoteProblem, RemoteUnavailable
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.channels import CHANNELS, kind_of
 from tidings.contracts.followers import ParticipantQuery, Participants
-from tidings.contracts.notifications import NewNotification
+from tidings.contracts.notifications import MOST_IN_LIST, NewNotification
 from tidings.contracts.recipients import FoundRecipient, Recipient, To, WantedRecipient
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import Category, Contact, ExternalId
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
@@ -30,7 +31,7 @@ from tidings.kit.errors import (
     invalid_field,
     invalid_fields,
 )
-from tidings.kit.ids import id_text, in_one_form
+from tidings.kit.ids import id_text, in_one_form, may_be_ours, uuid_of
 
 AT_ONCE = 100
 """How many entries of a list are looked up together, and how many actors."""
@@ -44,12 +45,14 @@ log = structlog.get_logger(__name__)
 class People(NamedTuple):
     """The people of an event: everyone that it names, in order, and its actor.
 
-    `may_have_muted` has the ids of those whose contacts have to be read for their mutes.
+    `may_have_muted` has the ids of those whose contacts have to be read for their mutes. `warnings` are
+    about the entries of `to`.
     """
 
     named: Sequence[ResolvedRecipient]
     actor_id: str | None
     may_have_muted: Container[str]
+    warnings: Sequence[RequestWarning] = ()
 
 
 class RecipientFinder:
@@ -58,6 +61,7 @@ class RecipientFinder:
     def __init__(self, users: UsersClient) -> None:
         self._users = users
         self._actors: Batcher[str, Participants] = Batcher(self._find_actors, max_size=AT_ONCE)
+        self._owners: Batcher[str, UUID | None] = Batcher(self._find_owners, max_size=MOST_IN_LIST)
 
     async def find(
         self, request: NewNotification, caller: Principal, *, dry_run: bool = False
@@ -70,16 +74,18 @@ class RecipientFinder:
         Raises:
             Unprocessable: the request does not name exactly one user, or the user does not exist.
             Forbidden: the caller may not store users.
-            Unavailable: the user service is not responding, and only it knows who `to` is.
+            Unavailable: the user service is not responding, and only it knows who the recipient is.
         """
         if request.to is None:
             if request.user_id is None:
                 message = 'Name the recipient, for example `"to": "ada@example.com"`, or give a `user_id`'
                 raise invalid_field("$.to", message)
-            user_id = in_one_form(request.user_id)
-            await self.check(user_id)
-            return user_id, _UNNAMED
+            return await self._find_by_user_id(request.user_id, caller, dry_run=dry_run), _UNNAMED
         (wanted,) = _wanted(request, caller)
+        if name := _bare_name(wanted.to):
+            stored = await _asked(self._find_stored(name, caller, dry_run=dry_run), "the recipient in `to`")
+            if stored is not None:
+                return stored, _UNNAMED
         found = await _asked(self._users.recipient(wanted, dry_run=dry_run), "the recipient in `to`")
         if found.errors:
             raise invalid_fields(_faults(found, "$.to"))
@@ -114,7 +120,8 @@ class RecipientFinder:
         actor = (
             await _asked(self._actors.submit(request.actor), "the actor") if request.actor else Participants()
         )
-        return People(named, _actor_in(actor), {one.user_id for one in named})
+        warnings = await self._warn_of_ids(request, named)
+        return People(named, _actor_in(actor), {one.user_id for one in named}, warnings)
 
     async def contacts(self, user_ids: Sequence[str]) -> dict[str, Contact | None]:
         """The contacts by id, None for unknown users. Empty if the user service is not responding."""
@@ -151,6 +158,59 @@ class RecipientFinder:
         """
         contact = await _asked(self._users.contact(user_id), "the recipient's time zone")
         return zone_in(_found(contact, user_id))
+
+    async def _find_by_user_id(self, name: str, caller: Principal, *, dry_run: bool) -> str:
+        """The user in `user_id`. If the user service is not responding, the worker checks an id of ours."""
+        try:
+            user_id = await self._find_stored(name, caller, dry_run=dry_run)
+        except (RemoteUnavailable, RemoteProblem) as error:
+            if not may_be_ours(name):
+                raise _unavailable("the `external_id` in `user_id`", error) from error
+            log.warning("accepted_unchecked", what="user", error=str(error))
+            return in_one_form(name)
+        if user_id is None:
+            raise _unknown(name)
+        return user_id
+
+    async def _find_stored(self, name: str, caller: Principal, *, dry_run: bool) -> str | None:
+        """The user with this `id`, otherwise the one with this `external_id`. No user is created."""
+        if (may_be_ours(name) or uuid_of(name)) and await self._users.exists(user_id := in_one_form(name)):
+            return user_id
+        if not _may_be_external_id(name):
+            return None
+        wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner)
+        found = await self._users.recipient(wanted, dry_run=dry_run)
+        return id_text(found.user_id) if found.user_id else None
+
+    async def _warn_of_ids(
+        self, request: NewNotification, named: Sequence[ResolvedRecipient]
+    ) -> list[RequestWarning]:
+        """A warning if addresses in `to` are also the `external_id` of other users than those they reach."""
+        entries = request.to if isinstance(request.to, list) else [request.to]
+        addresses = {index: to for index, to in enumerate(entries) if isinstance(to, str) and kind_of(to)}
+        owners = await asyncio.gather(*map(self._owners.add, addresses.values()))
+        doubtful = [
+            index
+            for index, owner in zip(addresses, owners, strict=True)
+            if owner and id_text(owner) != named[index].user_id
+        ]
+        if not doubtful:
+            return []
+        message = (
+            "This text is used as an address, but it is also the `external_id` of another user. To reach "
+            'that user, write {"external_id": …}'
+        )
+        if len(doubtful) > 1:
+            message += f". This applies to {len(doubtful):,} entries"
+        field = f"$.to[{doubtful[0]}]" if isinstance(request.to, list) else "$.to"
+        return [RequestWarning(code="address_is_external_id", field=field, message=message)]
+
+    async def _find_owners(self, names: list[str]) -> Sequence[UUID | None]:
+        """The user who has each name as an id. A warning is not worth rejecting a request for."""
+        found = Participants()
+        with suppress(RemoteUnavailable, RemoteProblem):
+            found = await self._users.participants(ParticipantQuery(names=names))
+        return [found.named.get(name) for name in names]
 
     async def _find_listed(self, wanted: list[WantedRecipient], *, dry_run: bool) -> list[ResolvedRecipient]:
         """A person for each entry of a list. Unknown users have an empty id."""
@@ -202,26 +262,35 @@ def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient
         )
         raise Forbidden(text, code="missing_scope")
     id_is_enough = CHANNELS[request.channels[0]].address is None
-    return [WantedRecipient(to=to, actor=caller.owner, id_is_enough=id_is_enough) for to in entries]
+    return [
+        WantedRecipient(to=to, actor=caller.owner, id_is_enough=id_is_enough, written_at=request.written_at)
+        for to in entries
+    ]
 
 
 def _bare_name(to: To) -> str | None:
     """An entry that is neither an email address nor a phone number, if it can be the id of a user."""
-    if not isinstance(to, str) or kind_of(to):
-        return None
+    return to if isinstance(to, str) and not kind_of(to) and _may_be_external_id(to) else None
+
+
+def _may_be_external_id(name: str) -> bool:
     try:
-        msgspec.convert(to, ExternalId)
+        msgspec.convert(name, ExternalId)
     except msgspec.ValidationError:
-        return None
-    return to
+        return False
+    return True
 
 
 async def _asked(asking: Awaitable[T], what: str) -> T:
     try:
         return await asking
     except (RemoteUnavailable, RemoteProblem) as error:
-        text = f"Cannot look up {what}, because the user service is not responding: {error}"
-        raise Unavailable(text, code="users_unavailable", retry_after=2) from error
+        raise _unavailable(what, error) from error
+
+
+def _unavailable(what: str, error: Exception) -> Unavailable:
+    text = f"Cannot look up {what}, because the user service is not responding: {error}"
+    return Unavailable(text, code="users_unavailable", retry_after=2)
 
 
 def _faults(found: FoundRecipient, place: str) -> list[FieldFault]:

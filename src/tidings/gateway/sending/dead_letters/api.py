@@ -4,7 +4,7 @@ from typing import Annotated
 
 from litestar import Response
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
 from msgspec import structs
 
 from tidings.contracts.dead_letters import (
@@ -19,6 +19,7 @@ from tidings.contracts.dead_letters import (
     is_narrow,
 )
 from tidings.contracts.scopes import Scope
+from tidings.gateway.history.search.user_ids import UNAVAILABLE
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.editor import DEAD_LETTER, DeadLetterEditor
@@ -30,6 +31,7 @@ from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import Unprocessable
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
 UNKNOWN = "`unknown_dead_letter`"
@@ -60,7 +62,7 @@ routes = Routes(
     summary="List dead letters, newest first",
     dependencies=BY_QUERY,
     operation_class=example_of(answer=examples.LETTERS),
-    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID},
+    errors={400: "`malformed_request` or `bad_cursor`", 422: INVALID, 503: UNAVAILABLE},
 )
 async def list_dead_letters(
     wanted: Filter,
@@ -82,7 +84,7 @@ async def list_dead_letters(
     summary="Group dead letters by cause, largest groups first",
     dependencies=BY_QUERY,
     operation_class=example_of(answer=examples.GROUPS),
-    errors={422: INVALID},
+    errors={422: INVALID, 503: UNAVAILABLE},
 )
 async def group_dead_letters(
     wanted: Filter, request: AuthenticatedRequest, dead_letters: Letters, limit: PageSize = 50
@@ -96,7 +98,7 @@ async def group_dead_letters(
     "/{letter_id:str}", summary="Read a dead letter", operation_class=example_of(answer=examples.DETAIL)
 )
 async def read_dead_letter(
-    letter_id: FromPath[str],
+    letter_id: IdInPath,
     request: AuthenticatedRequest,
     dead_letter_reader: NamedDependency[DeadLetterReader],
 ) -> DeadLetterDetail:
@@ -111,7 +113,7 @@ async def read_dead_letter(
     errors={403: SENDER_NOT_ALLOWED, 409: CHANGED, 422: UNDELIVERABLE},
 )
 async def edit_dead_letter(
-    letter_id: FromPath[str],
+    letter_id: IdInPath,
     data: JSONBody[DeadLetterPatch],
     request: AuthenticatedRequest,
     editor: NamedDependency[DeadLetterEditor],
@@ -143,7 +145,7 @@ async def edit_dead_letter(
     },
 )
 async def replay_dead_letter(
-    letter_id: FromPath[str],
+    letter_id: IdInPath,
     request: AuthenticatedRequest,
     replayer: NamedDependency[Replayer],
     data: JSONBody[NewReplay | None] = None,
@@ -175,7 +177,7 @@ async def replay_dead_letter(
     summary="Delete dead letters permanently",
     dependencies=BY_QUERY,
     operation_class=example_of(answer=examples.DISCARDED, query={"group": examples.LETTER.group}),
-    errors={422: f"`filter_required`, {INVALID}"},
+    errors={422: f"`filter_required`, {INVALID}", 503: UNAVAILABLE},
 )
 async def discard_dead_letters(
     wanted: Filter, dead_letters: Letters, request: AuthenticatedRequest, *, everything: Everything = False

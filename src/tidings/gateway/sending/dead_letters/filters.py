@@ -4,11 +4,12 @@ from datetime import datetime
 from typing import Annotated
 from uuid import UUID
 
-from litestar.di import Provide
+from litestar.di import NamedDependency, Provide
 from litestar.params import QueryParameter
 
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.dead_letters import DeadLetterFilter
+from tidings.gateway.history.search.user_ids import UserIds
 from tidings.kit.datetimes import storable_time
 from tidings.kit.ids import first_id_at, stored_forms
 
@@ -36,7 +37,10 @@ Provider = Annotated[
 ]
 User = Annotated[
     str | None,
-    QueryParameter(pattern=r"^[^\x00]{1,100}(?!\n)$", description="Only dead letters to this user"),
+    QueryParameter(
+        pattern=r"^[^\x00]{1,255}(?!\n)$",
+        description="Only dead letters to the user with this `id` or `external_id`",
+    ),
 ]
 Since = Annotated[
     datetime | None,
@@ -58,6 +62,7 @@ WasReplayed = Annotated[
 
 async def filter_in_query(
     *,
+    user_ids: NamedDependency[UserIds],
     ids: Ids = None,
     group: Group = None,
     reason: ReasonName = None,
@@ -70,7 +75,7 @@ async def filter_in_query(
     replayed: WasReplayed = None,
 ) -> DeadLetterFilter:
     """The filter in a query."""
-    return DeadLetterFilter(
+    wanted = DeadLetterFilter(
         ids=ids,
         group=group,
         reason=reason,
@@ -82,6 +87,7 @@ async def filter_in_query(
         until=until,
         replayed=replayed,
     )
+    return await user_ids.in_filter(wanted)
 
 
 BY_QUERY = {"wanted": Provide(filter_in_query)}

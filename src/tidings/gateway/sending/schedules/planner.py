@@ -58,7 +58,7 @@ class Planner:
         except Unprocessable as error:
             error.errors = [_within(fault) for fault in error.errors]
             raise
-        user_id = notification.user_id or resolved.first.user_id
+        user_id = resolved.first.user_id
         # A default channel is stored, because gateways of earlier releases need one to run the schedule.
         channel = None if resolved.first.template_channels else resolved.first.channel
         new = msgspec.structs.replace(

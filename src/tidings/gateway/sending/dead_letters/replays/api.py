@@ -6,9 +6,11 @@ from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
 from litestar.openapi.spec import Example
-from litestar.params import FromPath, JSONBody, QueryParameter
+from litestar.params import JSONBody, QueryParameter
+from msgspec.structs import replace
 
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob, ReplayJobs, ReplayPlan
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.filters import INVALID
 from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
@@ -18,7 +20,7 @@ from tidings.kit.errors import Conflict
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
-from tidings.kit.http.resources import Resource
+from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 
 Replays = NamedDependency[ReplayStore]
@@ -55,19 +57,21 @@ routes = Routes(
             examples=[Example(value=examples.JOB)],
         ),
     },
-    errors={422: INVALID},
+    errors={422: INVALID, 503: UNAVAILABLE},
 )
 async def start_replay_job(
     data: JSONBody[NewReplayJob],
     request: AuthenticatedRequest,
     replays: Replays,
     replay_worker: NamedDependency[ReplayWorker],
+    user_ids: NamedDependency[UserIds],
 ) -> Response[ReplayJob | ReplayPlan]:
     """Starts a job that replays the dead letters that match now, at the `rate` you choose.
 
     A job replays each dead letter at most once, even if a gateway is killed. Dead letters that were replayed
     earlier are skipped unless you set `again`.
     """
+    data = replace(data, filter=await user_ids.in_filter(data.filter))
     if data.dry_run or is_dry_run(request):
         return Response(await replays.plan(data, sandbox=request.user.sandbox), status_code=200)
     job_id = await replays.start(data, actor=request.user.owner, sandbox=request.user.sandbox)
@@ -103,9 +107,7 @@ async def list_replay_jobs(
 
 
 @routes.get("/{job_id:str}", summary="Read a replay job", operation_class=example_of(answer=examples.JOB))
-async def read_replay_job(
-    job_id: FromPath[str], request: AuthenticatedRequest, replays: Replays
-) -> ReplayJob:
+async def read_replay_job(job_id: IdInPath, request: AuthenticatedRequest, replays: Replays) -> ReplayJob:
     """Counts the dead letters that were replayed, were skipped (by reason) or remain."""
     return await _job(replays, job_id, request.user)
 
@@ -118,7 +120,7 @@ async def read_replay_job(
 )
 async def list_replay_items(
     *,
-    job_id: FromPath[str],
+    job_id: IdInPath,
     request: AuthenticatedRequest,
     replays: Replays,
     outcome: Outcome = None,
@@ -143,9 +145,7 @@ async def list_replay_items(
     operation_class=example_of(answer=examples.CANCELLED),
     errors={409: "`replay_over`"},
 )
-async def cancel_replay_job(
-    job_id: FromPath[str], request: AuthenticatedRequest, replays: Replays
-) -> ReplayJob:
+async def cancel_replay_job(job_id: IdInPath, request: AuthenticatedRequest, replays: Replays) -> ReplayJob:
     """Stops a job permanently. It replays nothing more, but notifications already replayed are still sent."""
     job = await _job(replays, job_id, request.user)
     if not await replays.cancel(job.id, actor=request.user.owner):

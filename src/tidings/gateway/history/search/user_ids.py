@@ -1,0 +1,63 @@
+"""Replaces a caller's own id of a user with ours. The gateway and the inbox only store ours."""
+
+from dataclasses import dataclass
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.dead_letters import DeadLetterFilter
+from tidings.contracts.followers import ParticipantQuery
+from tidings.contracts.notifications import NotificationFilter
+from tidings.gateway.history.search.store import SearchStore
+from tidings.kit.errors import Unavailable
+from tidings.kit.ids import uuid_of
+
+UNAVAILABLE = "`database_unavailable`, or `users_unavailable`: The gateway cannot look up the `user_id`"
+"""The 503 of an operation with a filter, for the API description."""
+
+Filter = TypeVar("Filter", NotificationFilter, DeadLetterFilter)
+
+
+@dataclass(frozen=True, slots=True)
+class UserIds:
+    """Finds the users that filters and paths name by `id` or `external_id`."""
+
+    users: UsersClient
+    notifications: SearchStore
+
+    async def find(self, name: str) -> str | None:
+        """The `id` of a user; None if there is no such user, or the user is erased.
+
+        Raises:
+            Unavailable: the user service is not responding, and the name may be an `external_id`.
+        """
+        try:
+            user_id = (await self.users.participants(ParticipantQuery(actor=name))).actor_id
+        except (RemoteUnavailable, RemoteProblem) as error:
+            user_id = uuid_of(name)
+            # An `external_id` can be a UUID too, but no notification is stored under it.
+            if user_id is None or not await self._has_notifications(str(user_id)):
+                message = f"Cannot look up the user, because the user service is not responding: {error}"
+                raise Unavailable(message, code="users_unavailable", retry_after=2) from error
+        return None if user_id is None else str(user_id)
+
+    async def in_filter(self, wanted: Filter) -> Filter:
+        """The filter with our id. An unknown id stays, because erased users still have notifications.
+
+        Raises:
+            Unavailable: as `find`.
+        """
+        if wanted.user_id is None:
+            return wanted
+        found = await self.find(wanted.user_id)
+        # Another spelling of our id stays too, because notifications may be stored with it.
+        is_own = found is not None and uuid_of(found) != uuid_of(wanted.user_id)
+        return replace(wanted, user_id=found) if is_own else wanted
+
+    async def _has_notifications(self, user_id: str) -> bool:
+        wanted = NotificationFilter(user_id=user_id)
+        return bool(
+            await self.notifications.page(wanted, before=None, limit=1, only_tests=False, reads_users=False)
+        )
