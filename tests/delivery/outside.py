@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 
 from simulator.running import Simulator
+from support.email_providers import config_of
 from support.reports import Reports
 from tidings.contracts.codes import Channel
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
@@ -69,6 +70,13 @@ def resend(name: str, simulator: Simulator | str, **more: object) -> str:
 def sendgrid(name: str, url: str) -> str:
     """SendGrid at a URL, which does not recognise a repeated request."""
     return _provider(name, kind="sendgrid", url=url, api_key="simulator-key")
+
+
+def provider_of(kind: str, simulator: Simulator) -> str:
+    """Any kind of provider in a simulator."""
+    url = f"{str(simulator.http.base_url).rstrip('/')}/{kind}"
+    config = msgspec.to_builtins(config_of(kind, url=url, smtp_port=simulator.smtp_port))
+    return _provider(kind, **{name: one for name, one in config.items() if one is not None})
 
 
 def _provider(name: str, **fields: object) -> str:

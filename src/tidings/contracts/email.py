@@ -225,6 +225,7 @@ ShownAddresses = Annotated[
 class EmailOptions(Incoming, frozen=True, kw_only=True):
     """Options of one email.
 
+    Copies (`cc`, `bcc`) are only sent if the email itself is, and have no working links to unsubscribe.
     Copies to suppressed addresses are left out. All `content` together can have up to 10 MiB. Custom
     `headers` begin with `X-`; a few standard ones are allowed too. `reply_to` is an address or a list of
     addresses. `sender` is one of your senders. Without it, the category or the API key decides.
@@ -292,6 +293,15 @@ class EmailParts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     def replies(self) -> list[str]:
         """Every address for replies."""
         return [*filter(None, [self.reply_to]), *self.further_reply_to]
+
+    @property
+    def copies(self) -> dict[str, str]:
+        """Each address of a copy once, by its place in the request, such as `cc[0]`, which names no one."""
+        firsts: dict[str, tuple[str, str]] = {}
+        for field, asked in (("cc", self.cc), ("bcc", self.bcc)):
+            for index, address in enumerate(asked):
+                firsts.setdefault(address.casefold(), (f"{field}[{index}]", address))
+        return dict(firsts.values())
 
 
 class HeaderField(Outgoing, frozen=True, kw_only=True):

@@ -32,7 +32,8 @@ class OutboundMessage(Generic[Content, Target]):
     """One composed message for one address or device.
 
     `unsubscribe_url` is the link for one-click unsubscribing (RFC 8058); None if recipients cannot turn off
-    the category. If `only_copy` is set, it is sent to that deferred copy alone, through `only_provider`.
+    the category. If `only_copy` is set, it is sent to that copy alone. `copies` has such a message for each
+    copy, or the reason why it gets none. The copies in `apart` are not among the recipients of this message.
     """
 
     message: DeliveryMessage
@@ -41,7 +42,8 @@ class OutboundMessage(Generic[Content, Target]):
     content: Content
     unsubscribe_url: str | None = None
     only_copy: str | None = None
-    only_provider: str | None = None
+    copies: "Mapping[str, OutboundMessage[Content, Target] | Failed]" = field(default_factory=dict)
+    apart: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -241,6 +243,10 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
         /,
     ) -> NotificationContent:
         """The composed message for people to read. `outbound` is None if there is no address or device."""
+
+    def with_copies(self, outbound: OutboundMessage[Content, Target], /) -> OutboundMessage[Content, Target]:
+        """The message with its `copies`, if the channel has any."""
+        return outbound
 
     def is_magic(self, _target: Target, /) -> bool:
         """Whether this address or device belongs to the sandbox."""

@@ -6,8 +6,8 @@ import structlog
 from msgspec import structs
 
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
-from tidings.contracts.messages import SENT_AGAIN, DeliveryMessage
-from tidings.delivery.channel import Provider
+from tidings.contracts.messages import SENT_AGAIN
+from tidings.delivery.channel import OutboundMessage, Provider
 from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, WantedClaim, place_of
 from tidings.delivery.ledger_entries import Abandoned, Claim, ClaimResponse, UnconfirmedSend, entry_name
 from tidings.delivery.outcome import (
@@ -43,7 +43,7 @@ class SendClaim:
     def __init__(
         self,
         ledger: Ledger,
-        message: DeliveryMessage,
+        outbound: OutboundMessage[Any, Any],
         key: str,
         *,
         attempt: int,
@@ -52,10 +52,10 @@ class SendClaim:
         when_ambiguous: WhenAmbiguous,
     ) -> None:
         self._ledger = ledger
-        self._id, self._key = message.notification_id, key
+        self._id, self._key, self._apart = outbound.message.notification_id, key, outbound.apart
         self.place = place_of(self._id, key)
         self.policy = when_ambiguous
-        self._expires_at = message.expires_at
+        self._expires_at = outbound.message.expires_at
         self._attempt = attempt
         self._first = first
         self._before = before
@@ -131,7 +131,7 @@ class SendClaim:
         if self._sent_again:
             remark = f"{SENT_AGAIN}{self._sent_again}, so it may have arrived before]"
             detail = f"{detail or ''} {remark}".strip()
-        return structs.replace(answer, detail=detail, attempt=self._attempt)
+        return structs.replace(answer, detail=detail, attempt=self._attempt, apart=self._apart)
 
     async def settle(self, answer: Refused | Held) -> ProviderAccepted | Refused | Held:
         """End the claim of a message that no provider has accepted. A receipt may prove that one has."""

@@ -14,8 +14,8 @@ DETAIL_CHARS = 1_000
 class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A provider accepted the message. The ledger keeps this, so a repeated message can report it again.
 
-    `attempt` is 0 if it is unknown, for example if a receipt proved the send. `deferred` are the keys of
-    copies that the provider rejected temporarily (deferred.py).
+    `attempt` is 0 if it is unknown, for example if a receipt proved the send. The last three fields are
+    the keys of copies (copies.py): the provider has `deferred` or `rejected` them, or they are sent `apart`.
     """
 
     provider: str
@@ -24,6 +24,8 @@ class ProviderAccepted(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=
     at: datetime
     attempt: int = 0
     deferred: tuple[str, ...] = ()
+    rejected: tuple[str, ...] = ()
+    apart: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +39,8 @@ class Refused:
     the message, for example because of its size. Another one may accept it unchanged. `opted_out`: the
     recipient has told the provider to send nothing more, for example with STOP. `of_batch`: the error may be
     about another message of the same batch, so this one is sent again alone. `is_echo`: another message of
-    the batch has reported the same failed request to the circuit breaker.
+    the batch has reported the same failed request to the circuit breaker. `accepted_copies` are the keys of
+    copies that the provider sends anyway.
     """
 
     provider: str
@@ -51,6 +54,7 @@ class Refused:
     opted_out: bool = False
     of_batch: bool = False
     is_echo: bool = False
+    accepted_copies: tuple[str, ...] = ()
 
 
 Answer = ProviderAccepted | Refused
@@ -89,7 +93,7 @@ class Sent(msgspec.Struct, frozen=True):
     repeated: bool = False
     """The send was found in the ledger: an earlier delivery of the same message made it."""
     again: "Retry | None" = None
-    """Set if other devices of the same user, or deferred copies, still have to be tried."""
+    """Set if other devices of the same user, or copies, still have to be tried."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +119,7 @@ class Failed:
     reason: Reason
     detail: str
     provider: str | None = None
+    accepted_copies: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,7 +1,7 @@
 """The steps from one message of a list to its outcome: history, prepare, send, finish."""
 
 import asyncio
-from collections.abc import Awaitable, Mapping
+from collections.abc import Awaitable, Callable, Mapping
 from typing import Generic
 
 from msgspec.structs import replace
@@ -14,7 +14,7 @@ from tidings.contracts.users import Contact
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Target
 from tidings.delivery.claims import NO_ANSWER, SendClaim, wait_for_ledger
 from tidings.delivery.concurrency import ConcurrencyLimit
-from tidings.delivery.deferred import copies_to_send, newly_deferred, stopped_after
+from tidings.delivery.copies import as_copy, open_copies, stopped_after
 from tidings.delivery.directory import service_down
 from tidings.delivery.ledger import Ledger, LedgerUnavailable
 from tidings.delivery.ledger_entries import UnconfirmedSend
@@ -121,7 +121,6 @@ class Pipeline(Generic[Content, Target]):
 
     def _result(self, prepared: Prepared[Content, Target], outcomes: Mapping[str, Outcome]) -> Attempt:
         """The result of an attempt, from the outcomes for its addresses or devices."""
-        outcomes = {**outcomes, **newly_deferred(outcomes)}
         targets = {**prepared.left_out, **outcomes}
         if len(targets) == 1:
             (only,) = outcomes.values()
@@ -147,7 +146,7 @@ class Pipeline(Generic[Content, Target]):
             before = known if isinstance(known, UnconfirmedSend) else None
             claim = SendClaim(
                 self._ledger,
-                outbound.message,
+                outbound,
                 key,
                 attempt=attempt,
                 first=first,
@@ -160,16 +159,20 @@ class Pipeline(Generic[Content, Target]):
 
         sent, left = _sent_in(history) if history else {}, prepared.outbound_messages
         if sent:
-            left = {key: one for key, one in left.items() if key not in sent} | copies_to_send(left, sent)
+            left = {key: one for key, one in left.items() if key not in sent}
         if len(left) == 1:  # as for emails: this needs no further task
             ((key, outbound),) = left.items()
-            return {key: await send(key, outbound, trace), **sent}
-        # Devices are tried at the same time. Keep their steps apart in the trace.
-        traces = {key: Trace() for key in left}
-        outcomes = await asyncio.gather(*(send(key, left[key], own) for key, own in traces.items()))
-        for own in traces.values():
-            trace.take_in(own)
-        return {**dict(zip(left, outcomes, strict=True)), **sent}
+            outcomes = {key: await send(key, outbound, trace), **sent}
+        else:
+            outcomes = {**await _side_by_side(send, left, trace), **sent}
+        for key, outbound in prepared.outbound_messages.items():
+            if outbound.copies and isinstance(outcome := outcomes[key], Sent):
+                copies = {copy: one for copy, one in open_copies(outbound, outcome) if copy not in sent}
+                due = {copy: one for copy, one in copies.items() if isinstance(one, OutboundMessage)}
+                tried = await _side_by_side(send, due, trace)
+                for copy, one in copies.items():
+                    outcomes[copy] = as_copy(tried[copy]) if isinstance(one, OutboundMessage) else one
+        return outcomes
 
     async def _send(
         self, outbound: OutboundMessage[Content, Target], claim: SendClaim, trace: Trace, doubt: str | None
@@ -204,6 +207,19 @@ class Pipeline(Generic[Content, Target]):
                 return service_down("users", error)
         waited = (now() - outbound.message.begins_at).total_seconds()
         return outcome_of(answer, claim.policy, waited=waited)
+
+
+async def _side_by_side(
+    send: Callable[[str, OutboundMessage[Content, Target], Trace], Awaitable[Outcome]],
+    outbound_messages: Mapping[str, OutboundMessage[Content, Target]],
+    trace: Trace,
+) -> dict[str, Outcome]:
+    """Send to several devices or copies at the same time, and keep their steps apart in the trace."""
+    traces = {key: Trace() for key in outbound_messages}
+    outcomes = await asyncio.gather(*(send(key, outbound_messages[key], own) for key, own in traces.items()))
+    for own in traces.values():
+        trace.take_in(own)
+    return dict(zip(traces, outcomes, strict=True))
 
 
 def _after(history: History, made: Attempt) -> Attempt:

@@ -76,8 +76,10 @@ class _Conclusion:
     def of(self, attempt: Attempt) -> tuple[list[StatusEvent], Settlement]:
         own, settlement = self._settle(attempt.outcome)
         if not attempt.targets:
-            return [own], settlement
-        has_sent = self._attempt == 1 and not all(map(is_unsent, attempt.targets.values()))
+            return [own, *self._unsent_copies(own, attempt.outcome)], settlement
+        has_sent = self._attempt == 1 and not all(
+            map(is_unsent, (attempt.outcome, *attempt.targets.values()))
+        )
         if has_sent and isinstance(settlement, Delay) and not settlement.counted:
             settlement = replace(settlement, redelivered=True)  # so the next delivery looks for these sends
         others = list(self._of_targets(attempt, settlement))
@@ -140,6 +142,17 @@ class _Conclusion:
                         yield self._given_up(Status.FAILED, retry, target=key)
                 case _:
                     pass
+
+    def _unsent_copies(self, own: StatusEvent, outcome: Outcome) -> Iterator[StatusEvent]:
+        """A step for each copy, if the notification has ended without being sent."""
+        if self._message.email is None or not own.status.settled or isinstance(outcome, Sent):
+            return
+        detail = f"A copy depends on the email to the main recipient, whose state is {own.status}"
+        for key in self._message.email.copies:
+            if isinstance(outcome, Failed) and key in outcome.accepted_copies:
+                yield self._event(Status.SENT, provider=outcome.provider, target=key)
+            else:
+                yield self._event(Status.FAILED, reason=own.reason, detail=detail, target=key)
 
     def _reported_before(self, outcome: Outcome) -> bool:
         # The message may only be delayed after the report of this attempt is durable.

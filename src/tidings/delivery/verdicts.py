@@ -43,7 +43,7 @@ def outcome_of(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float
     reason, provider, detail = REASONS[refused.owner], refused.provider, refused.detail
     match refused.owner:
         case ErrorOwner.RECIPIENT | ErrorOwner.CONTENT:
-            return Failed(reason, detail, provider)
+            return Failed(reason, detail, provider, refused.accepted_copies)
         case ErrorOwner.THROTTLE if refused.provider_wide:
             # Other messages are the cause. A large broadcast causes more throttles than there are attempts.
             longer = min(waited * WAITED_SHARE, LONGEST_THROTTLED_SECONDS)

@@ -2,12 +2,14 @@
 
 import gc
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 import msgspec
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.links import with_inert_links
 from tidings.client.internal.users import UsersClient
-from tidings.contracts.codes import Channel
+from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.contents import NotificationContent
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
@@ -17,7 +19,7 @@ from tidings.delivery.channel import DeliveryChannel
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Refused, Retry
 from tidings.email.attachments import Attachments
-from tidings.email.composed_email import ComposedEmail, EmailProvider, OutboundEmail
+from tidings.email.composed_email import ComposedEmail, EmailProvider, OutboundEmail, reader_of
 from tidings.email.mailbox_providers import mailbox_provider_of
 from tidings.email.mime import as_read, headers_of
 from tidings.email.providers.sandbox import is_magic
@@ -109,12 +111,35 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             return left_out
         return ComposedEmail(email, sender, files, template.category, left_out)
 
+    def with_copies(self, outbound: OutboundEmail) -> OutboundEmail:
+        """The email with its copies. If a link acts for the user, each copy is sent apart, without it."""
+        parts, content = outbound.message.email, outbound.content
+        if parts is None or not (parts.cc or parts.bcc):
+            return outbound
+        inert = replace(content, email=with_inert_links(content.email))
+        is_personal = outbound.unsubscribe_url or parts.unsubscribe_headers or inert.email != content.email
+        # The sandbox sends nothing, and would report the events of the notification again for each copy.
+        goes_apart = is_personal and not outbound.message.sandbox and not is_magic(outbound.target)
+        copies: dict[str, OutboundEmail | Failed] = {}
+        apart = []
+        for key, address in parts.copies.items():
+            if address in content.left_out:
+                why = "belongs to the sandbox" if is_magic(address) else "is on the suppression list"
+                copies[key] = Failed(Reason.ADDRESS_SUPPRESSED, f"The address {why}")
+            else:
+                copies[key] = replace(outbound, content=inert, unsubscribe_url=None, only_copy=key)
+            if (
+                goes_apart or address in content.left_out
+            ) and address.casefold() != outbound.target.casefold():
+                apart.append(key)
+        return replace(outbound, copies=copies, apart=tuple(apart))
+
     async def recipient_refused(self, outbound: OutboundEmail, refused: Refused) -> None:
         """Add the address to the suppression list, if the server is sure that it no longer exists."""
         if refused.dead:
             source = f"{refused.provider}: {refused.detail}"
             await self._users.suppress(
-                email=outbound.target,
+                email=reader_of(outbound),
                 reason=SuppressionReason.HARD_BOUNCE,
                 source=source,
                 notification_id=outbound.message.notification_id,

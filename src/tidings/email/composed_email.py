@@ -57,13 +57,13 @@ def parts_of(outbound: OutboundEmail) -> EmailParts:
     """The email without its content, and without the copies that are left out.
 
     If the request names no address for replies, this is the sender's. Its own headers for unsubscribing
-    apply if the email has no link of ours.
+    apply if the email has no link of ours, and never to a copy.
     """
     parts, left_out = outbound.message.email or _NOTHING_ELSE, outbound.content.left_out
     reply_to = outbound.content.sender.reply_to
     if reply_to and not parts.replies:
         parts = structs.replace(parts, reply_to=reply_to)
-    if parts.unsubscribe_headers and not outbound.unsubscribe_url:
+    if parts.unsubscribe_headers and not outbound.unsubscribe_url and outbound.only_copy is None:
         parts = structs.replace(parts, headers=parts.headers | parts.unsubscribe_headers)
     if not left_out:
         return parts
@@ -80,16 +80,19 @@ def from_of(outbound: OutboundEmail) -> NamedAddress:
 
 
 def copies_of(outbound: OutboundEmail) -> dict[str, str]:
-    """The copies to send, by their place in the request, such as `cc[0]`, which names no person."""
+    """The copies that the provider gets together with the email, by their keys."""
     parts = outbound.message.email
-    if parts is None:
+    if parts is None or outbound.only_copy is not None:
         return {}
-    return {
-        f"{field}[{index}]": address
-        for field, asked in (("cc", parts.cc), ("bcc", parts.bcc))
-        for index, address in enumerate(asked)
-        if address not in outbound.content.left_out
-    }
+    left_out, apart = outbound.content.left_out, outbound.apart
+    return {key: one for key, one in parts.copies.items() if one not in left_out and key not in apart}
+
+
+def reader_of(outbound: OutboundEmail) -> str:
+    """The address that gets the email: the user's, or that of a copy which is sent alone."""
+    if outbound.only_copy is None:
+        return outbound.target
+    return (outbound.message.email or _NOTHING_ELSE).copies[outbound.only_copy]
 
 
 THREAD_FROM_BYTES: Final = 256 * 1024

@@ -4,6 +4,8 @@ import hmac
 from base64 import b32decode, b32encode
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from enum import Enum
+from itertools import product
 from uuid import UUID
 
 import idna
@@ -19,6 +21,15 @@ _TOKEN_CHARS = 48
 may have (RFC 5321, section 4.5.3.1.1)."""
 
 
+class Readers(Enum):
+    """The recipients in the envelope of an email. The value is signed with the token."""
+
+    USER = b"token"
+    SEVERAL = b"several"
+    """The user and copies."""
+    COPY = b"copy"
+
+
 @dataclass(frozen=True, slots=True)
 class Bounced:
     """The content of a return path: the email it was created for."""
@@ -26,6 +37,7 @@ class Bounced:
     notification_id: UUID
     fits: Callable[[str], bool]
     """Whether the email went to this address."""
+    readers: Readers = Readers.USER
 
 
 class ReturnPath:
@@ -41,11 +53,11 @@ class ReturnPath:
     def __init__(self, secret: str, *, old_secrets: Sequence[str] = ()) -> None:
         self._keys = [_key(one) for one in (secret, *old_secrets)]
 
-    def of(self, notification_id: UUID, to: str, domain: str) -> str:
+    def of(self, notification_id: UUID, to: str, domain: str, readers: Readers = Readers.USER) -> str:
         """The envelope sender for the email to `to`, at the bounce domain `domain`."""
         key = self._keys[0]
         content = notification_id.bytes + _tag(key, to)
-        token = b32encode(content + _signature(key, content)).decode("ascii").lower()
+        token = b32encode(content + _signature(key, content, readers)).decode("ascii").lower()
         return f"{PREFIX}{token}@{domain}"
 
     def read(self, address: str) -> Bounced | None:
@@ -59,12 +71,13 @@ class ReturnPath:
         except ValueError:
             return None
         content, signature = raw[:-_SIGNATURE_BYTES], raw[-_SIGNATURE_BYTES:]
-        signed = [key for key in self._keys if hmac.compare_digest(signature, _signature(key, content))]
+        ways = product(self._keys, Readers)
+        signed = [way for way in ways if hmac.compare_digest(signature, _signature(way[0], content, way[1]))]
         if not signed:
             return None
-        tag = content[_ID_BYTES:]
+        (key, readers), tag = signed[0], content[_ID_BYTES:]
         return Bounced(
-            UUID(bytes=content[:_ID_BYTES]), lambda named: hmac.compare_digest(_tag(signed[0], named), tag)
+            UUID(bytes=content[:_ID_BYTES]), lambda named: hmac.compare_digest(_tag(key, named), tag), readers
         )
 
     def tag(self, address: str) -> str:
@@ -86,8 +99,8 @@ def _tag(key: bytes, address: str) -> bytes:
     return hmac.digest(key, named, "sha256")[:_ADDRESS_TAG_BYTES]
 
 
-def _signature(key: bytes, content: bytes) -> bytes:
-    return hmac.digest(key, b"token\0" + content, "sha256")[:_SIGNATURE_BYTES]
+def _signature(key: bytes, content: bytes, readers: Readers) -> bytes:
+    return hmac.digest(key, readers.value + b"\0" + content, "sha256")[:_SIGNATURE_BYTES]
 
 
 def _comparable(address: str) -> str:

@@ -144,8 +144,9 @@ async def test_postmark_reaches_only_copy_of_inactive_user() -> None:
     answer = http(200, f'{{"ErrorCode": 0, "Message": "{message}", "MessageID": "m-1"}}')
     async with answering(answer) as server, sending(config_of("postmark", url=server.url)) as client:
         refused = await client.refused(outbound(parts=EmailParts(cc=["bob@example.com"])))
-        assert (refused.owner, refused.dead) == (RECIPIENT, False)
-        assert isinstance(await client.send(outbound("bob@example.com")), ProviderAccepted)
+        assert (refused.owner, refused.dead, refused.accepted_copies) == (RECIPIENT, False, ("cc[0]",))
+        taken = await client.send(outbound("bob@example.com", parts=EmailParts(bcc=["ada@example.com"])))
+        assert taken.rejected == ("bcc[0]",)
 
 
 async def test_resend_key_with_other_body_counts_as_sent() -> None:

@@ -83,10 +83,11 @@ class ApiReply:
 
 @dataclass(frozen=True, slots=True)
 class AcceptedMessage:
-    """The provider accepted the message, and identifies it as `ref`."""
+    """The provider accepted the message, and identifies it as `ref`. It has `rejected` these copies."""
 
     ref: str | None
     words: str = ""
+    rejected: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -106,6 +107,7 @@ class RejectedMessage:
     opted_out: bool = False
     dead: bool = False
     provider_wide: bool = True
+    accepted_copies: tuple[str, ...] = ()
 
 
 class HttpProvider(Provider[Content, Target]):
@@ -232,7 +234,9 @@ class HttpProvider(Provider[Content, Target]):
             return self._rejected(reply, verdict)
         detail = self._clean(f"HTTP {reply.status} {verdict.words}".strip())
         ref = self._clean(verdict.ref) if verdict.ref else None
-        return ProviderAccepted(provider=self.name, provider_ref=ref, detail=detail, at=now())
+        return ProviderAccepted(
+            provider=self.name, provider_ref=ref, detail=detail, at=now(), rejected=verdict.rejected
+        )
 
     def _rejected(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
         """The error in a response. Without a verdict, its status decides."""
@@ -247,6 +251,7 @@ class HttpProvider(Provider[Content, Target]):
             sender_only=verdict.sender,
             elsewhere=verdict.elsewhere or reply.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
             opted_out=verdict.opted_out,
+            accepted_copies=verdict.accepted_copies,
         )
 
     def _refused(self, owner: ErrorOwner, detail: str) -> Refused:

@@ -327,7 +327,7 @@ class FailoverRouter(Generic[Content, Target]):
         sender = self._channel.sender(outbound.content)
         if sender is not None and not sender.allows(name):
             return NOT_FOR_SENDER
-        if not route.provider.takes(outbound.target) or outbound.only_provider not in {None, name}:
+        if not route.provider.takes(outbound.target):
             return NO_WAY
         return route if sender is None else self._for_sender(route, sender.address)
 

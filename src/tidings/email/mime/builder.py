@@ -6,7 +6,14 @@ from functools import lru_cache, partial
 from typing import Final
 
 from tidings.contracts.email import ShownAddress
-from tidings.email.composed_email import OutboundEmail, from_of, have_large_files, parts_of
+from tidings.email.composed_email import (
+    OutboundEmail,
+    copies_of,
+    from_of,
+    have_large_files,
+    parts_of,
+    reader_of,
+)
 from tidings.email.mime.entities import Headers, content_entity, head_of
 from tidings.email.mime.fields import custom, mailbox, unstructured
 from tidings.kit.mail.addresses import ascii_address
@@ -152,8 +159,7 @@ def addresses(outbound: OutboundEmail) -> list[str]:
     Raises:
         UnicodeError: an address is not valid.
     """
-    parts = parts_of(outbound)
-    return list(dict.fromkeys(map(ascii_address, (outbound.target, *parts.cc, *parts.bcc))))
+    return list(dict.fromkeys(map(ascii_address, (reader_of(outbound), *copies_of(outbound).values()))))
 
 
 def _listed(others: Iterable[str]) -> str:

@@ -8,7 +8,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.outcome import Refused
 from tidings.delivery.providers.batches import BatchProvider
 from tidings.delivery.providers.http import ApiRequest, HttpProvider
-from tidings.email.composed_email import ComposedEmail, OutboundEmail, built, parts_of
+from tidings.email.composed_email import ComposedEmail, OutboundEmail, built, copies_of, parts_of, reader_of
 from tidings.email.providers.recipients import Unaddressable
 
 
@@ -36,7 +36,12 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
 
     async def _written(self, outbound: OutboundEmail) -> ApiRequest | Refused:
         parts, sender = parts_of(outbound), outbound.content.sender
-        if not all(map(self.takes, (sender.address, *parts.cc, *parts.bcc, *parts.replies))):
+        if not all(
+            map(
+                self.takes,
+                (sender.address, reader_of(outbound), *copies_of(outbound).values(), *parts.replies),
+            )
+        ):
             return self._unsuited("It does not accept non-ASCII letters before the @")
         try:
             request = await built(outbound, self._request)

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from tidings.email.composed_email import OutboundEmail, parts_of
+from tidings.email.composed_email import OutboundEmail, copies_of, parts_of, reader_of
 from tidings.email.mime import automatic_headers
 from tidings.email.providers.references import write_reference
 from tidings.email.return_path import ReturnPath
@@ -29,7 +29,7 @@ class Recipients:
 
     @property
     def only_one(self) -> bool:
-        """Whether every remark about a recipient must be about the user."""
+        """Whether every remark about a recipient must be about `to`."""
         return not self.cc and not self.bcc
 
 
@@ -40,12 +40,14 @@ def recipients(outbound: OutboundEmail) -> Recipients:
         Unaddressable: the user's address is not valid.
         UnusableAddress: the address of a copy is not valid.
     """
+    name = None if outbound.only_copy else outbound.contact.name
     try:
-        to = NamedAddress(on_one_line(outbound.contact.name or ""), ascii_address(outbound.target))
+        to = NamedAddress(on_one_line(name or ""), ascii_address(reader_of(outbound)))
     except UnusableAddress as error:
         raise Unaddressable(*error.args) from error
-    parts, seen = parts_of(outbound), {to.address.casefold()}
-    return Recipients(to, _unseen(parts.cc, seen), _unseen(parts.bcc, seen))
+    copies, seen = copies_of(outbound).items(), {to.address.casefold()}
+    cc, bcc = ([one for key, one in copies if key.startswith(field)] for field in ("cc", "bcc"))
+    return Recipients(to, _unseen(cc, seen), _unseen(bcc, seen))
 
 
 def subject_of(outbound: OutboundEmail) -> str:
@@ -73,7 +75,7 @@ def further_headers(outbound: OutboundEmail) -> dict[str, str]:
 
 def reference_of(outbound: OutboundEmail, whom: Recipients, paths: ReturnPath) -> str:
     """The reference that webhooks return, for the custom data of every provider."""
-    to = None if whom.only_one else whom.to.address
+    to = None if whom.only_one and outbound.only_copy is None else outbound.target
     return write_reference(outbound.message.notification_id, to, paths)
 
 

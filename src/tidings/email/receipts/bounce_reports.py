@@ -33,7 +33,7 @@ from tidings.email.receipts.bounce_words import (
     reply_in,
 )
 from tidings.email.refusals.reading import cause_of
-from tidings.email.return_path import Bounced
+from tidings.email.return_path import Bounced, Readers
 from tidings.kit.ids import now
 
 BOUNCE_MAILBOX = "bounce_mailbox"
@@ -63,7 +63,9 @@ def read_bounce(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
     try:
         found = list(islice(_findings(_unwrapped(take_apart(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS))
         # If a report names the address, other addresses in it belong to copies of the email.
-        ours = [finding for finding in found if finding[1]] or found
+        ours = [finding for finding in found if finding[1]]
+        if not ours and bounced.readers is not Readers.SEVERAL:
+            ours = found
         return [_receipt(bounced, *finding) for finding in ours]
     except Exception as error:  # noqa: BLE001 - the standard parser raises, although it promises not to
         log.warning(
@@ -105,8 +107,10 @@ def _complaint(fields: Fields, mail: BounceMail, bounced: Bounced) -> Iterator[F
     named = [_address(value) for value in fields["original-rcpt-to"] if value]
     if named and not any(bounced.fits(one) or _REDACTED.search(one) for one in named):
         return
-    # If a reporter leaves out the address, it may still be in the returned headers.
-    known = (one for one in (*named, *addresses_in(mail.returned)) if bounced.fits(one))
+    # If a reporter leaves out the address, it may still be in the returned headers. With several readers,
+    # these do not show which one has complained.
+    returned = () if bounced.readers is Readers.SEVERAL else addresses_in(mail.returned)
+    known = (one for one in (*named, *returned) if bounced.fits(one))
     yield COMPLAINT, next(known, None), f"complaint: {kind}"
 
 
@@ -161,6 +165,7 @@ def _receipt(bounced: Bounced, verdict: MailboxVerdict, address: str | None, det
         at=now(),
         provider=BOUNCE_MAILBOX,
         address=address if verdict.blames_mailbox else None,
+        copy=bounced.readers is Readers.COPY,
         detail=words(detail),
     )
 

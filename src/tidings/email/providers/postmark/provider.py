@@ -23,7 +23,7 @@ from tidings.delivery.providers.http import (
     text_of,
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
-from tidings.email.composed_email import AttachedFile, OutboundEmail, from_of, parts_of
+from tidings.email.composed_email import AttachedFile, OutboundEmail, copies_of, from_of, parts_of
 from tidings.email.providers.http import BatchEmailProvider
 from tidings.email.providers.recipients import (
     further_headers,
@@ -159,6 +159,9 @@ def _unless_left_out(
     """If one of several recipients is inactive, Postmark accepts the message for the others."""
     found = _LEFT_OUT.search(text)
     left_out = {one.strip().casefold() for one in found["addresses"].split(",")} if found else set()
+    copies = copies_of(outbound)
+    rejected = tuple(key for key, one in copies.items() if ascii_address(one).casefold() in left_out)
     if left_out and recipients(outbound).to.address.casefold() in left_out:
-        return RejectedMessage(ErrorOwner.RECIPIENT, text)
-    return AcceptedMessage(ref, text) if ref else None
+        accepted = tuple(key for key in copies if key not in rejected)
+        return RejectedMessage(ErrorOwner.RECIPIENT, text, accepted_copies=accepted)
+    return AcceptedMessage(ref, text, rejected) if ref else None

@@ -95,7 +95,8 @@ class ResendProvider(BatchEmailProvider):
         self._headers = {**JSON, "Authorization": f"Bearer {config.api_key}"}
 
     def _request(self, outbound: OutboundEmail) -> ApiRequest:
-        headers = {**self._headers, "Idempotency-Key": str(outbound.message.notification_id)}
+        copy = f"/{outbound.only_copy}" if outbound.only_copy else ""
+        headers = {**self._headers, "Idempotency-Key": f"{outbound.message.notification_id}{copy}"}
         return ApiRequest(self._url / "emails", headers, msgspec.json.encode(self._message(outbound)))
 
     def _batch_request(self, body: bytes) -> ApiRequest:

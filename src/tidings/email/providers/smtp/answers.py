@@ -29,7 +29,7 @@ def accepted(
     provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply]
 ) -> ProviderAccepted:
     """The answer for an accepted body. `replies` are those to RCPT; the detail names rejected copies."""
-    detail, recipients, deferred = str(reply), envelope.recipients, []
+    detail, recipients, deferred, refused = str(reply), envelope.recipients, [], []
     # Without copies, the only recipient was accepted.
     copies = zip(recipients[1:], replies[1:], strict=True) if len(recipients) > 1 else None
     if copies and (rejected := [(address, one) for address, one in copies if not one.positive]):
@@ -38,7 +38,10 @@ def accepted(
             f"{detail}; {len(rejected)} of {len(recipients)} recipients left out: {left_out}"
         )
         deferred = [envelope.copies[to] for to, one in rejected if defers_recipient(one.code, one.text)]
-    return ProviderAccepted(provider=provider, detail=words(detail), at=now(), deferred=tuple(deferred))
+        refused = [key for to, _ in rejected if (key := envelope.copies[to]) not in deferred]
+    return ProviderAccepted(
+        provider=provider, detail=words(detail), at=now(), deferred=tuple(deferred), rejected=tuple(refused)
+    )
 
 
 def failed(provider: str, error: SmtpError, recipients: Sequence[str] = ()) -> Refused:

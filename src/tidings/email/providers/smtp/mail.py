@@ -5,9 +5,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Self
 
-from tidings.email.composed_email import OutboundEmail, copies_of
+from tidings.email.composed_email import OutboundEmail, copies_of, reader_of
 from tidings.email.mime import addresses
-from tidings.email.return_path import ReturnPath
+from tidings.email.return_path import Readers, ReturnPath
 from tidings.kit.mail.addresses import ascii_address
 
 _UNSPEAKABLE = re.compile(r"[\x00-\x20<>\x7f]")
@@ -29,7 +29,7 @@ class Envelope:
         """The envelope of an email.
 
         Raises:
-            ValueError: an address is not possible in SMTP, or suppressed. The message is for the timeline.
+            ValueError: an address is not possible in SMTP. The message is for the timeline.
         """
         try:
             sender = _speakable(_return_path(outbound, paths))
@@ -37,10 +37,6 @@ class Envelope:
             recipients = [_speakable(address) for address in addresses(outbound)]
         except ValueError as error:
             raise ValueError(f"An address cannot be written in SMTP (RFC 5321, RFC 5891): {error}") from error
-        if outbound.only_copy is not None:
-            if outbound.only_copy not in copies:
-                raise ValueError("The address is on the suppression list")
-            recipients = [copies[outbound.only_copy]]
         return cls(sender, recipients, {address: key for key, address in reversed(copies.items())})
 
 
@@ -60,7 +56,10 @@ def _return_path(outbound: OutboundEmail, paths: ReturnPath) -> str:
     sender = outbound.content.sender
     if sender.domain.bounce_domain is None:
         return sender.address
-    return paths.of(outbound.message.notification_id, outbound.target, sender.domain.bounce_domain)
+    readers = Readers.COPY if outbound.only_copy else Readers.SEVERAL if copies_of(outbound) else Readers.USER
+    return paths.of(
+        outbound.message.notification_id, reader_of(outbound), sender.domain.bounce_domain, readers
+    )
 
 
 def _speakable(address: str) -> str:

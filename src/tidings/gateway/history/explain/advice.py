@@ -94,6 +94,8 @@ def _after_a_miss(found: Notification, miss: TimelineEvent) -> str:
     own = _of_channel(found, miss.reason, miss.target)
     if not miss.status.settled:
         return own or f"{_BY_ITSELF}."
+    if miss.provider is None and CHANNELS[found.channel].single_kind:
+        return "If the reader of the copy needs the email, send them a notification of their own."
     remedy = own or "Solve the problem that the provider reports."
     return f"{remedy} If you send the notification again, the others get it twice."
 

@@ -165,12 +165,12 @@ def is_skipped(found: Notification) -> bool:
 
 
 def missed(found: Notification) -> list[TimelineEvent]:
-    """The last event of each of the user's addresses that a sent notification has not reached.
+    """The last event of each address or copy that a sent notification has not reached.
 
     Those that have failed come before those that still wait.
     """
     kind = CHANNELS[found.channel].address
-    if found.status not in _TAKEN or kind is None or kind.is_single:
+    if found.status not in _TAKEN or kind is None:
         return []
     last = {one.target: one for one in sorted(found.timeline, key=lambda one: one.at) if one.target}
     misses = [one for one in last.values() if one.status in _MISSES]
@@ -180,9 +180,10 @@ def missed(found: Notification) -> list[TimelineEvent]:
 def _misses(found: Notification) -> str:
     """A sentence for each of the first addresses that it has not reached."""
     kind, misses = CHANNELS[found.channel].address, missed(found)
+    noun = kind.noun if kind and not kind.is_single else "copy"
     sentences = [
         f" It {'did not reach' if one.status.settled else 'has not yet reached'} the "
-        f"{kind and kind.noun} {one.target}: {_with_reason(one.detail, one)}."
+        f"{noun} {one.target}: {_with_reason(one.detail, one)}."
         for one in misses[:_MOST_NAMED]
     ]
     more = len(misses) - _MOST_NAMED
