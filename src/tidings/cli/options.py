@@ -72,6 +72,11 @@ def run_async(command: Callable[..., Coroutine[Any, Any, None]]) -> Callable[...
     return run
 
 
+def with_options(options: Sequence[Option]) -> Option:
+    """One decorator for several options."""
+    return functools.partial(_add, options)
+
+
 def wanted_options(
     command: Callable[..., None], options: Sequence[Option], make: Callable[..., object]
 ) -> Callable[..., None]:

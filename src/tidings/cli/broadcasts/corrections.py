@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from tidings.cli.broadcasts.options import OF_WARM_UP, WARM_UP_OPTIONS, warm_up_of
 from tidings.cli.broadcasts.tables import retry_words, show_broadcast
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE
-from tidings.cli.notifications.options import parse_variables
+from tidings.cli.notifications.options import parse_variables, variable_options
 from tidings.cli.notifications.tables import show_warnings
 from tidings.cli.options import json_option, wanted_options
 from tidings.cli.output import answer, out, warn
@@ -26,13 +26,7 @@ _OPTIONS: Final = [
     click.option("--name", metavar="TEXT", help="New name of the broadcast."),
     click.option("--template", "template_id", metavar="ID", help="Send this template instead."),
     click.option("--template-version", metavar="N", help=f"Version of the template, or `{NEWEST}`."),
-    click.option(
-        "--var",
-        "variables",
-        multiple=True,
-        metavar="KEY=VALUE",
-        help="New value for a variable of the template. Can be repeated.",
-    ),
+    *variable_options("New value for a variable of the template."),
     *INLINE_OPTIONS,
     click.option(
         "--per-second",
@@ -100,7 +94,8 @@ async def edit(
 
 
 def _corrected(old: BroadcastNotification, parts: dict[str, Any]) -> BroadcastNotification:
-    new = replace(old, variables=old.variables | parse_variables(parts.get("variables", ())))
+    values = parse_variables(parts.get("variables", ()), parts.get("json_variables"))
+    new = replace(old, variables=old.variables | values)
     if "template_id" in parts:
         new = replace(new, template_id=parts["template_id"], content=None, category=None)
     texts = {name: parts[name] for name in OF_INLINE if name in parts}

@@ -13,8 +13,8 @@ from rich.text import Text
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications import tables
-from tidings.cli.notifications.options import notification_options, parse_variables
-from tidings.cli.options import json_option
+from tidings.cli.notifications.options import notification_options, parse_variables, variable_options
+from tidings.cli.options import json_option, with_options
 from tidings.cli.output import answer, exit_unless, out
 from tidings.cli.target import with_client
 from tidings.client.http import RemoteProblem
@@ -66,7 +66,7 @@ async def send(
 ) -> None:
     """Send a notification and print its id.
 
-    Without a recipient, the followers of the --topic get it.
+    With --followers, or without a recipient, the followers of the --topic get it.
 
     The ids of notifications on other channels go to standard error. So do the number of recipients, and the
     users who were left out.
@@ -122,13 +122,7 @@ async def status(*, notification_id: UUID, as_json: bool, client: Tidings) -> No
     is_flag=True,
     help="Send to the user's current address, not the one in the request.",
 )
-@click.option(
-    "--var",
-    "variables",
-    multiple=True,
-    metavar="KEY=VALUE",
-    help="Value of a secret variable, which was deleted after sending. Can be repeated.",
-)
+@with_options(variable_options("Value of a secret variable, which was deleted after sending."))
 @with_client(Tidings)
 async def repeat(
     *,
@@ -138,6 +132,7 @@ async def repeat(
     again: bool,
     to_current_address: bool,
     variables: tuple[str, ...],
+    json_variables: str | None,
     client: Tidings,
 ) -> None:
     """Send a notification again and print its new id."""
@@ -147,7 +142,7 @@ async def repeat(
         ignore_expiry=ignore_expiry,
         again=again,
         to_current_address=to_current_address,
-        variables=parse_variables(variables),
+        variables=parse_variables(variables, json_variables),
     )
     out(str(repeated.id))
 

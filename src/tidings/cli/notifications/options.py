@@ -32,9 +32,24 @@ def schedule_options(command: Callable[..., None]) -> Callable[..., None]:
     return wanted_options(command, [*_RECURRENCE, *field_options(broadcast=False)], _schedule)
 
 
-def parse_variables(pairs: Sequence[str]) -> dict[str, str]:
-    """Values from `key=value` words."""
-    parsed = {}
+def variable_options(purpose: str) -> list[Option]:
+    """The options `variables` and `json_variables`, for `parse_variables`. `purpose` is the help of --var."""
+    return [
+        click.option(
+            "--var", "variables", multiple=True, metavar="KEY=VALUE", help=f"{purpose} Can be repeated."
+        ),
+        click.option(
+            "--variables",
+            "json_variables",
+            metavar="JSON",
+            help="Values of any type, as a JSON object. --var overrides them.",
+        ),
+    ]
+
+
+def parse_variables(pairs: Sequence[str], json_variables: str | None = None) -> dict[str, Any]:
+    """The values of a JSON object, and the texts of `key=value` words."""
+    parsed = parse_object(json_variables, "--variables")
     for pair in pairs:
         key, found, value = pair.partition("=")
         if not (key and found):
@@ -43,11 +58,21 @@ def parse_variables(pairs: Sequence[str]) -> dict[str, str]:
     return parsed
 
 
+def parse_object(text: str | None, option: str) -> dict[str, Any]:
+    """The JSON object in an option; an empty one if the option is not given."""
+    try:
+        return {} if text is None else msgspec.json.decode(text, type=dict[str, Any])
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        message = f'{option} must be a JSON object, for example \'{{"name": "Ada"}}\': {error}.'
+        raise CannotContinue(message) from None
+
+
 def notification_fields(
     other_channels: Collection[Channel] = (),
     *,
     channel: str | None,
     variables: tuple[str, ...],
+    json_variables: str | None,
     sender: str | None,
     **rest: Any,  # noqa: ANN401 - click's options
 ) -> dict[str, Any]:
@@ -59,19 +84,23 @@ def notification_fields(
         raise click.UsageError("Add the content: --template, or --subject and --text, or --title.")
     return {
         "channel": own[0] if own else None,
-        "variables": parse_variables(variables),
+        "variables": parse_variables(variables, json_variables),
         "email": None if sender is None else EmailOptions(sender=sender),
         "content": content,
         **rest,
     }
 
 
-def _notification(**asked: Any) -> NewNotification:  # noqa: ANN401 - click's options
+def _notification(*, followers: bool, **asked: Any) -> NewNotification:  # noqa: ANN401 - click's options
     if asked["send_at"] is not None and asked["send_at_local"] is not None:
         raise click.UsageError("Use either --send-at or --send-at-local.")
     if asked["dedupe_seconds"] is not None and asked["dedupe_key"] is None:
         raise click.UsageError("--dedupe-seconds also needs a --dedupe-key.")
-    return NewNotification(**_addressed_fields(**asked))
+    if followers and (asked["topic"] is None or asked["to"] or asked["external_ids"] or asked["user_id"]):
+        raise click.UsageError("--followers needs a --topic, and no other recipient.")
+    # The followers are the recipients if `to` is left out, which every release of the gateway understands.
+    fields = _addressed_fields(**asked)
+    return NewNotification(**{name: value for name, value in fields.items() if value is not None})
 
 
 def _schedule(**asked: Any) -> NewSchedule:  # noqa: ANN401 - click's options
@@ -96,6 +125,8 @@ def _addressed_fields(
     **rest: Any,  # noqa: ANN401 - click's options
 ) -> dict[str, Any]:
     """The fields of a notification that is not a broadcast."""
+    if "" in (*to, *external_ids, rest["user_id"]):
+        raise click.UsageError("A recipient is empty. Give --to, --external-id or --user a value.")
     people: list[To] = [*to, *(Recipient(external_id=one) for one in external_ids)]
     others = [Channel(one) for one in (*also, fallback) if one is not None]
     if channel is None and (others or rest["template_id"] is None):
@@ -107,8 +138,7 @@ def _addressed_fields(
     has_user = fields["user_id"] is not None
     if bool(people) == has_user and (has_user or fields["topic"] is None):
         raise click.UsageError(
-            "Add the recipient: either --to ada@example.com or --user ID. With only a --topic, its followers "
-            "get it."
+            "Add the recipient: either --to ada@example.com or --user ID, or a --topic with --followers."
         )
     return fields | {
         "priority": Priority(priority),
@@ -167,13 +197,7 @@ def field_options(*, broadcast: bool) -> list[Option]:
             "--topic", metavar="TOPIC", help="What it is about, such as issue:17. Users can mute it."
         ),
         click.option("--template", "template_id", metavar="ID", help="Template to send."),
-        click.option(
-            "--var",
-            "variables",
-            multiple=True,
-            metavar="KEY=VALUE",
-            help=f"Value for a variable of the template{same}. Can be repeated.",
-        ),
+        *variable_options(f"Value for a variable of the template{same}."),
         *INLINE_OPTIONS,
         *(() if broadcast else _PERSONAL_CONTENT),
         click.option("--sender", metavar="ID", help="Sender of the email. [default: the category's]"),
@@ -202,7 +226,9 @@ _RECIPIENT = [
         metavar="ID",
         help="Your own id of a recipient. Can be repeated.",
     ),
-    click.option("--user", "user_id", metavar="ID", help="Id of a stored user. Use either --to or --user."),
+    click.option(
+        "--user", "user_id", metavar="ID", help="Id or external id of a stored user, instead of --to."
+    ),
 ]
 _PERSONAL_CONTENT = [
     click.option(
@@ -242,6 +268,7 @@ _DELIVERY = [
     ),
 ]
 _ONCE = [
+    click.option("--followers", is_flag=True, help="Send to all followers of the --topic."),
     click.option(
         "--actor", metavar="USER", help="Id or external id of the user who caused it and gets nothing."
     ),

@@ -8,8 +8,8 @@ import msgspec
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
-from tidings.cli.notifications.options import parse_variables
-from tidings.cli.options import gateway_options, run_async
+from tidings.cli.notifications.options import parse_variables, variable_options
+from tidings.cli.options import gateway_options, run_async, with_options
 from tidings.cli.target import find_target
 from tidings.cli.templates.files.faults import Faulty
 from tidings.cli.templates.files.folder import Folder
@@ -27,13 +27,7 @@ from tidings.contracts.templates import RenderRequest
 @click.option(
     "--locale", metavar="TAG", help="Language, as a BCP 47 tag such as pt-BR. [default: the template's]"
 )
-@click.option(
-    "--var",
-    "variables",
-    multiple=True,
-    metavar="KEY=VALUE",
-    help="Value that replaces the one in the sample. Can be repeated.",
-)
+@with_options(variable_options("Value that replaces the one in the sample."))
 @click.option("--version", type=click.IntRange(min=1), help="Version to render. [default: the newest]")
 @click.option("--draft", is_flag=True, help="Render the draft on the server.")
 @click.option("--file", "from_files", is_flag=True, help="Render the files in the folder, without a server.")
@@ -57,6 +51,7 @@ async def render(
     template_id: str,
     locale: str | None,
     variables: tuple[str, ...],
+    json_variables: str | None,
     version: int | None,
     draft: bool,
     from_files: bool,
@@ -73,7 +68,7 @@ async def render(
     """
     if sum((version is not None, draft, from_files)) > 1:
         raise click.UsageError("Use only one of --version, --draft and --file.")
-    values = parse_variables(variables)
+    values = parse_variables(variables, json_variables)
     if from_files:
         rendered = _from_files(folder, template_id, locale, values)
     else:
@@ -87,7 +82,9 @@ async def render(
     _print_or_write(rendered, show=show, output=output)
 
 
-def _from_files(root: Path, template_id: str, locale: str | None, variables: Mapping[str, str]) -> Rendered:
+def _from_files(
+    root: Path, template_id: str, locale: str | None, variables: Mapping[str, object]
+) -> Rendered:
     """The content from the files, without a server."""
     contents = Folder(root).read([template_id])
     faults = contents.faults
