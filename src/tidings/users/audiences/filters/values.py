@@ -14,6 +14,8 @@ from babel.core import get_global
 from tidings.contracts.base import is_slug
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
+from tidings.contracts.users import ExternalId
+from tidings.kit.http.spellings import respelled
 from tidings.kit.ids import uuid_of
 from tidings.kit.language_tags import same_tags
 from tidings.kit.wall_clock import zone_named
@@ -91,6 +93,8 @@ def _equal(field: Field, written: Sequence[Json]) -> list[str] | Wanted:
     _require(None not in written, 'null is not a value. For users without one, write "exists": false')
     if field is Field.ATTRIBUTES:
         return _wanted(written)
+    if field is Field.EXTERNAL_ID:
+        written = respelled(written, list[ExternalId])
     values = [_FORMS[field](_text(value)) for value in written]
     if field in _ALIASES:
         return sorted({alias for value in values for alias in _ALIASES[field](value)})
