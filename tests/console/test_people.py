@@ -73,6 +73,12 @@ async def test_a_person_is_found_by_their_address(page, tidings, ada, check):
     assert "channel=push" in page.url
 
 
+async def test_own_id_opens_the_page_of_a_person(page, ada):
+    """An application can link to a person by its own id, even if that id looks like one of Tidings."""
+    await page.goto(f"/people/{ada.external_id}?channel=push")
+    assert page.url.endswith(f"/people/{ada.id}?channel=push")
+
+
 async def test_a_suppressed_address(page, tidings, ada):
     """The page says why nothing is sent to an address, and links to the entry."""
     await tidings.suppressions.add(NewSuppression(email=ada.email, reason=SuppressionReason.HARD_BOUNCE))

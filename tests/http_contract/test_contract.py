@@ -228,7 +228,7 @@ async def test_bodies_with_another_media_type(api, subtests):
 
 @pytest.mark.parametrize("service", ["gateway", "users", "templates", "inbox"])
 async def test_values_that_cannot_be_stored(apis, service, subtests):
-    """NUL characters, lone surrogates and extreme times are rejected, and never lead to a 500."""
+    """NUL characters, lone surrogates and extreme times never lead to a 500."""
     api = apis[service]
     for operation in api.operations:
         for name, wrong in hostile_queries(operation):
