@@ -72,3 +72,13 @@ async def test_written_at_does_not_change_the_request(gateway, world):
     assert await accepted(gateway, body) == first
     naive = await gateway.post(PATH, json=body | {"written_at": "2020-01-31T09:00:00"})
     assert naive.json()["errors"][0]["field"] == "$.written_at"
+
+
+@pytest.mark.parametrize("recipient", [{}, {"to": None}, {"user_id": None}])
+async def test_broadcast_test_needs_a_recipient(gateway, world, recipient):
+    """The test of a broadcast with a topic does not go to the topic's followers."""
+    crowd = await add_crowd(world, 1)
+    body = {"notification": crowd.event(request_id=None)} | recipient
+    response = await gateway.post("/v1/broadcasts/test", json=body)
+    assert response.status_code == 422, response.text
+    assert response.json()["errors"][0]["field"] == "$.to"
