@@ -1,5 +1,7 @@
 """Reading JSON takes a time that grows only with its length."""
 
+import json
+from itertools import product
 from time import thread_time
 
 import msgspec
@@ -26,16 +28,34 @@ def test_large_numbers_are_read_quickly():
     ("body", "words"),
     [
         (b"[" + b"1e300," * (MOST_FRACTIONS + 1) + b"1]", "More than 1,000 numbers"),
-        (b"[" + b"{}," * MOST_VALUES + b"{}]", "more than 250,000 commas"),
+        (b"[" + b"{}," * MOST_VALUES + b"{}]", "more than 250,000 values"),
+        (b"[" + b'"\\\\",' * MOST_VALUES + b"1]", "more than 250,000 values"),
+        (b"[" + b'"\\"",' * MOST_VALUES + b"1]", "more than 250,000 values"),
+        (b'["\\ud83d", "\0\0"]', "malformed"),
         (b"[" + b"1," * 1_000 + b"1e400]", "Number out of range"),
         (b"[" + b"1," * 1_000 + b"1", "truncated"),
     ],
-    ids=["fractions", "values", "out of range", "cut off"],
+    ids=["fractions", "values", "backslashes", "quotes", "control characters", "out of range", "cut off"],
 )
 def test_json_beyond_limits_is_rejected(body, words):
     """The error says which limit was exceeded."""
     with pytest.raises(msgspec.DecodeError, match=words):
         decode_json(body)
+
+
+def test_commas_in_texts_are_not_counted():
+    """A body with the most values is read, whatever its texts contain."""
+    values = ['\\",' * MOST_VALUES, *[","] * (MOST_VALUES - 1)]
+    assert decode_json(json.dumps(values).encode()) == values
+
+
+def test_lone_surrogates_are_replaced():
+    """Each half of an emoji that stands alone becomes U+FFFD. Pairs, and text like an escape, stay."""
+    for parts in product(["\ud83d", "\ude00", "\\", "ud83d", '"'], repeat=4):
+        text = "".join(parts)
+        whole = text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
+        assert decode_json(json.dumps({text: text}).encode()) == {whole: whole}
+    assert decode_json(rb'"\uD83D\uDE00\uD83D"') == "\U0001f600\ufffd"
 
 
 def _seconds(number):

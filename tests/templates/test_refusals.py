@@ -125,7 +125,6 @@ async def test_invalid_schema_or_sample(
         b'{"id": "a", "content": {"en": {"push": {"title": 1}}}}',
         b'{"id": "a", "content": {"en": {"push": {"title": ""}}}}',
         b'{"id": "a", "content": {"en": {"push": {"title": "t", "titel": "t"}}}}',
-        b'{"id": "a", "content": {"en": {"push": {"title": "\\ud800"}}}}',
         b'{"id": "a", "content": {"en": {"push": {"title": "\\u0000"}}}}',
         b'{"id": "a", "content": {"en": {"push": {"title": "t", "data": {"\\u0000": "x"}}}}}',
         b'{"id": "a", "content": ' + b"[" * 5000 + b"]" * 5000 + b"}",

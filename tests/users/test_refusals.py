@@ -129,7 +129,6 @@ async def test_invalid_device(
         b"{",
         b"[]",
         b"null",
-        b'{"name": "\\ud800"}',
     ],
 )
 async def test_body_that_is_not_a_user(users: httpx.AsyncClient, body: bytes) -> None:

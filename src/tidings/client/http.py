@@ -17,6 +17,7 @@ from tidings.contracts.decoding import decode
 from tidings.kit.breaker import CallBreaker
 from tidings.kit.errors import FieldFault, Problem
 from tidings.kit.ids import new_id
+from tidings.kit.surrogates import encode_json
 from tidings.kit.telemetry import trace_headers
 from tidings.kit.tracing.calls import recorded_calls
 
@@ -134,7 +135,7 @@ class ServiceHttp:
             RemoteProblem: rejected (4xx).
             RemoteUnavailable: no response, a 5xx, 429, or an earlier attempt is still running.
         """
-        content = None if body is None else msgspec.json.encode(given(body))
+        content = None if body is None else encode_json(given(body))
         async for attempt in stamina.retry_context(
             on=self._is_worth_repeating, attempts=attempts, wait_initial=0.05, wait_max=0.5, timeout=None
         ):

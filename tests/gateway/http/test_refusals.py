@@ -52,7 +52,7 @@ pytestmark = pytest.mark.usefixtures("untouched")
         ({"channel": "fax"}, "invalid_request", ["$.channel"]),
         ({"channel": None, "template_id": None}, "invalid_request", ["$.channel"]),
         ({"chanel": "email"}, "invalid_request", ["$.chanel"]),
-        ({"user_id": 7}, "invalid_request", ["$.user_id"]),
+        ({"user_id": 7.5}, "invalid_request", ["$.user_id"]),
         ({"user_id": ""}, "invalid_request", ["$.user_id"]),
         ({"variables": ["Ada"]}, "invalid_request", ["$.variables"]),
         ({"metadata": {"order": 7}}, "invalid_request", ["$.metadata[...]"]),
@@ -111,7 +111,6 @@ async def test_template_without_the_channel(
         (b'{"channel": "\xff\xfe"}', 400, "malformed_request", []),
         (b'{"variables": {"n": 1e999}}', 400, "malformed_request", []),
         (b'{"variables": {"n": NaN}}', 400, "malformed_request", []),
-        (b'{"variables": {"n": "\\ud800"}}', 400, "malformed_request", []),
         (b'{"variables":' + deep(100_000) + b"}", 400, "malformed_request", []),
         (b'{"a": "' + b"a" * 17 * 1024 * 1024 + b'"}', 413, "body_too_large", []),
         (

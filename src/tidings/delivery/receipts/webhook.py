@@ -11,6 +11,7 @@ from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.contracts.replies import NewReply
 from tidings.kit.errors import Malformed
 from tidings.kit.ids import now
+from tidings.kit.surrogates import without_halves
 
 DETAIL_CHARS = 1_000
 OLDEST = timedelta(days=3)
@@ -110,7 +111,7 @@ def each_of(body: bytes, kind: type[T]) -> list[T | None]:
         Malformed: the body is not an array.
     """
     try:
-        events = msgspec.json.decode(body, type=list[msgspec.Raw])
+        events = msgspec.json.decode(without_halves(body), type=list[msgspec.Raw])
     except _UNREADABLE as error:
         raise _malformed(error) from error
     return [_one_of(raw, kind) for raw in events]
@@ -145,7 +146,8 @@ def _one_of(raw: msgspec.Raw, kind: type[T]) -> T | None:
 def _read(body: bytes | str | msgspec.Raw, kind: type[T]) -> T:
     # Providers write null where their documentation has an object, such as Mailgun for `delivery-status`:
     # https://github.com/anymail/django-anymail/pull/363
-    return msgspec.convert(_without_nulls(msgspec.json.decode(body)), kind)
+    text = body.encode() if isinstance(body, str) else bytes(body)
+    return msgspec.convert(_without_nulls(msgspec.json.decode(without_halves(text))), kind)
 
 
 def _without_nulls(value: Any) -> Any:  # noqa: ANN401 - any JSON

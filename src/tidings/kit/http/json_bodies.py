@@ -19,6 +19,7 @@ from tidings.kit.errors import Unprocessable, UnsupportedMediaType
 from tidings.kit.http.problems import field_fault
 from tidings.kit.http.slashes import restore_slashes
 from tidings.kit.http.spellings import respelled
+from tidings.kit.surrogates import without_halves
 
 UNNAMED = frozenset({"", "application/x-www-form-urlencoded"})
 """Content types of clients that do not name JSON: `curl -d` names a form."""
@@ -37,16 +38,34 @@ _decode = msgspec.json.Decoder().decode
 
 
 def decode_json(body: bytes) -> Any:  # noqa: ANN401 - any JSON
-    """Decode `body` into plain values.
+    """Decode `body` into plain values. Half an emoji becomes U+FFFD.
 
     Raises:
         msgspec.DecodeError: `body` is not valid JSON, or has too many values.
     """
-    if body.count(b",") >= MOST_VALUES:
-        raise msgspec.DecodeError(f"The JSON has more than {MOST_VALUES:,} commas, which is the limit")
+    if _has_too_many_values(body):
+        raise msgspec.DecodeError(f"The JSON has more than {MOST_VALUES:,} values, which is the limit")
+    try:
+        return _decode_numbers(body)
+    except msgspec.DecodeError:
+        if (whole := without_halves(body)) == body:
+            raise
+    return _decode_numbers(whole)
+
+
+def _decode_numbers(body: bytes) -> Any:  # noqa: ANN401 - any JSON
     if is_read_quickly(body):
         return _decode(body)
     return msgspec.json.Decoder(float_hook=_Fractions().read).decode(body)
+
+
+def _has_too_many_values(body: bytes) -> bool:
+    """Values are counted by the commas between them, before anything is decoded."""
+    if body.count(b",") < MOST_VALUES:
+        return False
+    most_quotes = 4 * MOST_VALUES  # two for each value, and two for its name
+    parts = body.replace(b"\\\\", b"").replace(b'\\"', b"").split(b'"', most_quotes + 1)
+    return len(parts) > most_quotes + 1 or b"".join(parts[::2]).count(b",") >= MOST_VALUES
 
 
 def read_as(kind: type[T], fields: object, *, subject: str = "request") -> T:
