@@ -83,3 +83,26 @@ async def test_template_service_is_down(
         assert await accepted(alone, body) == response
         answer = await alone.post(PATH, json=body | {"request_id": str(uuid4())})
     assert (answer.status_code, answer.json()["code"]) == (503, "templates_unavailable")
+
+
+async def test_email_options_without_email(gateway, world, new_body):
+    """If the template chooses no email, they are ignored. Only the sender still has to exist."""
+    template_id = await add_choosing_template(world, channels=["push"])
+    body = new_body(
+        channel=None,
+        template_id=template_id,
+        variables=VARIABLES,
+        email={"from_name": "Acme", "cc": ["a@example.com"]},
+    )
+    await accepted(gateway, body)
+    assert [one["channel"] for one in await sent_for(gateway, body)] == ["push"]
+    batch = {"defaults": {"email": body["email"]}, "all_or_nothing": True}
+    batch["notifications"] = [new_body(channel=None, template_id=template_id, variables=VARIABLES)]
+    assert (await gateway.post(f"{PATH}/batch", json=batch)).is_success
+    for changed, code in (
+        ({"channel": "push"}, "invalid_request"),
+        ({"email": {"sender": "no"}}, "unknown_sender"),
+    ):
+        assert (await gateway.post(PATH, json=body | changed | {"request_id": str(uuid4())})).json()[
+            "code"
+        ] == code

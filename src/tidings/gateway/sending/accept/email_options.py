@@ -80,6 +80,11 @@ def enclosed(options: EmailOptions, channels: Collection[Channel]) -> Enclosed:
     return _split(options)
 
 
+def only_sender(options: EmailOptions | None) -> Enclosed:
+    """The options that remain if a template chooses no email. A sender applies to every channel."""
+    return Enclosed(EmailParts(sender=options.sender) if options and options.sender else None)
+
+
 def parts_for(channel: Channel, parts: EmailParts | None, key_senders: Sequence[str]) -> EmailParts | None:
     """The part of the options that the message on one channel carries, with the senders of the API key.
 

@@ -20,7 +20,7 @@ from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.business_keys import BusinessKeyClaim
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient, ResolvedRequest
-from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, parts_for
+from tidings.gateway.sending.accept.email_options import Enclosed, enclosed, only_sender, parts_for
 from tidings.gateway.sending.accept.fan_out import FanOut
 from tidings.gateway.sending.accept.ids import new_ids
 from tidings.gateway.sending.accept.inline_content import check_content, content_for
@@ -29,7 +29,7 @@ from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.sending.accept.timing import Timing, timing_of
-from tidings.gateway.sending.accept.warnings import UNKNOWN_ACTOR, content_warnings
+from tidings.gateway.sending.accept.warnings import UNKNOWN_ACTOR, channel_warnings, content_warnings
 from tidings.gateway.sending.digests.holding import DigestHolds
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
@@ -121,14 +121,14 @@ class RequestResolver:
         request, version = request.with_content_channel(), None
         if request.channel is None and request.template_id is not None:
             request, version = await self._with_template_channels(request, request.template_id)
-        content = await self._content(request, caller, shared, version)
+        content = await self._content(request, caller, shared, version, by_template=version is not None)
         # A request with a `user_id` should not have to wait for the user service.
         warnings = await self._warnings(request, content.template.category, cached=request.to is None)
         # Look up the recipients after the content, so that a rejected request stores no user.
         origin = _Origin(caller, key, batch_keys, schedule_id)
         if not request.is_event:
             recipients = await self._to_one(request, content, origin, dry_run=dry_run)
-            rows = recipients[0].rows
+            rows, doubts = recipients[0].rows, await self._doubts(request, content, recipients)
             return ResolvedRequest(
                 owner=caller.owner,
                 key=key,
@@ -136,13 +136,15 @@ class RequestResolver:
                 recipients=recipients,
                 dedupe_key=request.dedupe_key,
                 files=content.email.files,
-                warnings=warnings,
-                keeps_response=len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows)),
+                warnings=warnings + doubts,
+                keeps_response=bool(doubts)
+                or (len(rows) > 1 and (content.by_template or any(row.digest_key for row in rows))),
             )
         # The time of acceptance comes before the followers are read. So the removal of a follower finds the
         # events that still have them.
         common = _messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
         people = await self.recipients.find_people(request, caller, dry_run=dry_run)
+        warnings += people.warnings
         if request.actor is not None and people.actor_id is None:
             warnings.append(UNKNOWN_ACTOR)
         event = FanOut(self.recipients, request, content.template.category, common, people)
@@ -156,7 +158,7 @@ class RequestResolver:
             recipients=recipients,
             dedupe_key=request.dedupe_key,
             files=content.email.files,
-            warnings=warnings,
+            warnings=warnings + await self._doubts(request, content, recipients),
             keeps_response=True,
             is_event=True,
             left_out=event.left_out,
@@ -247,6 +249,13 @@ class RequestResolver:
         unknown = named if named and await self.senders.lacks_category(named, cached=cached) else None
         return content_warnings(request, unknown) if unknown or request.content else []
 
+    async def _doubts(
+        self, request: NewNotification, content: _CheckedContent, recipients: Sequence[ResolvedRecipient]
+    ) -> list[RequestWarning]:
+        if request.to is None and request.fallback is None:
+            return []
+        return await channel_warnings(request, recipients, self.recipients, by_template=content.by_template)
+
     async def prototype(
         self, request: NewNotification, caller: Principal, version: int | None = None
     ) -> tuple[DeliveryMessage, str]:
@@ -260,7 +269,6 @@ class RequestResolver:
             Unavailable: the template service is not responding.
         """
         content = await self._content(request, caller, None, version, fresh=True)
-        content = content._replace(by_template=False)
         (message,) = _messages(request, content, caller, key="", user_id="", named=FoundRecipient())
         return message, content.template.category or DEFAULT_CATEGORY
 
@@ -272,11 +280,12 @@ class RequestResolver:
         version: int | None = None,
         *,
         fresh: bool = False,
+        by_template: bool = False,
     ) -> _CheckedContent:
-        """Check everything but the recipients and the times. `version` has chosen the channels, if any."""
+        """Check everything but the recipients and the times. `version` is that of the template."""
         channels = _fields_by_channel(request)
         _refuse_absent(channels, self._absent)
-        email = shared if Channel.EMAIL in channels else None
+        email = shared if Channel.EMAIL in channels else only_sender(request.email) if by_template else None
         email = email or (Enclosed() if request.email is None else enclosed(request.email, channels))
         _check_fields(request, channels)
         if request.template_id is None:
@@ -288,7 +297,7 @@ class RequestResolver:
         requested = email.parts.sender if email.parts else None
         if requested or caller.senders:
             await self.senders.check(requested, template.category, caller.senders)
-        return _CheckedContent(channels, email, template, version is not None)
+        return _CheckedContent(channels, email, template, by_template)
 
 
 def no_channel() -> Unprocessable:

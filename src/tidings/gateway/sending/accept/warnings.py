@@ -1,10 +1,21 @@
 """The warnings in the response to a request that is accepted."""
 
+from collections.abc import Iterator, Sequence
 from typing import Final
 
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel, Reached
 from tidings.contracts.notifications import NewNotification
+from tidings.contracts.recipients import Recipient
+from tidings.contracts.results import Reaction
 from tidings.contracts.unsubscribe_tag import tag_warnings
+from tidings.contracts.users import Contact
 from tidings.contracts.warnings import RequestWarning
+from tidings.gateway.notifications.storage.resolved import ResolvedRecipient
+from tidings.gateway.sending.accept.recipients import RecipientFinder
+
+MOST_CHECKED: Final = 100
+"""How many entries of a list are checked for an address."""
 
 OTHER_RECIPIENT: Final = RequestWarning(
     code="deduplicated_for_other_recipient",
@@ -20,14 +31,86 @@ UNKNOWN_ACTOR: Final = RequestWarning(
 )
 
 
-def content_warnings(request: NewNotification, unknown_category: str | None) -> list[RequestWarning]:
-    """The warnings about the content of a request, and about its category if that does not exist."""
+def content_warnings(request: NewNotification, unknown: str | None) -> list[RequestWarning]:
+    """The warnings about the content of a request, and about its category if that is `unknown`."""
     warnings = list(tag_warnings(request.content)) if request.content else []
-    if unknown_category is not None:
-        message = (
-            f"There is no category {unknown_category}, so recipients can turn this notification off. Correct "
-            f"the name, or add the category with PUT /v1/categories/{unknown_category}"
-        )
-        field = "$.category" if request.content else "$.template_id"
-        warnings.append(RequestWarning(code="unknown_category", field=field, message=message))
+    if unknown is not None:
+        warnings.append(unknown_category(unknown, "$.category" if request.content else "$.template_id"))
     return warnings
+
+
+def unknown_category(category: str, field: str) -> RequestWarning:
+    message = (
+        f"There is no category {category}, so recipients can turn this notification off. Correct "
+        f"the name, or add the category with PUT /v1/categories/{category}"
+    )
+    return RequestWarning(code="unknown_category", field=field, message=message)
+
+
+async def channel_warnings(
+    request: NewNotification,
+    recipients: Sequence[ResolvedRecipient],
+    finder: RecipientFinder,
+    *,
+    by_template: bool,
+) -> list[RequestWarning]:
+    """The warnings about channels that cannot work. `by_template`: the template has chosen them.
+
+    A contact is only read if the request itself gives a reason for doubt.
+    """
+    channels, fallback = request.channels, request.fallback
+    unless = fallback.unless if fallback and fallback.unless is not Reached.SENT else None
+    # Before a later time, the user may get an address or a device.
+    present = () if request.send_at or request.send_at_local else recipients[:MOST_CHECKED]
+    doubtful = [one for one in present if _names_other_address(request, one, channels)]
+    of_devices = present if unless and channels[0] is Channel.PUSH and not request.is_for_several else ()
+    read = {one.user_id: one.named.contact for one in (*doubtful, *of_devices)}
+    contacts = read | await finder.contacts([user_id for user_id, contact in read.items() if contact is None])
+    warnings = [warning for one in doubtful for warning in _unreached(one, contacts[one.user_id], channels)]
+    if unless and (
+        why := _never_reported(channels[0], unless, contacts[of_devices[0].user_id] if of_devices else None)
+    ):
+        field = "$.template_id" if by_template else "$.fallback.unless"
+        message = f"The fallback is always sent, because {why}. Set its `unless` to `sent`"
+        warnings.append(RequestWarning(code="fallback_always_sent", field=field, message=message))
+    return warnings
+
+
+def _names_other_address(
+    request: NewNotification, recipient: ResolvedRecipient, channels: Sequence[Channel]
+) -> bool:
+    """Whether `to` gives addresses or devices for a recipient, but none for these channels."""
+    to = request.to[recipient.index or 0] if isinstance(request.to, list) else request.to
+    details = to if isinstance(to, Recipient) else Recipient()
+    named = {channel for channel, one in CHANNELS.items() if one.address_of(recipient.named)}
+    named |= {Channel.PUSH} if details.device else set()
+    named |= {Channel.CHAT} if details.destinations else set()
+    # Devices and destinations are usually registered apart from notifications, under the own id.
+    return bool(named) and not any(
+        one in named or not CHANNELS[one].address or (details.external_id and not CHANNELS[one].single_kind)
+        for one in channels
+    )
+
+
+def _unreached(
+    recipient: ResolvedRecipient, contact: Contact | None, channels: Sequence[Channel]
+) -> Iterator[RequestWarning]:
+    if contact is None or any(CHANNELS[one].reaches(contact) for one in channels):
+        return
+    nouns = " and no ".join(kind.noun for one in channels if (kind := CHANNELS[one].address))
+    others = [f"`{one}`" for one in Channel if CHANNELS[one].address and CHANNELS[one].reaches(contact)]
+    message = f"The notification cannot be sent by {' or '.join(channels)}, because the user has no {nouns}"
+    message += f". Add one, or set `channel` to {' or '.join(others)}" if others else ""
+    field = "$.to" if recipient.index is None else f"$.to[{recipient.index}]"
+    yield RequestWarning(code="no_address_for_channel", field=field, message=message)
+
+
+def _never_reported(channel: Channel, unless: Reached, contact: Contact | None) -> str | None:
+    """The reason why a notification can never be known to get as far as `unless`; None if it can."""
+    definition = CHANNELS[channel]
+    if Reaction.SEEN not in definition.reactions:
+        is_reported = unless is Reached.DELIVERED and definition.has_webhooks
+        return None if is_reported else f"{definition.plural} are never reported as `{unless}`"
+    if contact and contact.tokens and not any(one.subscription for one in contact.tokens):
+        return f"only browsers report `{unless}`, and none of the user's devices is a browser"
+    return None
