@@ -94,8 +94,9 @@ class DryRun(Outgoing, frozen=True, kw_only=True):
     `code` is the error code that the request would get. `replay_of` is the notification of an earlier request
     with the same key. `warnings` are those that its response would have.
 
-    With a list in `to`, a `topic` or an `actor`, `user_ids` lists up to 1,000 of the `recipients`, and
-    `channels` are those of the first. `left_out` lists up to 1,000 of the `left_out_count` other people.
+    With a list in `to`, a `topic` or an `actor`, `user_ids` lists up to 1,000 of the `recipients`.
+    `would` and `channels` are those of the recipient with the best result, so `not_send` means that no one
+    would get it. `left_out` lists up to 1,000 of the `left_out_count` other people.
     """
 
     would: Would

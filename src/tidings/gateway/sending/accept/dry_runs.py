@@ -39,8 +39,12 @@ from tidings.kit.errors import (
 )
 from tidings.kit.ids import in_one_form, now
 
+MOST_TRIED = 100
+"""For how many recipients of an event the channels are asked."""
+MOST_TRIED_IN_BATCH = 2_000
+"""The events of a batch, which has up to 1,000, share this number equally."""
 _BEST_FIRST = (Would.SEND, Would.WAIT, Would.UNKNOWN, Would.NOT_SEND)
-_NEVER = datetime.max.replace(tzinfo=UTC)
+_AT_ONCE, _NEVER = datetime.min.replace(tzinfo=UTC), datetime.max.replace(tzinfo=UTC)
 _STEPS = {
     "unknown_user": Step.CONTACT,
     "unknown_template": Step.TEMPLATE,
@@ -64,7 +68,7 @@ def refused(before: Sequence[ExplainedStep], error: ProblemError) -> DryRun:
 
 def taken(steps: list[ExplainedStep], channels: list[ChannelOutlook]) -> DryRun:
     """The response if the request would be accepted: the best outcome of its channels."""
-    best = min(channels, key=lambda one: (_BEST_FIRST.index(one.would), one.until or _NEVER))
+    best = min(channels, key=_rank)
     return DryRun(
         would=best.would,
         reason=best.reason,
@@ -73,6 +77,10 @@ def taken(steps: list[ExplainedStep], channels: list[ChannelOutlook]) -> DryRun:
         steps=steps,
         channels=channels,
     )
+
+
+def _rank(outcome: ChannelOutlook | DryRun) -> tuple[int, datetime]:
+    return _BEST_FIRST.index(outcome.would), outcome.until or _NEVER
 
 
 class DryRuns:
@@ -152,13 +160,13 @@ class DryRuns:
         ):
             return limited
         steps += [ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED), _template(resolved.first)]
-        return await self._committed(resolved, steps)
+        most = min(MOST_TRIED, MOST_TRIED_IN_BATCH // (len(batch_keys) or 1))
+        return await self._committed(resolved, steps, most)
 
-    async def _committed(self, resolved: ResolvedRequest, steps: list[ExplainedStep]) -> DryRun:
-        """The outcome from the commit on."""
-        if due := resolved.first_row.send_at:
-            waits = Step.DIGEST if resolved.first_row.digest_key else Step.SCHEDULE
-            steps.append(ExplainedStep(step=waits, verdict=Verdict.WAITS, until=due))
+    async def _committed(self, resolved: ResolvedRequest, steps: list[ExplainedStep], most: int) -> DryRun:
+        """The outcome from the commit on. The channels are asked about `most` recipients at most."""
+        if not resolved.is_event:
+            steps += _waits(resolved.first_row)
         if resolved.claims:
             holders = await self._keys.holders(resolved)
             resolved = resolved.without(holders, "deduplicated")
@@ -169,13 +177,27 @@ class DryRuns:
                 warnings = [OTHER_RECIPIENT] if is_other and not resolved.is_event else []
                 return _with_people(msgspec.structs.replace(stopped, warnings=warnings), resolved)
             steps.append(ExplainedStep(step=Step.DEDUPE, verdict=Verdict.PASSED))
-        if resolved.is_event:
-            detail = _count_of(resolved)
-            if not resolved.recipients:
-                stopped = _stopped(steps, Step.RECIPIENTS, detail)
-                return _with_people(msgspec.structs.replace(stopped, reason=Reason.NO_RECIPIENTS), resolved)
-            steps.append(ExplainedStep(step=Step.RECIPIENTS, verdict=Verdict.PASSED, detail=detail))
-        return _with_people(taken(steps, await self._outlooks(resolved.recipients[0])), resolved)
+        if not resolved.is_event:
+            return _with_people(taken(steps, await self._outlooks(resolved.recipients[0])), resolved)
+        if not resolved.recipients:
+            stopped = _stopped(steps, Step.RECIPIENTS, _count_of(resolved))
+            return _with_people(msgspec.structs.replace(stopped, reason=Reason.NO_RECIPIENTS), resolved)
+        return _with_people(await self._best_of(resolved, steps, most), resolved)
+
+    async def _best_of(self, event: ResolvedRequest, steps: list[ExplainedStep], most: int) -> DryRun:
+        """The best outcome among the recipients of an event. They are tried in the order of their times."""
+        tried: list[DryRun] = []
+        for one in sorted(event.recipients, key=_due)[:most]:
+            if any(_decides(outcome, one) for outcome in tried):
+                break
+            detail = f"{_count_of(event)}. The channels are those of the user {one.user_id}"
+            step = ExplainedStep(step=Step.RECIPIENTS, verdict=Verdict.PASSED, detail=detail)
+            tried.append(taken([*steps, step, *_waits(one.rows[0])], await self._outlooks(one)))
+        best = min(tried, key=_rank)
+        if best.would is Would.NOT_SEND and len(tried) < len(event.recipients):
+            detail = f"{len(tried):,} recipients were checked, and none would get it. The others may get it"
+            return msgspec.structs.replace(best, would=Would.UNKNOWN, reason=None, detail=detail)
+        return best
 
     async def _outlooks(self, recipient: ResolvedRecipient) -> list[ChannelOutlook]:
         outlooks: list[ChannelOutlook] = []
@@ -201,6 +223,22 @@ class DryRuns:
             until=until,
             steps=[*steps, *map(step_of, found.decisions)],
         )
+
+
+def _due(recipient: ResolvedRecipient) -> datetime:
+    return min(row.send_at or _AT_ONCE for row in recipient.rows)
+
+
+def _decides(outcome: DryRun, recipient: ResolvedRecipient) -> bool:
+    """Whether a further recipient needs no check: they cannot do better, or a service is down."""
+    if outcome.would is Would.WAIT:
+        return (outcome.until or _NEVER) <= _due(recipient)
+    return outcome.would is not Would.NOT_SEND
+
+
+def _waits(row: NewRow) -> list[ExplainedStep]:
+    name = Step.DIGEST if row.digest_key else Step.SCHEDULE
+    return [ExplainedStep(step=name, verdict=Verdict.WAITS, until=row.send_at)] if row.send_at else []
 
 
 def _stopped(
