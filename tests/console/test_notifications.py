@@ -272,6 +272,18 @@ async def test_cancelling_all_waiting_notifications(stack, page, check):
     assert (await stack.notification(other))["status"] == "scheduled"
 
 
+async def test_cancelled_notification_leads_to_others_that_wait(stack, page):
+    """The page says that the request has further recipients, and lists them for cancelling."""
+    to = [await person_with(stack, email=f"one-of-two-{number}@example.com") for number in range(2)]
+    sent = await stack.accept(user_id=None, to=to, send_at=(now() + timedelta(hours=1)).isoformat())
+    await page.goto(f"/notifications/{sent}")
+    await page.locator("#stop summary").click()
+    await page.get_by_role("button", name="Cancel this notification").click()
+    await page.get_by_role("link", name="Show the others to cancel them").click()
+    await page.get_by_role("link", name="Cancel waiting").click()
+    await expect(page.get_by_role("heading", level=1)).to_have_text("Cancel 1 notification?")
+
+
 async def test_without_javascript(stack, plain_page):
     """Without scripts, links and buttons filter the list, send a notification again, and cancel one."""
     page = plain_page

@@ -7,7 +7,8 @@ from msgspec import Meta
 
 from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.codes import Status
-from tidings.contracts.notifications import NotificationFilter
+from tidings.contracts.notifications import Notification, NotificationFilter
+from tidings.contracts.warnings import RequestWarning
 
 MAX_CANCELS = 1_000
 MAX_LEFT = 10_000
@@ -33,6 +34,17 @@ class NewCancel(Incoming, frozen=True, kw_only=True):
     """The reason for cancelling a notification."""
 
     reason: CancelReason | None = None
+
+
+class CancelledNotification(Notification, frozen=True, kw_only=True):
+    """A notification that is cancelled.
+
+    `left` counts the other notifications of its request that are still waiting, up to 10,000. They are for
+    other users or channels. `warnings` then says how to cancel them.
+    """
+
+    left: int = 0
+    warnings: list[RequestWarning] = []
 
 
 class NewCancels(Incoming, frozen=True, kw_only=True):

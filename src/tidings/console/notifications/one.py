@@ -108,6 +108,7 @@ async def show_one(
         remedy=remedy(one, explained, recipient),
         new_address=changed_address(one, recipient),
         newer=newer,
+        others_wait=one.status is Status.CANCELLED and await _others_wait(context, one),
         sender=_sender(explained),
         scenes=list(story(explained)),
         remarks=list(REMARKS),
@@ -143,6 +144,15 @@ async def _events(context: RequestContext, notification_id: UUID) -> Notificatio
     """The newest events of a digest; none for other notifications."""
     page = context.tidings.notifications.find(digest_id=notification_id).page(limit=SHOWN_EVENTS)
     return await optional(page, Notifications(notifications=[]))
+
+
+async def _others_wait(context: RequestContext, one: Notification) -> bool:
+    """Whether notifications of the same request are still waiting."""
+    if one.group_id is None:
+        return False
+    waiting = [status for status in Status if not status.settled]
+    page = context.tidings.notifications.find(group_id=one.group_id, status=waiting).page(limit=1)
+    return bool((await optional(page, Notifications(notifications=[]))).notifications)
 
 
 async def _content(

@@ -200,3 +200,27 @@ async def test_sent_report_overrides_cancel(caller: Caller, broker: Broker) -> N
     await report(broker, event(sent, Status.SENT))
     await caller.wait_for(sent, Status.SENT)
     assert (await caller.cancel(sent)).json()["code"] == "already_settled"
+
+
+async def test_cancel_says_that_others_of_the_request_wait(caller, world):
+    """Only one notification is cancelled. The response counts the others and names their group."""
+    to = [await world.add_user() for _ in range(3)]
+    body = caller.new_body(user_id=None, to=to, send_at=in_a_while())
+    sent = (await caller.http.post("/v1/notifications", json=body)).json()
+    first = (await caller.cancel(sent["id"])).json()
+    (warning,) = first["warnings"]
+    assert (first["status"], first["left"], warning["code"]) == ("cancelled", 2, "others_still_wait")
+    assert sent["group_id"] in warning["message"]
+    await caller.cancel_many(group_id=sent["group_id"])
+    again = (await caller.cancel(sent["id"])).json()
+    assert (again["left"], again["warnings"]) == (0, [])
+
+
+async def test_late_cancel_says_that_others_wait(caller, world, broker):
+    """A 409 for the first recipient does not mean that it is too late for all."""
+    sent = await caller.send_queued(user_id=None, to=[await world.add_user() for _ in range(2)])
+    await report(broker, event(sent, Status.SENT))
+    await caller.wait_for(sent, Status.SENT)
+    problem = (await caller.cancel(sent)).json()
+    assert problem["code"] == "already_settled"
+    assert "still waiting: 1." in problem["detail"]

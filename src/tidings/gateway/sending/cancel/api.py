@@ -2,18 +2,21 @@
 
 import msgspec
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody
+from litestar.params import JSONBody
 
-from tidings.contracts.cancels import CancelAnswer, NewCancel, NewCancels
+from tidings.contracts.cancels import CancelAnswer, CancelledNotification, NewCancel, NewCancels
 from tidings.contracts.notifications import Notification, NotificationFilter
+from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.history.search.filters import between
 from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
+from tidings.gateway.history.search.user_ids import UserIds
 from tidings.gateway.sending.cancel import examples
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
-from tidings.kit.errors import Forbidden, Unprocessable, invalid_field
+from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
 from tidings.kit.http.examples import example_of
+from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
 
 _WAYS = ("group_id", "schedule_id", "request_ids", "filter")
@@ -35,21 +38,30 @@ routes = Routes("/v1/notifications", guards=[requires("notifications:write")], t
     },
 )
 async def cancel_notification(
-    notification_id: FromPath[str],
+    notification_id: IdInPath,
     request: AuthenticatedRequest,
     canceller: NamedDependency[Canceller],
     search_store: NamedDependency[SearchStore],
     data: JSONBody[NewCancel | None] = None,
-) -> Notification:
+) -> CancelledNotification:
     """Cancels a notification that is not being sent yet.
 
     A 200 means that it will never be sent; cancelling it twice is not an error. A 409 means that it is being
-    sent or is finished. A fallback that waits for the notification is cancelled too.
+    sent or is finished. A fallback that waits for the notification is cancelled too. The request's
+    notifications to other users or on other channels are not: `left` counts those that are waiting.
     """
     known_id = NOTIFICATION.id_of(notification_id)
-    await canceller.cancel(known_id, data.reason if data else None, request.user)
+    try:
+        await canceller.cancel(known_id, data.reason if data else None, request.user)
+    except Conflict as error:
+        _, warnings = await _others(await search_store.notification(known_id), canceller, request.user)
+        raise Conflict(
+            ". ".join([error.detail, *(one.message for one in warnings)]), code=error.code
+        ) from error
     # It may have been deleted at this very moment.
-    return NOTIFICATION.found(await search_store.notification(known_id), notification_id)
+    found = NOTIFICATION.found(await search_store.notification(known_id), notification_id)
+    left, warnings = await _others(found, canceller, request.user)
+    return CancelledNotification(**msgspec.structs.asdict(found), left=left, warnings=warnings)
 
 
 @routes.post(
@@ -59,11 +71,14 @@ async def cancel_notification(
     operation_class=example_of(request=examples.NEW_CANCELS, answer=examples.ANSWER),
     errors={
         422: "`invalid_request`, `naive_time` or `filter_required`: `errors` lists each invalid field",
-        503: "`database_unavailable`: The notifications may still be sent. Try again",
+        503: "`database_unavailable` or `users_unavailable`: The notifications may still be sent. Try again",
     },
 )
 async def cancel_notifications(
-    data: JSONBody[NewCancels], request: AuthenticatedRequest, canceller: NamedDependency[Canceller]
+    data: JSONBody[NewCancels],
+    request: AuthenticatedRequest,
+    canceller: NamedDependency[Canceller],
+    user_ids: NamedDependency[UserIds],
 ) -> CancelAnswer:
     """Cancels the notifications of a group, a schedule, `request_ids` or a `filter`, each separately.
 
@@ -74,7 +89,9 @@ async def cancel_notifications(
     if sum(getattr(data, way) is not None for way in _WAYS) != 1:
         raise invalid_field("$", "Give exactly one of `group_id`, `schedule_id`, `request_ids` and `filter`")
     if data.filter is not None:
-        data = msgspec.structs.replace(data, filter=_checked(data.filter, request.user))
+        data = msgspec.structs.replace(
+            data, filter=await user_ids.in_filter(_checked(data.filter, request.user))
+        )
     if is_dry_run(request):
         data = msgspec.structs.replace(data, dry_run=True)
     return await canceller.cancel_many(data, request.user)
@@ -86,6 +103,25 @@ routes.add_dry_run(
     summary="Count what would be cancelled",
     text="Counts the waiting notifications in `left`, and cancels none.",
 )
+
+
+async def _others(
+    found: Notification | None, canceller: Canceller, caller: Principal
+) -> tuple[int, list[RequestWarning]]:
+    """The number of waiting notifications of the same request, and a warning if there are any."""
+    if found is None or found.group_id is None:
+        return 0, []
+    waiting = await canceller.cancel_many(NewCancels(group_id=found.group_id, dry_run=True), caller)
+    left = waiting.left - (not found.settled)
+    message = (
+        f"Other notifications of the same request are still waiting: {left:,}. To cancel them, send "
+        f'{{"group_id": "{found.group_id}"}} to POST /v1/notifications/cancel'
+    )
+    return (
+        (left, [RequestWarning(code="others_still_wait", field="$", message=message)])
+        if left > 0
+        else (0, [])
+    )
 
 
 def _checked(wanted: NotificationFilter, caller: Principal) -> NotificationFilter:

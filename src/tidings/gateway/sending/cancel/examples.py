@@ -4,9 +4,15 @@ from uuid import UUID
 
 import msgspec
 
-from tidings.contracts.cancels import CancelAnswer, CancelItem, CancelProblem, NewCancel, NewCancels
+from tidings.contracts.cancels import (
+    CancelAnswer,
+    CancelItem,
+    CancelledNotification,
+    CancelProblem,
+    NewCancel,
+    NewCancels,
+)
 from tidings.contracts.codes import Status
-from tidings.contracts.notifications import Notification
 from tidings.gateway.history.search.examples import NOTIFICATION
 
 _REASON = "The order was withdrawn"
@@ -26,7 +32,7 @@ CANCELLED = msgspec.convert(
             {"status": "cancelled", "at": "2026-01-31T12:00:03Z", "detail": _REASON},
         ],
     },
-    Notification,
+    CancelledNotification,
 )
 ANSWER = CancelAnswer(
     cancelled=1,
