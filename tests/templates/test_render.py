@@ -121,9 +121,7 @@ async def test_rendering_with_the_sample(templates: httpx.AsyncClient, fresh_id:
     content = {"en": {"push": {"title": "{{ name }}", "body": "{{ city }}"}}}
     for name in ("Ada", "Bia"):
         body = {"content": content, "sample": {"name": name, "city": "Faro"}}
-        answer = await templates.put(f"/templates/{template_id}", json=body)
-        if answer.status_code == 404:
-            await templates.post("/templates", json={"id": template_id, **body})
+        await templates.put(f"/templates/{template_id}", json=body)
     path = f"/templates/{template_id}/render"
     assert (await templates.post(path, json={})).json()["push"]["title"] == "Bia"
     assert (await templates.post(path, json={"version": 1})).json()["push"]["title"] == "Ada"

@@ -136,3 +136,16 @@ async def test_stored_schema_that_is_too_slow_is_left_out(
     await connection.close()
     assert (await templates.get(f"/templates/{template_id}/compiled?version=2")).json()["schema"] is None
     assert (await templates.get(f"/templates/{template_id}?version=2")).json()["schema"] == schema
+
+
+async def test_put_creates_a_template(templates, fresh_id, email):
+    """Of simultaneous requests, one creates it. With `If-Match`, an unknown template stays unknown."""
+    path = f"/templates/{fresh_id()}"
+    assert (await templates.put(path, json=email("v1"), headers={"If-Match": "*"})).status_code == 404
+    answers = await asyncio.gather(*(templates.put(path, json=email("v1")) for _ in range(3)))
+    assert sorted((one.status_code, one.json()["version"]) for one in answers) == [
+        (200, 1),
+        (200, 1),
+        (201, 1),
+    ]
+    assert await subject_of(templates, path) == "v1"

@@ -107,6 +107,7 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "html_too_large",
         "push_too_large",
         "several_parts",
+        "unknown_category",
     ]
     field: str
     message: str

@@ -68,7 +68,8 @@ async def add_template(
 @routes.put(
     "/{template_id:str}",
     summary="Publish a version",
-    responses=examples.responses(Template, examples.TEMPLATE, description="The newest version"),
+    responses=examples.responses(Template, examples.TEMPLATE, description="The newest version")
+    | {201: examples.response(Template, examples.TEMPLATE | {"version": 1}, "The template was created")},
     errors={409: ARCHIVED, 412: CHANGED, 413: TOO_LARGE, 422: REFUSED},
 )
 async def replace_template(
@@ -78,15 +79,13 @@ async def replace_template(
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Template]:
-    """Publishes the next version, unless the newest one has the same content and partials."""
-    published = await publishing.replace(
-        template_id_in(template_id),
-        content_of(data),
-        if_match,
-        actor=request.user.owner,
-        publication=publication_of(data),
-    )
-    return tagged(published)
+    """Publishes the next version, unless the newest one has the same content and partials.
+
+    If there is no such template, it is created, unless you set `If-Match`.
+    """
+    known_id, actor = template_id_in(template_id), request.user.owner
+    published, is_new = await publishing.put(known_id, data, if_match, actor=actor)
+    return tagged(published, status=HTTPStatus.CREATED if is_new else HTTPStatus.OK)
 
 
 @routes.post(

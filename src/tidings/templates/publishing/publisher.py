@@ -1,12 +1,12 @@
 """All changes to templates, with the same checks and under the same lock."""
 
 from collections.abc import AsyncIterator, Mapping
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 
 import msgspec
 
 from tidings.contracts.templates import NewTemplate, NewVersion, Publication, Template, TemplateContent
-from tidings.kit.errors import NotFound, PreconditionFailed
+from tidings.kit.errors import Conflict, NotFound, PreconditionFailed
 from tidings.templates.catalogue.content import content_of, with_channels_of
 from tidings.templates.catalogue.leases import NewestLeases
 from tidings.templates.catalogue.store import StoredSource, TemplateStore
@@ -61,6 +61,17 @@ class TemplatePublisher:
             detail = {"copy_of": copy_of} if copy_of else {}
             added = await (held.save_draft if draft else held.publish)(new, compiled, detail)
         return _advised(added, compiled)
+
+    async def put(
+        self, template_id: str, new: NewVersion, if_match: str | None, *, actor: str
+    ) -> tuple[Template, bool]:
+        """Publish the next version, or without `if_match` a new template; returns whether it is new."""
+        if if_match is None and await self._store.pointer(template_id) is None:
+            first = NewTemplate(id=template_id, **msgspec.structs.asdict(new))
+            with suppress(Conflict):  # another request has just added it
+                return await self.add(first, draft=False, actor=actor), True
+        content, publication = content_of(new), publication_of(new)
+        return await self.replace(template_id, content, if_match, actor=actor, publication=publication), False
 
     async def replace(
         self,

@@ -1,0 +1,44 @@
+"""Warns if a template is stored with an unknown category. The template service cannot see categories."""
+
+import re
+from http import HTTPStatus
+from typing import Any, Final
+
+import msgspec
+from litestar import Request
+from litestar.response.base import ASGIResponse
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.gateway.sending.accept.warnings import unknown_category
+
+_STORES: Final = re.compile(r"(POST|PUT) /v1/templates(/[^/]+(/(draft|publish|rollback|duplicate))?)?/?")
+
+
+class TemplateCategories:
+    """Looks up the categories of templates.
+
+    `users` must not be the client that checks notifications: it would remember a category as unknown that is
+    added right after its template.
+    """
+
+    def __init__(self, users: UsersClient) -> None:
+        self._users = users
+
+    async def warn(self, request: Request[Any, Any, Any], response: ASGIResponse) -> ASGIResponse:
+        """The response, with a further warning if it contains a stored template with an unknown category."""
+        is_stored = response.status_code in {HTTPStatus.OK, HTTPStatus.CREATED}
+        if not is_stored or not _STORES.fullmatch(f"{request.method} {request.url.path}"):
+            return response
+        try:
+            template = msgspec.json.decode(response.body, type=dict[str, msgspec.Raw])
+            category = msgspec.json.decode(template["category"], type=str)
+            if category == DEFAULT_CATEGORY or await self._users.stored_category(category):
+                return response
+        except (KeyError, ValueError, RemoteUnavailable, RemoteProblem):
+            return response  # the template is stored, so the request must not fail
+        warnings = [*msgspec.json.decode(template["warnings"]), unknown_category(category, "$.category")]
+        headers = {name: value for name, value in response.headers.items() if name != "content-length"}
+        body = msgspec.json.encode({**template, "warnings": warnings})
+        return ASGIResponse(body=body, status_code=response.status_code, headers=headers)
