@@ -14,6 +14,7 @@ from litestar import Litestar, Response, get
 from litestar.params import FromPath
 
 from support.email_world import EmailWorld, Step, steps_of, stranger
+from support.polling import eventually
 from support.ports import free_port
 from support.serving import serving
 
@@ -134,7 +135,7 @@ async def test_copies_and_headers(world: EmailWorld, priority: str) -> None:
     sent = await world.send(address, priority=priority, email=options)
     assert (await world.stack.wait_settled(sent))["status"] == "sent"
     email = await world.email_to(address)
-    assert sorted(email["to"]) == sorted([address, cc, bcc])
+    assert [(await world.email_to(one))["message_id"] for one in (cc, bcc)] == [email["message_id"]] * 2
     assert (email["headers"]["Cc"], email["headers"]["Reply-To"]) == (cc, "help@example.com")
     assert email["headers"]["X-Order"] == "4711"
     assert bcc.encode() not in await world.raw(email["id"])
@@ -150,8 +151,14 @@ async def test_suppressed_copies(world: EmailWorld) -> None:
     sent = await world.send(address, email=copies)
     assert (await world.stack.wait_settled(sent))["status"] == "sent"
     email = await world.email_to(address)
-    assert sorted(email["to"]) == sorted([address, bcc])
+    await world.email_to(bcc)
     assert "Cc" not in email["headers"]
+
+    async def is_explained():
+        explained = await world.stack.http.get(f"{world.stack.gateway}/v1/notifications/{sent}/explain")
+        return "did not reach the copy cc[0]: The address is on the suppression list" in explained.text
+
+    await eventually(is_explained)
 
 
 async def test_one_click_unsubscribing(world: EmailWorld) -> None:
