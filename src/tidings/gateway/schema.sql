@@ -29,6 +29,7 @@ CREATE TABLE api_keys (
     senders text[] DEFAULT '{}'::text[] NOT NULL,
     smtp_category text,
     smtp_priority text,
+    smtp_confidential boolean DEFAULT false NOT NULL,
     CONSTRAINT api_keys_digest_key UNIQUE (digest),
     CONSTRAINT api_keys_pkey PRIMARY KEY (id)
 );
