@@ -4,11 +4,12 @@ Requests reject unknown fields, so that a misspelt field is noticed.
 """
 
 import re
-from typing import Annotated, Any, ClassVar
+from collections.abc import Callable
+from typing import Annotated, Any, ClassVar, TypeVar, cast
 from unicodedata import normalize
 
 import msgspec
-from msgspec import Meta, structs
+from msgspec import UNSET, Meta, structs
 
 from tidings.contracts.codes import Channel
 
@@ -62,17 +63,46 @@ class Incoming(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=
     """Base of requests."""
 
 
+_Request = TypeVar("_Request", bound=Incoming)
+
+
+def as_written(kind: type[_Request]) -> type[_Request]:
+    """Make a request tell a field that was left out from one that was given its default, such as None.
+
+    The attribute of such a field returns the default. The struct itself contains `UNSET`, so the field stays
+    out of the JSON, also after `structs.replace`. Fields whose default is empty, such as `{}`, do not change.
+    """
+    fields = [one for one in structs.fields(kind) if one.default is not msgspec.NODEFAULT]
+    written = msgspec.defstruct(
+        kind.__name__,
+        [(one.name, one.type, UNSET) for one in fields],
+        bases=(kind,),
+        module=kind.__module__,
+        namespace={"__doc__": kind.__doc__},
+        kw_only=True,
+        repr_omit_defaults=True,
+    )
+    for one in fields:
+        setattr(written, one.name, _with_default(getattr(kind, one.name).__get__, one.default))
+    return cast("type[_Request]", written)
+
+
+def _with_default(stored: Callable[[object], object], default: object) -> property:
+    return property(lambda request: default if (value := stored(request)) is UNSET else value)
+
+
 def given(value: object) -> object:
     """The body of a request to another service: only the fields that differ from their defaults.
 
-    A process of an earlier release rejects fields that it does not know, even if they are null.
+    A process of an earlier release rejects fields that it does not know, even if they are null. A request
+    that is `as_written` keeps all fields that it was given.
     """
     if isinstance(value, list):
         return [given(one) for one in value]
     if not isinstance(value, Incoming):
         return value
-    fields = {one.encode_name: (getattr(value, one.name), _default(one)) for one in structs.fields(value)}
-    return {name: given(chosen) for name, (chosen, default) in fields.items() if chosen != default}
+    fields = zip(structs.fields(value), structs.astuple(value), strict=True)
+    return {one.encode_name: given(chosen) for one, chosen in fields if chosen != _default(one)}
 
 
 def _default(field: structs.FieldInfo) -> object:

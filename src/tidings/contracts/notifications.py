@@ -6,7 +6,7 @@ from uuid import UUID
 
 from msgspec import Meta, structs
 
-from tidings.contracts.base import WALL_CLOCK, Incoming, Locale, Outgoing, Slug
+from tidings.contracts.base import WALL_CLOCK, Incoming, Locale, Outgoing, Slug, as_written
 from tidings.contracts.codes import Channel, Priority, Reached, Reason, Status
 from tidings.contracts.contents import InlineContent
 from tidings.contracts.email import EmailOptions
@@ -237,6 +237,7 @@ class TimedFields(AddressedFields, frozen=True, kw_only=True):
     dedupe_seconds: DedupeSeconds | None = None
 
 
+@as_written
 class NewNotification(TimedFields, frozen=True, kw_only=True):
     """A request to send a notification to one recipient or several.
 

@@ -1,16 +1,19 @@
 """Notifications: sending, reading and cancelling them through the public API."""
 
 import asyncio
-from collections.abc import AsyncGenerator, Collection, Mapping
+from collections.abc import AsyncGenerator, Collection, Container, Mapping
 from datetime import datetime
 from itertools import chain, repeat
-from typing import Any
+from typing import Any, cast
 from uuid import UUID
+
+from msgspec import structs
 
 from tidings.client.event_stream import PATIENCE, LiveStep, follow_all, follow_one
 from tidings.client.http import ServiceHttp
 from tidings.client.paging import Listing, each
-from tidings.contracts.batches import BatchAnswer, DryBatch, NewBatch
+from tidings.contracts.base import given
+from tidings.contracts.batches import BatchAnswer, BatchDefaults, DryBatch, NewBatch
 from tidings.contracts.cancels import CancelAnswer, NewCancel, NewCancels
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.contents import InlineContent, NotificationContent
@@ -42,6 +45,8 @@ class NotificationsClient:
     async def send(self, notification: NewNotification) -> Accepted:
         """Send a notification. When this returns, the notification is committed.
 
+        With a `topic`, `to=FOLLOWERS` sends to its followers, and `to=None` is rejected.
+
         While the gateway is not responding, the call is made up to five times. An idempotency key makes that
         safe.
 
@@ -51,14 +56,16 @@ class NotificationsClient:
                 `request_id`, you can safely send it again.
         """
         headers = {} if notification.request_id else {"Idempotency-Key": str(new_id())}
-        answer = await self._http.call("POST", PATH, body=notification, headers=headers, attempts=SENDS)
+        answer = await self._http.call(
+            "POST", PATH, body=_body(notification), headers=headers, attempts=SENDS
+        )
         return answer.read(Accepted)
 
     async def send_batch(self, batch: NewBatch) -> BatchAnswer:
         """Send up to 1,000 notifications. Those that the response accepts are committed.
 
-        An item is a `NewNotification`, which is complete, or a mapping with the fields that `defaults` does
-        not contain. Retries work as in `send`.
+        An item is a `NewNotification` or a mapping. Each field that you give overrides its default, and None
+        removes the default. Retries work as in `send`.
 
         Raises:
             RemoteProblem: the whole batch was rejected. Single rejected items are in the response.
@@ -66,7 +73,9 @@ class NotificationsClient:
                 `request_id`s, you can safely send the batch again.
         """
         headers = {"Idempotency-Key": str(new_id())}
-        answer = await self._http.call("POST", f"{PATH}/batch", body=batch, headers=headers, attempts=SENDS)
+        answer = await self._http.call(
+            "POST", f"{PATH}/batch", body=_batch_body(batch), headers=headers, attempts=SENDS
+        )
         return answer.read(BatchAnswer)
 
     async def read(self, notification_id: UUID) -> Notification:
@@ -109,7 +118,12 @@ class NotificationsClient:
         """
         headers = {} if notification.request_id else {"Idempotency-Key": str(new_id())}
         answer = await self._http.call(
-            "POST", PATH, body=notification, params={"dry_run": "true"}, headers=headers, attempts=SENDS
+            "POST",
+            PATH,
+            body=_body(notification),
+            params={"dry_run": "true"},
+            headers=headers,
+            attempts=SENDS,
         )
         return answer.read(DryRun)
 
@@ -124,7 +138,7 @@ class NotificationsClient:
         """
         headers = {"Idempotency-Key": str(new_id())}
         answer = await self._http.call(
-            "POST", f"{PATH}/batch", body=batch, params={"dry_run": "true"}, headers=headers
+            "POST", f"{PATH}/batch", body=_batch_body(batch), params={"dry_run": "true"}, headers=headers
         )
         return answer.read(DryBatch)
 
@@ -322,3 +336,22 @@ class NotificationsClient:
             after=after,
             patience=patience,
         )
+
+
+def _body(notification: NewNotification, defaults: Container[str] = ()) -> dict[str, object]:
+    """The fields that the caller wrote, with None only for a recipient or to remove one of the `defaults`.
+
+    Elsewhere None has no effect, but a gateway of an earlier release may not know the field.
+    """
+    fields = cast("dict[str, object]", given(notification))
+    return {
+        name: value
+        for name, value in fields.items()
+        if value is not None or name in {"to", "user_id"} or name in defaults
+    }
+
+
+def _batch_body(batch: NewBatch) -> NewBatch:
+    defaults = cast("dict[str, object]", given(batch.defaults or BatchDefaults()))
+    items = [_body(one, defaults) if isinstance(one, NewNotification) else one for one in batch.notifications]
+    return structs.replace(batch, notifications=items)

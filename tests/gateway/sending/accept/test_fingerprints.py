@@ -7,6 +7,8 @@ import pytest
 
 from tidings.contracts.notifications import NewNotification
 from tidings.gateway.sending.accept.fingerprints import fingerprint_of
+from tidings.gateway.sending.accept.reading import read_notification
+from tidings.gateway.sending.batches.rules import read_batch
 from tidings.intake.requests import read_email
 
 REQUEST = {
@@ -15,6 +17,7 @@ REQUEST = {
     "user_id": "01990c3e-5d34-7f6e-8f50-1c3d7d1d2f5b",
     "template_id": "welcome",
 }
+OWN = ("request_id", "dedupe_key")
 TO = {"channel": "email", "template_id": "welcome"}
 FIRST_RELEASE = {
     "variables": {"name": "Ada", "items": [{"price": 1.50, "count": 2}, None, True]},
@@ -106,6 +109,14 @@ STORED: dict[str, tuple[dict[str, Any], str]] = {
         TO | {"to": {"external_id": "customer-4711", "email": "ada@example.com", "name": "Ada"}},
         "3e7f2e9707018824272cd1cbce70efd6f3aad89c5849324022a41cc4412fcb90",
     ),
+    "followers": (
+        TO | {"topic": "issue:17", "actor": "customer-9"},
+        "357e00ff1213043723cad2f2aa01054d52f6372871b9552dd495714815b127e6",
+    ),
+    "list": (
+        TO | {"to": ["ada@example.com", {"external_id": "7"}], "priority": "normal", "locale": None},
+        "e01322665f191601f77bd522eb0088a20e22da7bdd7ed46d9920b115f96a7c45",
+    ),
     "every field": (EVERY_FIELD, "e05f15af619178f6a70eb32d59f3d2cf60631559d4b9ac989da0a0d1df73b8f2"),
 }
 
@@ -113,8 +124,16 @@ STORED: dict[str, tuple[dict[str, Any], str]] = {
 @pytest.mark.parametrize(("body", "stored"), STORED.values(), ids=STORED)
 def test_fingerprint_of_accepted_request_stays_the_same(body: dict[str, Any], stored: str) -> None:
     """A changed fingerprint would refuse a repeated request that an earlier release has accepted."""
-    request = msgspec.json.decode(msgspec.json.encode(body), type=NewNotification)
-    assert fingerprint_of(request, "order-17").hex() == stored
+    requests = [
+        msgspec.convert(body, NewNotification),
+        read_notification(body | {"written_at": "2020-01-31T09:00:00Z"}),
+    ]
+    for together in (False, True):
+        shared = {name: value for name, value in body.items() if name not in OWN}
+        item = {name: value for name, value in body.items() if name in OWN}
+        batch = read_batch({"notifications": [item], "defaults": shared, "all_or_nothing": together}, None)
+        requests.append(batch.read(0)[0])
+    assert {fingerprint_of(one, "order-17").hex() for one in requests} == {stored}
 
 
 def test_digest_of_accepted_smtp_email_stays_the_same() -> None:

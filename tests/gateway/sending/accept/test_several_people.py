@@ -45,7 +45,7 @@ async def test_list_of_ids(gateway: Gateway, world: World) -> None:
     response = await accepted(gateway, body)
     assert [one["user_id"] for one in await sent_for(gateway, body)] == [*crowd.ids, third]
     assert [one["reason"] for one in response["left_out"]] == ["repeated", "unknown_user", "unknown_user"]
-    assert (await gateway.post(PATH, json=crowd.event(to=crowd.ids[0]))).status_code == 422
+    assert (await accepted(gateway, crowd.event(to=crowd.ids[0])))["recipients"] == 1
 
 
 @pytest.mark.parametrize("name", ["to", "user_id"])
@@ -60,7 +60,7 @@ async def test_null_recipient_does_not_mean_followers(gateway: Gateway, world: W
             (await gateway.post(f"{PATH}/batch", json=batch | {"all_or_nothing": True})).json(),
         ]
     assert all(one["errors"][0]["field"].endswith(f".{name}") for one in problems)
-    assert all("leave the field out" in one["detail"] for one in problems)
+    assert all("is null. Name a recipient" in one["detail"] for one in problems)
     assert await sent_for(gateway, body) == []
     body |= {"user_id": crowd.ids[0]} if name == "to" else {"to": crowd.to(0)}
     response = await accepted(gateway, body | null)

@@ -46,7 +46,7 @@ async def accept_all_or_nothing(
 
 def _read(batch: Batch, caller: Principal, usage: RateLimitUsage) -> list[Submission]:
     """The notifications with their keys and fingerprints."""
-    digests = batch.email and with_digests(batch.email)
+    digests = None if batch.email is None else with_digests(batch.email)
     submissions = []
     for index in range(len(batch.items)):
         try:
