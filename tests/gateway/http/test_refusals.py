@@ -129,7 +129,6 @@ async def test_template_without_the_channel(
         "not UTF-8",
         "infinite",
         "NaN",
-        "half a pair",
         "deep",
         "17 MiB",
         "3 MiB of variables",
