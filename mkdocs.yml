@@ -135,6 +135,7 @@ nav:
           - States and reasons: reference/states.md
       - Clients:
           - Python: reference/python.md
+          - Django: reference/django.md
           - TypeScript: reference/typescript.md
       - Send:
           - Sending: reference/sending.md

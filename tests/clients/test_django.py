@@ -1,103 +1,66 @@
 """Django sends its emails through Tidings after one setting is changed."""
 
-import asyncio
 from base64 import b64decode
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from datetime import timedelta
 from email.mime.image import MIMEImage
 from email.mime.message import MIMEMessage
 from email.mime.text import MIMEText
+from email.utils import formataddr
 from functools import partial
-from pathlib import Path
 from typing import Any
 
-import django
 import msgspec
 import pytest
-from django.conf import settings
 from django.core import mail
 from django.core.management import call_command
 from django.db import connections, transaction
 from django.test import Client, override_settings
+from django.utils.safestring import SafeString
+from django.utils.translation import gettext_lazy
 
 from client.remote import Remote, RemoteServer, Reply, problem
 from clients.conftest import ACCEPTED, KEY
+from clients.django_site import HAS_MAILERS, in_django, set_up_site, waiting_emails
 from tidings.contracts.notifications import NewNotification
 from tidings_client import Refused
+from tidings_client.django import EmailBackend, OutboxEmailBackend, RelayEmailBackend
+from tidings_client.django.senders import selection
 from tidings_client.testing import fake_tidings
 
-OUTBOX = "tidings_client.django.OutboxEmailBackend"
+BATCH = Reply({"accepted": 2, "refused": 0, "items": []}, 202)
+
+both_backends = pytest.mark.parametrize("backend", [EmailBackend, OutboxEmailBackend])
+# Django 6 warns about `MIMEBase`, which applications still attach.
+pytestmark = pytest.mark.filterwarnings("ignore:MIMEBase attachments are deprecated")
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory: pytest.TempPathFactory, remotes: RemoteServer) -> Iterator[None]:
-    """A site with django-allauth and Django's own pages for passwords."""
-    folder: Path = tmp_path_factory.mktemp("site")
-    settings.configure(
-        EMAIL_BACKEND="tidings_client.django.EmailBackend",
-        SECRET_KEY="of a test",
-        ALLOWED_HOSTS=["testserver"],
-        ROOT_URLCONF="clients.site_urls",
-        DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": folder / "site.sqlite3"}},
-        INSTALLED_APPS=[
-            "django.contrib.admin",
-            "django.contrib.auth",
-            "django.contrib.contenttypes",
-            "django.contrib.messages",
-            "django.contrib.sessions",
-            "allauth",
-            "allauth.account",
-            "tidings_client.django",
-        ],
-        MIDDLEWARE=[
-            "django.contrib.sessions.middleware.SessionMiddleware",
-            "django.contrib.auth.middleware.AuthenticationMiddleware",
-            "django.contrib.messages.middleware.MessageMiddleware",
-            "allauth.account.middleware.AccountMiddleware",
-        ],
-        TEMPLATES=[
-            {
-                "BACKEND": "django.template.backends.django.DjangoTemplates",
-                "APP_DIRS": True,
-                "OPTIONS": {
-                    "context_processors": [
-                        "django.template.context_processors.request",
-                        "django.contrib.auth.context_processors.auth",
-                        "django.contrib.messages.context_processors.messages",
-                    ]
-                },
-            }
-        ],
-    )
+def site(remotes: RemoteServer) -> Iterator[None]:
     with pytest.MonkeyPatch.context() as environment:
         environment.setenv("TIDINGS_URL", remotes.fresh().url)
         environment.setenv("TIDINGS_API_KEY", KEY)
-        django.setup()
-        call_command("migrate", verbosity=0)
-        connections.close_all()
+        set_up_site()
         yield
 
 
 @pytest.fixture
-def remote(remote: Remote) -> Remote:
-    """A gateway without named senders."""
+async def remote(site: None, remote: Remote) -> Remote:  # noqa: ARG001 - it sets Django up
+    """A gateway without named senders, and a site with an empty outbox."""
     remote.fixed["/v1/senders"] = Reply({"senders": []})
+    selection.forget()
+    await in_django(lambda: waiting_emails().all().delete())
     return remote
 
 
-async def in_django(work: Callable[[], object]) -> object:
-    """Run code in a thread, as the site does."""
-
-    def done() -> object:
-        try:
-            return work()
-        finally:
-            connections.close_all()
-
-    return await asyncio.to_thread(done)
+async def send(backend: type, *messages: mail.EmailMessage, **options: object) -> object:
+    return await in_django(lambda: backend(**options).send_messages(messages))
 
 
-@pytest.mark.usefixtures("site")
+async def send_waiting() -> None:
+    await in_django(partial(call_command, "send_waiting_emails", verbosity=0))
+
+
 @pytest.mark.parametrize("page", ["/accounts/password/reset/", "/own/password_reset/"])
 async def test_a_forgotten_password(remote: Remote, page: str) -> None:
     """A password reset email goes to Tidings, from pages that know nothing about it."""
@@ -117,9 +80,9 @@ async def test_a_forgotten_password(remote: Remote, page: str) -> None:
     assert "http://testserver/" in email["text"]
 
 
-@pytest.mark.usefixtures("site")
 async def test_all_parts_of_a_django_message(remote: Remote) -> None:
-    """Copies, headers, HTML, files and images are sent. Each address in `to` gets its own email."""
+    """Copies, headers, HTML, files and images are sent. Each address gets a notification, in one batch."""
+    remote.replies(BATCH)
     picture = MIMEImage(b"png", "png")
     picture.add_header("Content-ID", "<logo>")
     message = mail.EmailMultiAlternatives(
@@ -127,7 +90,7 @@ async def test_all_parts_of_a_django_message(remote: Remote) -> None:
         "It is here.",
         "Shop <shop@example.com>",
         ["Ada <ada@example.com>", "bob@example.com"],
-        ["Store <hidden@example.com>"],
+        bcc=["Store <hidden@example.com>"],
         cc=["boss@example.com"],
         headers={
             "X-Order": 17,
@@ -138,14 +101,15 @@ async def test_all_parts_of_a_django_message(remote: Remote) -> None:
     )
     message.attach_alternative("<p>It is here.</p>", "text/html")
     assert await in_django(message.send) == 1
-    first, second = (asked.body for asked in remote.asked)
-    assert first["content"] == {
+    (asked,) = remote.asked
+    assert asked.body["all_or_nothing"] is True
+    assert asked.body["defaults"]["content"] == {
         "email": {"subject": "Your order", "text": "It is here.", "html": "<p>It is here.</p>"}
     }
-    assert first["email"] == {
+    assert asked.body["defaults"]["email"] == {
         "reply_to": "shop@example.com",
-        "cc": ["boss@example.com"],
-        "bcc": ["hidden@example.com"],
+        "shown_to": [{"address": "ada@example.com", "name": "Ada"}, {"address": "bob@example.com"}],
+        "shown_cc": [{"address": "boss@example.com"}],
         "headers": {"X-Order": "17"},
         "attachments": [
             {"filename": "terms.txt", "content": "w6c=", "content_type": "text/plain; charset=utf-8"},
@@ -157,21 +121,21 @@ async def test_all_parts_of_a_django_message(remote: Remote) -> None:
             },
         ],
     }
-    assert (first["to"], second["to"]) == ("Ada <ada@example.com>", "bob@example.com")
-    assert not {"cc", "bcc"} & second["email"].keys()
+    everyone = ["Ada <ada@example.com>", "bob@example.com", "boss@example.com", "Store <hidden@example.com>"]
+    assert [one["to"] for one in asked.body["notifications"]] == everyone
+    assert not any("email" in one for one in asked.body["notifications"])
 
 
 INVITATION = "BEGIN:VCALENDAR\r\nMETHOD:REQUEST\r\nEND:VCALENDAR\r\n"
 
 
-async def sent(remote: Remote, message: mail.EmailMessage) -> dict[str, Any]:
+async def sent(remote: Remote, message: mail.EmailMessage, backend: type = EmailBackend) -> dict[str, Any]:
     """The request for a message with one recipient."""
-    assert await in_django(message.send) == 1
+    assert await send(backend, message) == 1
     (asked,) = remote.asked
     return asked.body
 
 
-@pytest.mark.usefixtures("site")
 @pytest.mark.parametrize(
     ("fields", "wanted"),
     [
@@ -195,25 +159,20 @@ async def test_addresses_for_replies(remote: Remote, fields: dict[str, Any], wan
 SHOP = {"id": "shop", "address": "hello@shop.example", "name": "Shop", "of_a_newer_gateway": True}
 
 
-@pytest.mark.usefixtures("site")
-@pytest.mark.parametrize("backend", [None, OUTBOX])
+@both_backends
 @pytest.mark.parametrize("reply_to", [[], ["hello@shop.example"]])
-async def test_from_email_selects_the_sender(
-    remote: Remote, backend: str | None, reply_to: list[str]
-) -> None:
+async def test_from_email_selects_the_sender(remote: Remote, backend: type, reply_to: list[str]) -> None:
     """Emails come from the sender with that address, whose settings decide who gets the replies."""
     remote.fixed["/v1/senders"] = Reply({"senders": [SHOP], "next_cursor": None})
     message = mail.EmailMessage(
         "Hello", "Hello", "Shop <hello@shop.example>", ["bob@example.com"], reply_to=reply_to
     )
-    message.connection = mail.get_connection(backend)
-    request = await sent(remote, message)
+    request = await sent(remote, message, backend)
     assert request["email"].get("sender") == "shop"
     assert request["email"].get("reply_to") == (reply_to[0] if reply_to else None)
     assert "metadata" not in request
 
 
-@pytest.mark.usefixtures("site")
 @pytest.mark.parametrize(
     "senders",
     [Reply({"senders": []}), problem(404, "no_such_path"), problem(422, "invalid_request")],
@@ -234,7 +193,6 @@ async def test_other_addresses_in_from_email(
     assert f"s…@{address.partition('@')[2]}" in logged
 
 
-@pytest.mark.usefixtures("site")
 @pytest.mark.parametrize(
     ("attached", "content", "kind"),
     [
@@ -270,7 +228,6 @@ async def test_types_of_files(remote: Remote, attached: Any, content: bytes, kin
     assert (b64decode(file["content"]), file["content_type"]) == (content, kind)
 
 
-@pytest.mark.usefixtures("site")
 async def test_alternatives(remote: Remote) -> None:
     """An invitation becomes a file. Empty alternatives and those for few mail programs are left out."""
     message = mail.EmailMultiAlternatives("", "", to=["bob@example.com"])
@@ -286,7 +243,6 @@ async def test_alternatives(remote: Remote) -> None:
     )
 
 
-@pytest.mark.usefixtures("site")
 async def test_confidential_emails(remote: Remote) -> None:
     """One setting hides the content of all emails of a project, such as password reset links."""
     message = mail.EmailMessage("New password", "https://example.com/reset/b7c1f0", to=["ada@example.com"])
@@ -294,7 +250,6 @@ async def test_confidential_emails(remote: Remote) -> None:
         assert (await sent(remote, message))["confidential"] is True
 
 
-@pytest.mark.usefixtures("site")
 async def test_options_of_one_message(remote: Remote) -> None:
     """The attribute `tidings` of a message sets its options, such as a topic. It stays an email."""
     message = mail.EmailMessage("New comment", "Hello", to=["ada@example.com"])
@@ -302,30 +257,155 @@ async def test_options_of_one_message(remote: Remote) -> None:
     assert (await sent(remote, message)).items() >= {"channel": "email", **options}.items()
 
 
-@pytest.mark.usefixtures("site")
-async def test_repeated_recipient(remote: Remote) -> None:
-    """A recipient who is listed several times gets one email, as with a mail server."""
-    to = ["Ada <ada@example.com>", "ADA@example.com", ""]
-    message = mail.EmailMessage("Hello", "Hello", to=to, cc=["ada@example.com", "bob@example.com"])
-    request = await sent(remote, message)
-    assert (request["to"], request["email"]["cc"]) == ("Ada <ada@example.com>", ["bob@example.com"])
+@pytest.mark.usefixtures("remote")
+@pytest.mark.parametrize(
+    ("fields", "recipients", "shown_to", "shown_cc"),
+    [
+        ({"bcc": ["b@x.org", "a@x.org"]}, ["a@x.org", "b@x.org"], [], []),
+        ({"cc": ["a@x.org"], "bcc": ["b@x.org"]}, ["a@x.org", "b@x.org"], [], ["a@x.org"]),
+        (
+            {"to": ["Ada <a@x.org>", "A@x.org", ""], "cc": ["a@x.org", "b@x.org"], "bcc": ["B@x.org"]},
+            ["Ada <a@x.org>", "b@x.org"],
+            ["Ada", "a@x.org"],
+            ["b@x.org"],
+        ),
+        (
+            {"to": ["a@x.org", "b@x.org"], "headers": {"To": "All <all@x.org>"}},
+            ["a@x.org", "b@x.org"],
+            ["All", "all@x.org"],
+            [],
+        ),
+        ({"to": ["a@x.org", "b@x.org"], "headers": {"to": "hidden:;"}}, ["a@x.org", "b@x.org"], [], []),
+        (
+            {"to": ["Doe, Ann <a@x.org>", "Doe, Bo <b@x.org>"], "cc": ["c@x.org (Cy)"]},
+            ['"Doe, Ann" <a@x.org>', '"Doe, Bo" <b@x.org>', "Cy <c@x.org>"],
+            ["Doe, Ann", "a@x.org", "Doe, Bo", "b@x.org"],
+            ["Cy", "c@x.org"],
+        ),
+        (
+            {"to": [formataddr(("Jörg", "a@x.org")), "b@straße.de", "b@xn--strae-oqa.de"]},
+            ["Jörg <a@x.org>", "b@straße.de"],
+            ["Jörg", "a@x.org", "b@xn--strae-oqa.de"],
+            [],
+        ),
+    ],
+    ids=["only blind", "no to", "repeated", "own To", "empty To", "commas and comments", "not ASCII"],
+)
+async def test_recipients_and_what_they_see(fields, recipients, shown_to, shown_cc) -> None:
+    """Each address gets one notification. It shows To and Cc as Django would, and no blind copy."""
+    with fake_tidings() as fake:
+        assert await send(EmailBackend, mail.EmailMessage("Hello", "Hello", **fields)) == 1
+    assert [one["to"] for one in fake.sent] == recipients
+    for options in (one["email"] for one in fake.sent):
+        shown = [
+            [text for one in options.get(name, ()) for text in (one.get("name"), one["address"]) if text]
+            for name in ("shown_to", "shown_cc")
+        ]
+        assert shown == [shown_to, shown_cc]
+        assert not {"cc", "bcc"} & options.keys()
 
 
-@pytest.mark.usefixtures("site")
-async def test_rejected_message(remote: Remote) -> None:
-    """The error is raised, unless the site sets `fail_silently`."""
+@pytest.mark.usefixtures("remote")
+@both_backends
+async def test_many_recipients_and_repeats(backend: type) -> None:
+    """Recipients are sent in batches of 100. A `request_id` holds for each, even if others are added."""
+    addresses = [f"{number:03}@example.com" for number in range(205)]
+    with fake_tidings() as fake:
+        for bcc in (addresses[::-2], addresses):
+            message = mail.EmailMessage("Hello", "Hello", bcc=bcc)
+            message.tidings = {"request_id": "notice-17"}
+            assert await send(backend, message, mail.EmailMessage("No recipient")) == 1
+    assert sorted(one["to"] for one in fake.sent) == addresses
+    assert fake.sent[0]["request_id"] == "notice-17"
+    assert [len(call.body["notifications"]) for call in fake.calls if call.body] == [100, 3, 100, 100, 5]
+
+
+@pytest.mark.usefixtures("remote")
+@both_backends
+async def test_texts_that_json_lacks(backend: type) -> None:
+    """Lazy and safe texts are sent as text, and half an emoji becomes U+FFFD."""
+    message = mail.EmailMultiAlternatives(gettext_lazy("Hello"), "Cut \ud83d", to=["\ud83d <a@example.com>"])
+    message.attach_alternative(SafeString("<p>Hello</p>"), "text/html")
+    message.attach("a.txt", "\ud83d")
+    with fake_tidings() as fake:
+        await send(backend, message)
+    (one,) = fake.sent
+    assert one["content"]["email"] == {"subject": "Hello", "text": "Cut \ufffd", "html": "<p>Hello</p>"}
+    assert b64decode(one["email"]["attachments"][0]["content"]).decode() == "\ufffd"
+
+
+async def test_default_from_email_without_a_sender(remote: Remote, caplog: pytest.LogCaptureFixture) -> None:
+    """The site's own address is logged too, but not Django's default."""
+    await send(EmailBackend, mail.EmailMessage("Hello", "Hello", to=["bob@example.com"]))
+    with override_settings(DEFAULT_FROM_EMAIL="Shop <hello@own.example>"):
+        await send(EmailBackend, mail.EmailMessage("Hello", "Hello", to=["bob@example.com"]))
+    (logged,) = caplog.messages
+    assert "h…@own.example" in logged
+    assert "reply_to" not in remote.asked[-1].body["email"]
+
+
+@both_backends
+async def test_options_of_a_backend(remote: Remote, backend: type) -> None:
+    """A backend can have its own API key. Its options override the setting, but not those of a message."""
+    message = mail.EmailMessage("Hello", "Hello", to=["bob@example.com"])
+    message.tidings = {"priority": "critical"}
+    with override_settings(TIDINGS_EMAIL={"category": "shop", "confidential": True}):
+        await send(backend, message, url=remote.url, api_key="tdg_own", category="news", priority="bulk")
+    (asked,) = remote.asked
+    assert asked.headers["authorization"] == "Bearer tdg_own"
+    assert asked.body.items() >= {"category": "news", "priority": "critical", "confidential": True}.items()
+
+
+if HAS_MAILERS:  # A skip would fail in CI. test_django_versions.py runs these tests with Django 6.1.
+
+    async def test_waiting_emails_keep_their_mailer(remote: Remote) -> None:
+        """Each row is sent with the API key of its mailer, and one mailer does not hold up another."""
+        outbox = "tidings_client.django.OutboxEmailBackend"
+        mailers = {name: {"BACKEND": outbox, "OPTIONS": {"api_key": name}} for name in ("news", "default")}
+        remote.replies(*[problem(401, "unauthenticated")] * 4, ACCEPTED)
+        with override_settings(MAILERS=mailers):
+            for name in ("news", "news", "default"):
+                await in_django(partial(mail.send_mail, "Hi", "Hi", None, ["ada@example.com"], using=name))
+            await send_waiting()
+        keys = [asked.headers["authorization"].removeprefix("Bearer ") for asked in remote.asked]
+        assert keys == ["news", "news", "default", "news", "default"]
+        assert not any("metadata" in asked.body for asked in remote.asked)
+        await send_waiting()  # without the mailer
+        assert (len(remote.asked), await in_django(waiting_emails().count)) == (5, 2)
+
+    @pytest.mark.usefixtures("site")
+    def test_misspelt_option_of_a_mailer() -> None:
+        """Django names the unknown option."""
+        mailer = {"BACKEND": "tidings_client.django.EmailBackend", "OPTIONS": {"categroy": "news"}}
+        with (
+            override_settings(MAILERS={"default": mailer}),
+            pytest.raises(mail.InvalidMailer, match="categroy"),
+        ):
+            mail.send_mail("Hello", "Hello", None, ["ada@example.com"])
+
+    @pytest.mark.filterwarnings("ignore:The 'fail_silently' argument is deprecated")
+    async def test_fail_silently_with_mailers(remote: Remote) -> None:
+        """Packages that still pass `fail_silently` keep working."""
+        remote.replies(problem(401, "unauthenticated"))
+        assert (
+            await in_django(partial(mail.send_mail, "Hi", "Hi", None, ["a@x.org"], fail_silently=True)) == 0
+        )
+
+
+async def test_rejected_message(remote: Remote, caplog: pytest.LogCaptureFixture) -> None:
+    """The error is raised. With `fail_silently`, it is logged."""
     remote.replies(problem(422, "invalid_recipient"))
-    send = partial(mail.send_mail, "Hello", "Hello", None, ["nobody"])
+    message = mail.EmailMessage("Hello", "Hello", to=["nobody"])
     with pytest.raises(Refused, match="invalid_recipient"):
-        await in_django(send)
-    assert await in_django(partial(send, fail_silently=True)) == 0
+        await in_django(message.send)
+    assert await send(EmailBackend, message, fail_silently=True) == 0
+    assert "invalid_recipient" in caplog.text
 
 
-@pytest.mark.usefixtures("site")
 async def test_the_outbox(remote: Remote) -> None:
     """Emails are sent after the commit. Those that Tidings cannot accept are sent later with the same id."""
     send = partial(
-        mail.send_mail, "Hello", "Hello", None, ["ada@example.com"], connection=mail.get_connection(OUTBOX)
+        OutboxEmailBackend().send_messages, [mail.EmailMessage("Hi", "Hi", to=["ada@example.com"])]
     )
 
     def roll_back() -> None:
@@ -344,12 +424,12 @@ async def test_the_outbox(remote: Remote) -> None:
     assert await in_django(commit) == 0
     assert remote.asked
     remote.replies(problem(401, "unauthenticated"))  # the key has expired, and the email is fine
-    await in_django(partial(call_command, "send_waiting_emails", verbosity=0))
+    await send_waiting()
     remote.replies(ACCEPTED)
-    await in_django(partial(call_command, "send_waiting_emails", verbosity=0))
+    await send_waiting()
     assert len({asked.body["request_id"] for asked in remote.asked}) == 1
     count = len(remote.asked)
-    await in_django(partial(call_command, "send_waiting_emails", verbosity=0))
+    await send_waiting()
     assert len(remote.asked) == count
 
 
@@ -362,7 +442,6 @@ FOUND = ACCEPTED.body | {
 }
 
 
-@pytest.mark.usefixtures("site")
 @pytest.mark.parametrize(
     ("replies", "methods", "left"),
     [
@@ -378,11 +457,10 @@ async def test_outbox_after_two_days(
     remote: Remote, replies: list[Reply], methods: list[str], left: int
 ) -> None:
     """An email that is older than idempotency keys is sent only if Tidings does not have it."""
-    from tidings_client.django.models import WaitingEmail  # noqa: PLC0415 - only once Django is set up
 
     def restart() -> tuple[str, int]:
-        row = WaitingEmail.objects.create(notification='{"to": "ada@example.com", "subject": "Hello"}')
-        own = WaitingEmail.objects.filter(id=row.id)
+        row = waiting_emails().create(notification='{"to": "ada@example.com", "subject": "Hello"}')
+        own = waiting_emails().filter(id=row.id)
         own.update(created_at=row.created_at - timedelta(days=2))
         call_command("send_waiting_emails", verbosity=0)
         return str(row.id), own.delete()[0]
@@ -392,7 +470,6 @@ async def test_outbox_after_two_days(
     assert [asked.method for asked in remote.asked] == methods
 
 
-@pytest.mark.usefixtures("site")
 @pytest.mark.parametrize(
     "reply",
     [
@@ -407,26 +484,50 @@ async def test_outbox_passes_an_email_that_has_to_wait(remote: Remote, reply: Re
     """An email that cannot be accepted yet does not hold up the next one, and is sent later."""
     remote.replies(reply, ACCEPTED)
     to = ["ada@example.com", "bob@example.com"]
-    await in_django(
-        partial(mail.send_mail, "Hello", "Hello", None, to, connection=mail.get_connection(OUTBOX))
-    )
-    await in_django(partial(call_command, "send_waiting_emails", verbosity=0))
+    await send(OutboxEmailBackend, *(mail.EmailMessage("Hello", "Hello", to=[one]) for one in to))
+    await send_waiting()
     assert [asked.body["to"] for asked in remote.asked] == [*to, "ada@example.com"]
 
 
-@pytest.mark.usefixtures("site")
+async def test_outbox_passes_a_recipient_who_has_to_wait(remote: Remote) -> None:
+    """The others get the email, and each recipient keeps their idempotency key."""
+    limited = Reply(
+        problem(429, "rate_limited").body | {"limit": "recipient"}, 429, 0, {"Retry-After": "600"}
+    )
+    remote.replies(limited, limited, ACCEPTED)
+    await send(
+        OutboxEmailBackend, mail.EmailMessage("Hi", "Hi", to=["ada@example.com"], cc=["bo@example.com"])
+    )
+    await send_waiting()
+    batch, *alone = (asked.body for asked in remote.asked)
+    ada, bo = ((one["to"], one["request_id"]) for one in batch["notifications"])
+    assert [(one["to"], one["request_id"]) for one in alone] == [ada, bo, ada]
+    assert await in_django(waiting_emails().count) == 0
+
+
+async def test_row_of_an_earlier_release(remote: Remote) -> None:
+    """It may have been sent already, so it is sent unchanged, with its id as the key."""
+    options = {"headers": {}, "attachments": [], "cc": ["bo@example.com"], "bcc": []}
+    old = {"to": "ada@example.com", "subject": "Hi", "text": "Hi", "request_id": "unused", "email": options}
+    row = await in_django(lambda: waiting_emails().create(notification=msgspec.json.encode(old).decode()))
+    await send_waiting()
+    (asked,) = remote.asked
+    assert (asked.body["request_id"], asked.body["email"]) == (str(row.id), options)
+
+
 async def test_table_of_the_relay(remote: Remote) -> None:
     """Each recipient of a committed email gets a row with a request that the API can read."""
     to = ["ada@example.com", "bob@example.com"]
-    message = mail.EmailMessage("100%", "Hello", "sales@example.com", to, attachments=[("a.txt", "a")])
-    message.connection = mail.get_connection("tidings_client.django.RelayEmailBackend")
+    message = mail.EmailMessage(
+        "100%", "Cut \ud83d", "sales@example.com", to[:1], bcc=to[1:], attachments=[("a.txt", "a")]
+    )
 
     def send() -> list[tuple[str]]:
         with connections["default"].cursor() as cursor:
             cursor.execute("create table tidings_outbox (request text)")
             for rolls_back in (True, False):
                 with transaction.atomic():
-                    message.send()
+                    assert RelayEmailBackend().send_messages([message]) == 1
                     transaction.set_rollback(rolls_back)
             return cursor.execute("select request from tidings_outbox").fetchall()
 
@@ -434,17 +535,18 @@ async def test_table_of_the_relay(remote: Remote) -> None:
     assert [(one.to, one.email.reply_to, one.metadata) for one in requests] == [
         (address, "sales@example.com", {}) for address in to
     ]
+    for one in requests:
+        assert ([shown.address for shown in one.email.shown_to], one.email.bcc) == (to[:1], [])
+        assert (one.request_id, one.content.email.text) == (None, "Cut \ufffd")
     assert remote.asked == []
 
 
-@pytest.mark.usefixtures("site")
-@pytest.mark.parametrize("backend", [None, OUTBOX])
-async def test_fake_gets_the_emails(remote: Remote, backend: str | None) -> None:
+@both_backends
+async def test_fake_gets_the_emails(remote: Remote, backend: type) -> None:
     """The test double records Django's emails, and its senders do not outlast it."""
     message = mail.EmailMessage("Hello", "Hello", "fake@shop.example", ["bob@example.com"])
-    message.connection = mail.get_connection(backend)
     with fake_tidings() as fake:
         fake.respond("GET", "/v1/senders", {"senders": [SHOP]})
-        await in_django(message.send)
+        await send(backend, message)
     assert [(one["to"], one["email"]["sender"]) for one in fake.sent] == [("bob@example.com", "shop")]
-    assert "sender" not in (await sent(remote, message))["email"]
+    assert "sender" not in (await sent(remote, message, backend))["email"]

@@ -3,8 +3,13 @@
 import os
 from pathlib import Path
 
+import django
+
 # Django's own emails need only this setting, such as those that reset a password.
-EMAIL_BACKEND = "tidings_client.django.EmailBackend"
+if django.VERSION >= (6, 1):
+    MAILERS = {"default": {"BACKEND": "tidings_client.django.EmailBackend"}}
+else:
+    EMAIL_BACKEND = "tidings_client.django.EmailBackend"
 # Browsers load the bell from here.
 TIDINGS_URL = os.environ.get("TIDINGS_URL", "http://127.0.0.1:8000")
 

@@ -1,41 +1,101 @@
-"""The email backend that hands each message to Tidings at once."""
+"""The email backend that sends each message to Tidings immediately, and the base of all backends."""
 
+import logging
 from collections.abc import Sequence
+from functools import cache
+from typing import Any, cast
 
 from django.core.mail import EmailMessage
 from django.core.mail.backends.base import BaseEmailBackend
 
-from tidings_client.django.messages import notifications_of
-from tidings_client.django.senders import selection
-from tidings_client.errors import Refused, TidingsError
-from tidings_client.sync import tidings
+from tidings_client.django import parts
+from tidings_client.django.messages import earlier_form, email_of
+from tidings_client.errors import TidingsError
+from tidings_client.options import NewNotification, Options
+from tidings_client.sync import Tidings, tidings
+
+_log = logging.getLogger("tidings_client")
 
 
-class EmailBackend(BaseEmailBackend):
-    """What `EMAIL_BACKEND` names. TIDINGS_URL and TIDINGS_API_KEY say where to."""
+class TidingsBackend(BaseEmailBackend):
+    """A backend with the `OPTIONS` of its mailer: the arguments of `Tidings`, and options for all emails."""
+
+    def __init__(
+        self,
+        fail_silently: bool = False,  # noqa: FBT001, FBT002 - as in Django's backends
+        *,
+        url: str | None = None,
+        api_key: str | None = None,
+        patience: float | None = None,
+        **others: Any,  # noqa: ANN401 - from the settings
+    ) -> None:
+        given = {name: others.pop(name) for name in Options.__annotations__ if name in others}
+        super().__init__(**others)
+        # From Django 6.1, a backend that supports this argument has to keep it itself.
+        self.fail_silently = fail_silently
+        self.options = cast("NewNotification", given)
+        self._url, self._api_key, self._patience = url, api_key, patience
+
+    def client(self, patience: float | None = None) -> Tidings:
+        """The client for the mailer's gateway, optionally with another `patience`."""
+        return _client(self._url, self._api_key, self._patience if patience is None else patience)
+
+
+class EmailBackend(TidingsBackend):
+    """Sends emails to the gateway. Once `send_messages` returns, they will not be lost."""
 
     def send_messages(self, email_messages: Sequence[EmailMessage]) -> int:
-        """Send messages; when this returns, they will not be lost. Answers how many were taken.
+        """Send messages, and count those that Tidings has accepted for at least one recipient.
 
         Raises:
-            TidingsError: one was not, and the backend should not `fail_silently`.
+            TidingsError: a message was not sent, unless the backend should `fail_silently`.
         """
-        return sum(self._is_sent(message) for message in email_messages)
+        sent = 0
+        for message in email_messages:
+            try:
+                sent += self._send(message)
+            except TidingsError as error:
+                if not self.fail_silently:
+                    raise
+                _log.warning("Tidings has not accepted an email: %s", error.code)
+        return sent
 
-    def _is_sent(self, message: EmailMessage) -> bool:
-        refusals: list[Refused] = []
-        notifications = notifications_of(message)
-        try:
-            for notification in notifications:
-                try:
-                    tidings.send(**selection.apply(notification, tidings))
-                except Refused as refused:
-                    refusals.append(refused)
-            # As with a mail server: a message that somebody gets is sent.
-            if refusals and len(refusals) == len(notifications):
-                raise refusals[0]
-        except TidingsError:
-            if self.fail_silently:
-                return False
-            raise
-        return bool(notifications)
+    def _send(self, message: EmailMessage) -> bool:
+        email = email_of(message, self.options)
+        waiting, is_sent = parts.parts_of(email), False
+        refusals: list[TidingsError] = []
+        while waiting:
+            part = waiting.pop(0)
+            try:
+                parts.send(part, self.client())
+                is_sent = True
+            except TidingsError as error:
+                if smaller := parts.split(part, error):
+                    waiting[:0] = smaller
+                elif parts.is_about_recipient(error):
+                    refusals.append(error)
+                    _log.warning("An email is not sent to %s: %s", parts.masked_recipients(part), error.code)
+                elif part["request_id"] == email["request_id"] and _has_reused_first_key(part, error):
+                    # An earlier release may have sent this message. Otherwise, the key is rejected again.
+                    parts.send(earlier_form(message, email), self.client())
+                    return True
+                else:
+                    raise
+        # As with a mail server, a message counts as sent if one recipient gets it.
+        if refusals and not is_sent:
+            raise refusals[0]
+        return is_sent
+
+
+@cache
+def _client(url: str | None, api_key: str | None, patience: float | None) -> Tidings:
+    # Django creates a backend for each email, and connections should last longer.
+    is_default = {url, api_key, patience} == {None}
+    return tidings if is_default else Tidings(url, api_key, patience=patience)
+
+
+def _has_reused_first_key(part: NewNotification, error: TidingsError) -> bool:
+    is_first = len(parts.recipients_of(part)) == 1 or any(
+        fault.field == "$.notifications[0]" for fault in error.errors
+    )
+    return error.code == parts.REUSED and is_first

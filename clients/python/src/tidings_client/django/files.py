@@ -8,6 +8,7 @@ from typing import Any
 from django.core.mail import EmailMessage
 
 from tidings_client.options import Attachment
+from tidings_client.values import well_formed
 
 ANY_BYTES = "application/octet-stream"
 
@@ -39,7 +40,7 @@ def file_of(name: str | None, content: Any, kind: str | None) -> Attachment:  # 
         name, content, kind = name or "message.eml", content.as_bytes(), ANY_BYTES
     kind = str(kind or ANY_BYTES)
     if not isinstance(content, bytes | bytearray | memoryview):
-        content, kind = _encoded(str(content), kind)
+        content, kind = _encoded(well_formed(str(content)), kind)
     extension = guess_extension(kind.partition(";")[0].strip()) or ""
     return {"filename": name or f"attachment{extension}", "content": bytes(content), "content_type": kind}
 

@@ -1,20 +1,27 @@
-"""The email backend that writes messages into the application's own database first."""
+"""The email backend that writes messages into the application's own database first.
+
+A row contains one part of an email, which Tidings accepts whole or not at all. The row's id is the part's
+idempotency key, unless the message has a `request_id`. So a process of an earlier release can send it too.
+"""
 
 import logging
 from collections.abc import Iterable, Sequence
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import TYPE_CHECKING
+from uuid import uuid4
 
 import msgspec
-from django.core.mail import EmailMessage
-from django.core.mail.backends.base import BaseEmailBackend
+from django.core import mail
 from django.db import transaction
 from django.utils import timezone
 
-from tidings_client.django.messages import notifications_of
-from tidings_client.django.senders import selection
+from tidings_client.django import parts
+from tidings_client.django.backend import TidingsBackend
+from tidings_client.django.messages import as_row, email_of, options_of
+from tidings_client.django.senders import MAILER
 from tidings_client.errors import Refused, TidingsError
+from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
 
 if TYPE_CHECKING:
@@ -22,75 +29,108 @@ if TYPE_CHECKING:
 
 KEY_IS_KEPT = timedelta(minutes=30)
 """A gateway keeps idempotency keys for at least an hour. The rest allows for different clocks."""
+PATIENCE_AFTER_COMMIT = 0.5
+"""The emails are safe in the table, so a web request need not wait for long."""
 
-# What waits in the table need not keep anybody waiting.
-_hasty = Tidings(patience=0.5)
 _log = logging.getLogger("tidings_client")
 
 
-class OutboxEmailBackend(BaseEmailBackend):
+class OutboxEmailBackend(TidingsBackend):
     """Emails leave if and only if the transaction that sends them is committed.
 
     They are handed to Tidings right after the commit; `manage.py send_waiting_emails` sends what is left.
     """
 
-    def send_messages(self, email_messages: Sequence[EmailMessage]) -> int:
-        """Write messages down, in the transaction that is under way."""
-        # Models can be imported only once Django is set up, and settings name this module before.
-        from tidings_client.django.models import WaitingEmail  # noqa: PLC0415 - see above
+    def send_messages(self, email_messages: Sequence[mail.EmailMessage]) -> int:
+        """Write messages into the table, in the current transaction."""
+        emails = [self._rows(message) for message in email_messages]
+        rows = [row for email in emails for row in email]
+        _model().objects.bulk_create(rows)
+        transaction.on_commit(partial(send_waiting, rows, self.client(PATIENCE_AFTER_COMMIT)))
+        return sum(map(bool, emails))
 
-        rows = [
-            WaitingEmail(notification=msgspec.json.encode(notification, enc_hook=str).decode())
-            for message in email_messages
-            for notification in notifications_of(message)
-        ]
-        WaitingEmail.objects.bulk_create(rows)
-        transaction.on_commit(partial(send_waiting, rows))
-        return len(email_messages)
+    def _rows(self, message: mail.EmailMessage) -> "list[WaitingEmail]":
+        email = email_of(message, self.options)
+        if (alias := getattr(self, "alias", None)) not in {None, "default"}:
+            email["metadata"] = {**email["metadata"], MAILER: str(alias)}
+        has_key = bool(options_of(message, self.options).get("request_id"))
+        return [_new_row(part, has_key=has_key) for part in parts.parts_of(email)]
 
 
-def send_waiting(emails: "Iterable[WaitingEmail]") -> bool:
-    """Hand emails to Tidings; those it takes leave the table. False as soon as it can take none.
+def send_waiting(emails: "Iterable[WaitingEmail]", client: Tidings | None = None) -> bool:
+    """Send rows, and delete those that Tidings accepts. False if a mailer cannot send any at the moment.
 
-    It may be called for the same one by several processes: each has a key, so that it is sent once.
+    Without a `client`, each row is sent with the gateway and the API key of its mailer. Several processes may
+    send the same row, because it has an idempotency key.
     """
+    stopped: set[str] = set()
     for email in emails:
-        try:
-            _send_once(email)
-        except TidingsError as error:
-            if _is_about_the_email(error):
-                _log.error("Tidings refuses the email %s for good: %s", email.id, error.code)
-                email.problem = str(error)
-                email.save(update_fields=["problem"])
-            elif error.code == "sender_not_allowed" or error.problem.limit == "recipient":
-                _log.warning("The email %s waits in the outbox, and others pass it: %s", email.id, error.code)
-            elif isinstance(error, Refused):
-                _log.error("Emails wait in the outbox until this is put right: %s", error)
-                return False
-            else:
-                _log.warning("Emails wait in the outbox: %s", error.code)
-                return False
+        part = _part_in(email)
+        alias = part.get("metadata", {}).get(MAILER, "default")
+        if alias in stopped:
+            continue
+        tidings = client or _client_of(alias)
+        if tidings is None or not _send(email, part, tidings):
+            stopped.add(alias)
+            if client or stopped >= {"default", *getattr(mail, "mailers", ())}:
+                break
+    return not stopped
+
+
+def _client_of(alias: str) -> Tidings | None:
+    mailers = getattr(mail, "mailers", {})  # from Django 6.1
+    if alias in mailers and isinstance(backend := mailers[alias], TidingsBackend):
+        return backend.client()
+    if alias == "default":
+        return TidingsBackend().client()
+    _log.error("Emails wait in the outbox until MAILERS has a backend of Tidings with the name %r", alias)
+    return None
+
+
+def _send(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> bool:
+    """Send a row, and return whether it is worth trying the next ones."""
+    try:
+        _send_once(email, part, tidings)
+    except TidingsError as error:
+        if smaller := parts.split(part, error):
+            return send_waiting(_replace(email, smaller, has_key=_has_key(email, part)), tidings)
+        to = parts.masked_recipients(part)
+        if _is_about_the_email(error):
+            _log.error("Tidings rejects the email %s to %s permanently: %s", email.id, to, error.code)
+            _model().objects.filter(id=email.id).update(problem=str(error))
+        elif error.code == "sender_not_allowed" or error.problem.limit == "recipient":
+            _log.warning(
+                "The email %s to %s waits in the outbox, and others pass it: %s", email.id, to, error.code
+            )
+        elif isinstance(error, Refused):
+            _log.error("Emails wait in the outbox until this is put right: %s", error)
+            return False
         else:
-            email.delete()
+            _log.warning("Emails wait in the outbox: %s", error.code)
+            return False
+    else:
+        email.delete()
     return True
 
 
-def _send_once(email: "WaitingEmail") -> None:
+def _send_once(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> None:
     # A process may have died between the gateway's response and the deletion of the row, however long ago.
-    if timezone.now() - email.created_at > KEY_IS_KEPT and _was_accepted(email):
+    if timezone.now() - email.created_at > KEY_IS_KEPT and _was_accepted(email, part, tidings):
         return
-    notification = selection.apply(msgspec.json.decode(email.notification), _hasty)
     try:
-        _hasty.send(**(notification | {"request_id": str(email.id)}))
+        parts.send(part, tidings)
     except Refused as refused:
-        # Only this row has the key. It was accepted before, when its address selected another sender.
-        if refused.code != "idempotency_key_reused":
+        # Only this row has the key. It was accepted before, with another sender or from an earlier release.
+        if refused.code != parts.REUSED or _has_key(email, part):
             raise
 
 
-def _was_accepted(email: "WaitingEmail") -> bool:
+def _was_accepted(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> bool:
+    # The application may have used its own key for an earlier email too.
+    since = datetime.now(UTC) - (timezone.now() - email.created_at) - KEY_IS_KEPT
+    recent = {"since": since.isoformat()} if _has_key(email, part) else {}
     try:
-        return bool(_hasty.find(request_id=email.id, limit=1).notifications)
+        return bool(tidings.find(request_id=part["request_id"], limit=1, **recent).notifications)
     except Refused as refused:
         if refused.code != "missing_scope":
             raise
@@ -102,3 +142,36 @@ def _is_about_the_email(error: TidingsError) -> bool:
     """Whether it would be refused with the right URL and API key too."""
     is_invalid = error.code == "invalid_request" or error.problem.status in {400, 409, 413, 415, 422}
     return is_invalid and isinstance(error, Refused)
+
+
+def _part_in(email: "WaitingEmail") -> NewNotification:
+    part: NewNotification = msgspec.json.decode(email.notification)
+    # Earlier releases write no `shown_to`. They send each row with its id, whatever its `request_id` is.
+    return part if "shown_to" in part.get("email", {}) else part | {"request_id": str(email.id)}
+
+
+def _has_key(email: "WaitingEmail", part: NewNotification) -> bool:
+    """Whether the application has chosen the idempotency key, so that other rows may have it too."""
+    return part["request_id"] != str(email.id)
+
+
+def _new_row(part: NewNotification, *, has_key: bool) -> "WaitingEmail":
+    return _model()(id=uuid4() if has_key else part["request_id"], notification=as_row(part))
+
+
+def _replace(email: "WaitingEmail", smaller: list[NewNotification], *, has_key: bool) -> "list[WaitingEmail]":
+    """Replace a row with rows for its parts. Another process may be doing the same."""
+    rows = [_new_row(part, has_key=has_key) for part in smaller]
+    with transaction.atomic():
+        email.delete()
+        return [
+            _model().objects.get_or_create(id=row.id, defaults={"notification": row.notification})[0]
+            for row in rows
+        ]
+
+
+def _model() -> "type[WaitingEmail]":
+    # Models can be imported only once Django is set up, and the settings name this module before.
+    from tidings_client.django.models import WaitingEmail  # noqa: PLC0415 - see above
+
+    return WaitingEmail

@@ -2,31 +2,36 @@
 
 from collections.abc import Sequence
 
-import msgspec
 from django.conf import settings
 from django.core.mail import EmailMessage
-from django.core.mail.backends.base import BaseEmailBackend
 from django.db import connection
 
-from tidings_client.django.messages import notifications_of
-from tidings_client.django.senders import without_from
+from tidings_client.django.backend import TidingsBackend
+from tidings_client.django.messages import as_row, email_of, options_of
+from tidings_client.django.parts import notifications_of, parts_of
+from tidings_client.django.senders import as_sent
 from tidings_client.options import as_notification
 
 
-class RelayEmailBackend(BaseEmailBackend):
+class RelayEmailBackend(TidingsBackend):
     """Emails are sent if and only if their transaction commits. The application never calls Tidings."""
 
     def send_messages(self, email_messages: Sequence[EmailMessage]) -> int:
         """Insert a row for each recipient, in the current transaction."""
-        requests = [
-            msgspec.json.encode(as_notification(without_from(notification), {}), enc_hook=str).decode()
-            for message in email_messages
-            for notification in notifications_of(message)
-        ]
+        emails = [self._requests(message) for message in email_messages]
         name = getattr(settings, "TIDINGS_OUTBOX_TABLE", "tidings_outbox")
         table = ".".join(map(connection.ops.quote_name, name.split(".")))
-        if requests:
+        if requests := [request for email in emails for request in email]:
             rows = ", ".join(["(%s)"] * len(requests))
             with connection.cursor() as cursor:
                 cursor.execute(f"insert into {table} (request) values {rows}", requests)  # noqa: S608 - a setting
-        return len(email_messages)
+        return sum(map(bool, emails))
+
+    def _requests(self, message: EmailMessage) -> list[str]:
+        # The relay creates the idempotency keys, and rejects a row that has its own.
+        key = {"request_id": options_of(message, self.options).get("request_id")}
+        return [
+            as_row(as_notification({**as_sent(part), **own, **key}, {}))
+            for part in parts_of(email_of(message, self.options))
+            for own in notifications_of(part)
+        ]

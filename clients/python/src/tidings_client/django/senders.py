@@ -3,10 +3,11 @@
 import logging
 from email.utils import getaddresses
 from time import monotonic
-from typing import Final
+from typing import Final, cast
 
 from django.conf import settings
 
+from tidings_client.django.addresses import masked
 from tidings_client.errors import Refused
 from tidings_client.options import EmailOptions, NewNotification
 from tidings_client.sync import Tidings
@@ -15,6 +16,7 @@ from tidings_client.sync import Tidings
 # release may find them. It sends them too, and the address gets the replies.
 FROM: Final = "tidings_client.from"
 GETS_REPLIES: Final = "tidings_client.from_gets_replies"
+MAILER: Final = "tidings_client.mailer"
 
 KEPT_SECONDS: Final = 60.0
 MAX_KEPT: Final = 1_000
@@ -37,10 +39,14 @@ def with_from(notification: NewNotification, from_email: str) -> NewNotification
     return notification | {"email": options, "metadata": noted}
 
 
-def without_from(notification: NewNotification) -> NewNotification:
-    """Remove the notes of `with_from`."""
+def as_sent(notification: NewNotification) -> NewNotification:
+    """The notification without the notes, and without empty lists that an older gateway may not know."""
     plain = notification.copy()
-    own = {name: text for name, text in plain.pop("metadata", {}).items() if name not in {FROM, GETS_REPLIES}}
+    options = plain.get("email", EmailOptions()).items()
+    kept = {name: value for name, value in options if value or not name.startswith("shown_")}
+    plain["email"] = cast("EmailOptions", kept)
+    notes = {FROM, GETS_REPLIES, MAILER}
+    own = {name: text for name, text in plain.pop("metadata", {}).items() if name not in notes}
     return plain | {"metadata": own} if own else plain
 
 
@@ -59,7 +65,7 @@ class SenderSelection:
     """Finds senders by their address. It asks the gateway about each address at most once a minute."""
 
     def __init__(self) -> None:
-        self._known: dict[str, tuple[float, str | None]] = {}
+        self._known: dict[tuple[Tidings, str], tuple[float, str | None]] = {}
         self._logged: set[str] = set()
 
     def apply(self, notification: NewNotification, tidings: Tidings) -> NewNotification:
@@ -76,9 +82,9 @@ class SenderSelection:
             options["sender"] = sender
             if gets_replies:
                 del options["reply_to"]
-        elif address and gets_replies:
-            self._log_once(address)
-        return without_from(notification | {"email": options})
+        elif address and not (notification.get("sender") or address.endswith("@localhost")):
+            self._log_once(address)  # Django's own defaults are at localhost, so they are not a mistake
+        return as_sent(notification | {"email": options})
 
     def forget(self) -> None:
         """Ask the gateway again about each address."""
@@ -86,7 +92,7 @@ class SenderSelection:
 
     def _find(self, address: str, tidings: Tidings) -> str | None:
         at = monotonic()
-        known = self._known.get(address)
+        known = self._known.get((tidings, address))
         if known is not None and at - known[0] < KEPT_SECONDS:
             return known[1]
         try:
@@ -98,19 +104,17 @@ class SenderSelection:
         if len(self._known) >= MAX_KEPT:
             self._known.clear()
         sender = found[0].id if found else None
-        self._known[address] = (at, sender)
+        self._known[tidings, address] = (at, sender)
         return sender
 
     def _log_once(self, address: str) -> None:
         if address in self._logged or len(self._logged) >= MAX_KEPT:
             return
         self._logged.add(address)
-        name, _, domain = address.rpartition("@")
         _log.warning(
-            "Tidings has no sender with the address %s…@%s. Emails from this address come from another "
-            "sender, and the address gets the replies",
-            name[:1],
-            domain,
+            "Tidings has no stored sender with the address %s, so it chooses the sender of these emails. To "
+            "send from this address, add it as a sender, or set TIDINGS_EMAIL_SENDER in Tidings",
+            masked(address),
         )
 
 

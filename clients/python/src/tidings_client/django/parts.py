@@ -1,0 +1,120 @@
+"""Sends an email to its recipients: a notification for each address, in as few batches as possible.
+
+An email and each of its parts is a notification with a `request_id`. A list in `to` contains some of several
+recipients. The first of them has the `request_id` as its idempotency key.
+"""
+
+import re
+from contextlib import suppress
+from typing import cast
+from uuid import NAMESPACE_URL, UUID, uuid5
+
+import msgspec
+
+from tidings_client.django.addresses import mailbox_of, masked
+from tidings_client.django.senders import selection
+from tidings_client.errors import Fault, Refused, TidingsError
+from tidings_client.options import NewNotification
+from tidings_client.sync import Tidings
+
+MAX_TOGETHER = 100
+"""The limit of a batch with `all_or_nothing`, which stores the attachments once."""
+REUSED = "idempotency_key_reused"
+
+_RECIPIENT = re.compile(r"\$(?:\.notifications\[(\d+)\])?\.(?:to|user_id)\b")
+
+
+def recipients_of(part: NewNotification) -> list[str]:
+    return [part["to"]] if isinstance(part["to"], str) else cast("list[str]", part["to"])
+
+
+def parts_of(email: NewNotification, size: int = MAX_TOGETHER) -> list[NewNotification]:
+    """The email in parts with up to `size` recipients each."""
+    if isinstance(email["to"], str):
+        return [email]
+    # In a list, the API would take a text without an @ for the id of a user.
+    addresses = [one for one in recipients_of(email) if "@" in one]
+    others = [one for one in recipients_of(email) if "@" not in one]
+    groups = [addresses[start : start + size] for start in range(0, len(addresses), size)]
+    return [_part(email, group) for group in groups] + [_part(email, one) for one in others]
+
+
+def split(part: NewNotification, error: TidingsError) -> list[NewNotification]:
+    """Smaller parts in place of a rejected one, if some of its recipients may still get the email."""
+    recipients = recipients_of(part)
+    if len(recipients) == 1:
+        return []
+    if (index := _rejected_index(error)) is not None:
+        return [_part(part, recipients[:index] + recipients[index + 1 :]), _part(part, [recipients[index]])]
+    # The gateway does not say whose limit is used up. And a batch may exceed a whole quota.
+    if error.code == "body_too_large" or error.problem.limit not in {None, "requests"}:
+        return parts_of(part, (len(recipients) + 1) // 2)
+    return []
+
+
+def notifications_of(part: NewNotification) -> list[NewNotification]:
+    """The fields that the notification of each recipient has for itself."""
+    own: NewNotification = {"dedupe_key": key} if (key := part.get("dedupe_key")) else {}
+    # With a list, a `dedupe_key` applies to each recipient, whichever request they are in.
+    as_list = bool(own) and not isinstance(part["to"], str)
+    return [
+        own | {"to": [one] if as_list else one, "request_id": _key_of(part, one)}
+        for one in recipients_of(part)
+    ]
+
+
+def send(part: NewNotification, tidings: Tidings) -> None:
+    """Send a part to all its recipients or to none. A repeated part is sent only once.
+
+    Raises:
+        TidingsError: the gateway rejects it, or is not responding.
+    """
+    common, notifications = selection.apply(part, tidings), notifications_of(part)
+    if len(notifications) == 1:
+        try:
+            tidings.send(**(common | notifications[0]))
+        except Refused as refused:
+            raise _explained(refused, recipients_of(part)[0]) from None
+    else:
+        defaults = {name: value for name, value in common.items() if name not in notifications[0]}
+        tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
+
+
+def is_about_recipient(error: TidingsError) -> bool:
+    """Whether other recipients can get the email despite this error."""
+    return _rejected_index(error) is not None or error.problem.limit == "recipient"
+
+
+def masked_recipients(part: NewNotification) -> str:
+    return ", ".join(map(masked, recipients_of(part)))
+
+
+def _part(email: NewNotification, to: str | list[str]) -> NewNotification:
+    return email | {"to": to, "request_id": _key_of(email, to if isinstance(to, str) else to[0])}
+
+
+def _key_of(part: NewNotification, recipient: str) -> str:
+    """The idempotency key of a recipient. It stays the same however the email is split."""
+    key, first = part["request_id"], recipients_of(part)[0]
+    if recipient == first:
+        return key
+    base = uuid5(NAMESPACE_URL, key)
+    with suppress(ValueError):
+        base = UUID(key)
+    # The XOR takes the first address out of its key, and puts the other address in.
+    old, new = (uuid5(NAMESPACE_URL, mailbox_of(one).key).int for one in (first, recipient))
+    return str(UUID(int=base.int ^ old ^ new))
+
+
+def _rejected_index(error: TidingsError) -> int | None:
+    found = (_RECIPIENT.match(fault.field) for fault in error.errors)
+    return next((int(one[1] or 0) for one in found if one), None)
+
+
+def _explained(refused: Refused, recipient: str) -> Refused:
+    """The error without advice about phone numbers and ids, which does not apply to Django's messages."""
+    if "@" in recipient or not is_about_recipient(refused):
+        return refused
+    message = "This is not an email address. Write it as ada@example.com, or as Ada <ada@example.com>"
+    errors = [Fault("$.to", message)]
+    return Refused(msgspec.structs.replace(refused.problem, detail=f"$.to: {message}", errors=errors))

@@ -1,0 +1,163 @@
+"""Django's emails arrive as they do through the SMTP intake, whatever happens to one of their addresses."""
+
+import asyncio
+import smtplib
+from email import message_from_bytes
+from email.policy import default
+from uuid import uuid4
+
+import asyncpg
+import pytest
+from django.core.mail import EmailMessage
+
+from clients.django_site import in_django, set_up_site, waiting_emails
+from support.stack import Stack
+from tidings_client import Refused, Tidings
+from tidings_client.django import EmailBackend, OutboxEmailBackend
+from tidings_client.django.outbox import send_waiting
+
+pytestmark = pytest.mark.journey
+both_backends = pytest.mark.parametrize("backend", [EmailBackend, OutboxEmailBackend])
+
+
+class Site:
+    """A site whose API key can only send."""
+
+    def __init__(self, stack: Stack, key: str) -> None:
+        self.stack, self.key = stack, key
+        self.client = Tidings(stack.gateway, key, patience=60)
+
+    async def send(self, backend: type, message: EmailMessage) -> object:
+        """Send a message, with what a slow machine leaves in the outbox."""
+
+        def send() -> int:
+            count = backend(url=self.stack.gateway, api_key=self.key, patience=60).send_messages([message])
+            assert send_waiting(list(waiting_emails().filter(problem="")), self.client)
+            return count
+
+        return await in_django(send)
+
+    async def notifications(self, address: str) -> list[dict]:
+        """The notifications to an address, once they have finished."""
+        users = await self.get("users", email=address)
+        found = [one for user in users for one in await self.get("notifications", user_id=user["id"])]
+        return [await self.stack.wait_settled(one["id"]) for one in found]
+
+    async def emails(self, address: str) -> list:
+        """The emails to an address, once its notifications have finished."""
+        await self.notifications(address)
+        urls = [
+            f"{self.stack.simulator}/api/inbox/{one['id']}/raw" for one in await self.stack.inbox(address)
+        ]
+        return [message_from_bytes((await self.stack.http.get(url)).content, policy=default) for url in urls]
+
+    async def get(self, name: str, **filters: str) -> list[dict]:
+        """A list from the API."""
+        return (await self.stack.http.get(f"{self.stack.gateway}/v1/{name}", params=filters)).json()[name]
+
+
+@pytest.fixture
+async def site(stack: Stack):
+    await asyncio.to_thread(set_up_site)
+    await in_django(lambda: waiting_emails().all().delete())
+    wanted = {"name": "site", "scopes": ["notifications:write"], "smtp_confidential": True}
+    site = Site(stack, (await stack.http.post(f"{stack.gateway}/v1/api-keys", json=wanted)).json()["key"])
+    with site.client:
+        yield site
+
+
+def addresses(*names: str) -> list[str]:
+    return [f"{name}-{uuid4().hex[:8]}@example.com" for name in names]
+
+
+def as_read(email) -> tuple:
+    files = [(one.get_filename(), one.get_content()) for one in email.iter_attachments()]
+    return (
+        email["To"],
+        email["Cc"],
+        email["Bcc"],
+        email["Subject"],
+        email.get_body().get_content().strip(),
+        files,
+    )
+
+
+@both_backends
+async def test_copies_arrive_as_through_the_intake(site: Site, backend, caplog) -> None:
+    """Suppressed and mistyped addresses stop no other. They are logged, and the file is stored once."""
+    stack, (gone, ada, cc, bcc) = site.stack, addresses("gone", "ada", "cc", "bcc")
+    await stack.http.post(f"{stack.gateway}/v1/suppressions", json={"email": gone, "reason": "hard_bounce"})
+    name, mistyped = f"{uuid4()}.pdf", ["nobody", "two words@example.com"]
+    file = (name, b"%PDF" * 50_000, "application/pdf")
+    to, copies = ["accounts@example", gone, f"Ada <{ada}>"], [f'"Doe, Jörg" <{cc}>']
+    message = EmailMessage("Invoice", "Hello", None, to, bcc=[bcc, *mistyped], cc=copies, attachments=[file])
+    assert await site.send(backend, message) == 1
+    assert [one["status"] for one in await site.notifications(gone)] == ["suppressed"]
+    assert all(hint in caplog.text for hint in ("a…@example", "n…", "t…@example.com"))
+    assert not any(address in caplog.text for address in ("accounts@example", *mistyped))
+    database = await asyncpg.connect(stack.ready["database"])
+    try:
+        assert (
+            await database.fetchval("select count(*) from gateway.attachments where filename = $1", name) == 1
+        )
+    finally:
+        await database.close()
+
+    def submit() -> None:
+        with smtplib.SMTP(stack.ready["intake"]["smtp"], timeout=60) as smtp:
+            smtp.login("any", site.key)
+            smtp.sendmail("shop@example.com", [ada, cc, bcc], message.message().as_bytes())
+
+    await asyncio.to_thread(submit)
+    for address in (ada, cc, bcc):
+        first, second = await site.emails(address)
+        assert as_read(first) == as_read(second)
+        assert bcc not in str(first.items())
+
+
+async def test_confidential_key_hides_emails_over_smtp(site: Site) -> None:
+    """The recipient reads the link, and the API does not show it."""
+    (ada,) = addresses("ada")
+
+    def submit() -> None:
+        with smtplib.SMTP(site.stack.ready["intake"]["smtp"], timeout=60) as smtp:
+            smtp.login("any", site.key)
+            smtp.sendmail("git@example.com", ada, b"X-Tidings-Confidential: false\r\n\r\n/reset/b7c1f0")
+
+    await asyncio.to_thread(submit)
+    (email,), (notification,) = await site.emails(ada), await site.notifications(ada)
+    shown = await site.stack.http.get(f"{site.stack.gateway}/v1/notifications/{notification['id']}/content")
+    assert ("b7c1f0" in email.get_content(), "b7c1f0" in shown.text) == (True, False)
+
+
+@both_backends
+@pytest.mark.parametrize("option", ["request_id", "dedupe_key"])
+async def test_repeated_message_arrives_once(site: Site, backend, option) -> None:
+    """The option holds for every recipient, also if the first address is mistyped."""
+    recipients = addresses("ada", "cc", "bcc")
+    to = ["accounts@example", recipients[0]]
+    message = EmailMessage("Hello", "Hello", to=to, cc=recipients[1:2], bcc=[recipients[2], "nobody"])
+    message.tidings = {option: str(uuid4()), "confidential": True}
+    assert [await site.send(backend, message) for _ in range(2)] == [1, 1]
+    assert [len(await site.emails(address)) for address in recipients] == [1, 1, 1]
+
+
+async def test_repeat_of_what_an_earlier_release_sent(site: Site) -> None:
+    """The message counts as sent. Another message with its `request_id` is rejected."""
+    (ada, cc), key = addresses("ada", "cc"), str(uuid4())
+    earlier = {"subject": "Hi", "text": "Hi", "category": "transactional", "email": {"cc": [cc]}}
+    await asyncio.to_thread(site.client.send, ada, request_id=key, **earlier)
+    message = EmailMessage("Hi", "Hi", to=[ada], cc=[cc])
+    message.tidings = {"request_id": key}
+    assert await site.send(EmailBackend, message) == 1
+    assert [len(await site.notifications(address)) for address in (ada, cc)] == [1, 0]
+    message.subject = "Another"
+    with pytest.raises(Refused, match="idempotency_key_reused"):
+        await site.send(EmailBackend, message)
+
+
+async def test_text_that_is_not_an_address(site: Site) -> None:
+    """If no recipient gets the email, the error says how to write an address."""
+    with pytest.raises(Refused, match=r"Write it as ada@example\.com") as raised:
+        await site.send(EmailBackend, EmailMessage("Hi", "Hi", to=["nobody"]))
+    assert "external_id" not in f"{raised.value} {raised.value.errors}"
