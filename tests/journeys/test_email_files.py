@@ -136,7 +136,9 @@ async def test_copies_and_headers(world: EmailWorld, priority: str) -> None:
     assert (await world.stack.wait_settled(sent))["status"] == "sent"
     email = await world.email_to(address)
     assert [(await world.email_to(one))["message_id"] for one in (cc, bcc)] == [email["message_id"]] * 2
-    assert (email["headers"]["Cc"], email["headers"]["Reply-To"]) == (cc, "help@example.com")
+    # SendGrid cannot show a copy that is sent apart.
+    assert email["headers"].get("Cc") == (None if LANES[priority] == "sendgrid" else cc)
+    assert email["headers"]["Reply-To"] == "help@example.com"
     assert email["headers"]["X-Order"] == "4711"
     assert bcc.encode() not in await world.raw(email["id"])
 

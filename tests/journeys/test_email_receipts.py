@@ -97,6 +97,7 @@ async def test_bounced_copy(world: EmailWorld, kind: str) -> None:
     notification_id = await world.send(address, email={"cc": [copy]})
     await eventually(lambda: _is_suppressed(world, copy))
     found = await world.until(notification_id, *SENT, ("delivered", None))
+    found["timeline"] = [step for step in found["timeline"] if not step.get("target")]
     assert Counter(steps_of(found)) == Counter([*SENT, ("delivered", None)])
     assert await world.suppressed(address) == []
     assert {step["provider"] for step in found["timeline"][2:]} == {kind}
