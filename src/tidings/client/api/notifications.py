@@ -14,7 +14,7 @@ from tidings.client.http import ServiceHttp
 from tidings.client.paging import Listing, each
 from tidings.contracts.base import given
 from tidings.contracts.batches import BatchAnswer, BatchDefaults, DryBatch, NewBatch
-from tidings.contracts.cancels import CancelAnswer, NewCancel, NewCancels
+from tidings.contracts.cancels import CancelAnswer, CancelledNotification, NewCancel, NewCancels
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.contents import InlineContent, NotificationContent
 from tidings.contracts.explaining import DryRun, Explanation
@@ -252,7 +252,7 @@ class NotificationsClient:
         )
         return answer.read(Repeated)
 
-    async def cancel(self, notification_id: UUID, *, reason: str | None = None) -> Notification:
+    async def cancel(self, notification_id: UUID, *, reason: str | None = None) -> CancelledNotification:
         """Cancel a notification. When this returns, it will never be sent. Calling it twice is not an error.
 
         Raises:
@@ -261,7 +261,7 @@ class NotificationsClient:
         """
         path = f"{PATH}/{notification_id}/cancel"
         answer = await self._http.call("POST", path, body=NewCancel(reason=reason), attempts=SENDS)
-        return answer.read(Notification)
+        return answer.read(CancelledNotification)
 
     async def cancel_many(self, wanted: NewCancels) -> CancelAnswer:
         """Cancel up to 1,000 notifications independently. Call again while `left` is above 0.
