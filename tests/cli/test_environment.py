@@ -62,6 +62,24 @@ def test_own_mail_server(tmp_path: Path) -> None:
     assert left_out.isdisjoint(environment)
 
 
+@pytest.mark.parametrize(
+    ("text", "keeps_simulator"),
+    [
+        ('[domains."shop.example"]', True),
+        ('\ufeff[domains."shop.example"]', True),
+        ('[domains."shop.example"]\n[providers.own]\nkind = "smtp"', False),
+        ("[domains", False),
+    ],
+)
+def test_providers_file_with_only_domains(tmp_path: Path, text: str, keeps_simulator) -> None:
+    """Emails go to the simulator unless the providers file may name a provider."""
+    file = tmp_path / "providers.toml"
+    file.write_text(text)
+    environment = _environment(tmp_path, TIDINGS_EMAIL_PROVIDERS_FILE=str(file))
+    assert environment["TIDINGS_EMAIL_PROVIDERS_FILE"] == str(file)
+    assert ({"TIDINGS_EMAIL_SMTP_HOST", "TIDINGS_CONSOLE_INBOX_URL"} <= set(environment)) == keeps_simulator
+
+
 def test_own_chat_hosts_keep_the_simulator(tmp_path: Path) -> None:
     """Destinations can use both the user's server and the simulator."""
     simulator = _environment(tmp_path)["TIDINGS_CHAT_HOSTS"]

@@ -1,5 +1,6 @@
 """The environment variables that `tidings up` sets for each service."""
 
+import tomllib
 from collections.abc import Mapping
 from dataclasses import dataclass
 from email.utils import parseaddr
@@ -10,6 +11,7 @@ from tidings.cli.home import Home, HomeState
 from tidings.cli.ports import SERVICES, STORING, Ports, is_set, set_up
 from tidings.cli.setup.roles import role_url
 from tidings.contracts.codes import Channel
+from tidings.kit.text_files import decode_text
 
 STOP_TIMEOUT = 8.0
 """How long services may take to finish their work when everything stops."""
@@ -98,7 +100,15 @@ def service_environment(
 
 def email_server(environ: Mapping[str, str]) -> str | None:
     """The mail server or providers file that the user has set, or None if emails go to the simulator."""
-    return environ.get("TIDINGS_EMAIL_PROVIDERS_FILE") or environ.get("TIDINGS_EMAIL_SMTP_HOST") or None
+    file = environ.get("TIDINGS_EMAIL_PROVIDERS_FILE")
+    return file if file and not _has_only_domains(file) else environ.get("TIDINGS_EMAIL_SMTP_HOST") or None
+
+
+def _has_only_domains(file: str) -> bool:
+    try:
+        return set(tomllib.loads(decode_text(Path(file).read_bytes()))) == {"domains"}
+    except (OSError, ValueError):
+        return False  # the email service explains the error
 
 
 def _sender(environ: Mapping[str, str]) -> str:

@@ -218,7 +218,7 @@ async def test_sender_with_unknown_domain(brands: Brands) -> None:
         for domain in ("other.example", "sub.mail.example.com", "MAIL.example.com")
     ]
     assert [result(answer) for answer in answers] == [(422, "unknown_domain")] * 2 + [(201, None)]
-    assert '[domains."other.example"]' in answers[0].json()["detail"]
+    assert '[domains."other.example"]' in answers[0].json()["detail"].partition("TIDINGS_EMAIL_SENDER")[2]
 
 
 async def test_sender_whose_domain_was_removed(brands: Brands, written_world: World) -> None:

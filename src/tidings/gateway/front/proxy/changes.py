@@ -26,6 +26,7 @@ from tidings.kit.errors import Conflict, Unavailable, invalid_field
 from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.kit.ids import uuid_of
 from tidings.kit.mail.addresses import ascii_domain, normal_email
+from tidings.kit.surrogates import without_halves
 
 MOST_READ_BYTES: Final = {"senders": 64 * 1024, "categories": MAX_BODY_BYTES, "audiences": MAX_BODY_BYTES}
 """Limits for the bodies that the gateway reads itself. All other bodies are streamed."""
@@ -61,14 +62,14 @@ class ForwardedChanges:
         if not request.user.may(Scope.USERS_READ if is_preview else Scope.USERS_WRITE):
             return
         if is_preview or (request.method, name) == ("PUT", "audiences"):
-            await self._receivers.name(_broadcasts_in(await request.body()), request.user)
+            await self._receivers.name(_broadcasts_in(without_halves(await request.body())), request.user)
         match request.method, name:
             case "PUT", "senders":
-                domain = _domain_in(await request.body())
+                domain = _domain_in(without_halves(await request.body()))
                 if domain is not None:
                     await self._check_domain(domain)
             case "PUT", "categories":
-                await self._check_digest(await request.body())
+                await self._check_digest(without_halves(await request.body()))
             # Callers who are limited to some senders cannot delete any, and must not see names of other keys.
             case "DELETE", "senders" if is_slug(changed_id) and not request.user.senders:
                 await self._refuse_used_sender(changed_id)
@@ -91,8 +92,9 @@ class ForwardedChanges:
             raise Unavailable(message, code="email_unavailable") from error
         if domain not in known:
             message = (
-                f'Tidings cannot send from {domain} yet. Add a table [domains."{domain}"] to the providers '
-                "file of the email service, and restart the service"
+                f"Tidings cannot send from {domain} yet. Set TIDINGS_EMAIL_SENDER to an address on that "
+                f'domain, or add a table [domains."{domain}"] to the providers file. Then restart the email '
+                "service"
             )
             raise invalid_field("$.address", message, code="unknown_domain")
 
