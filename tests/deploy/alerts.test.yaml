@@ -782,7 +782,7 @@ tests:
           - exp_labels: { instance: "crm:8009", table: tidings_outbox, problem: no_table, severity: page }
             exp_annotations:
               summary: "The relay cannot use the outbox tidings_outbox"
-              description: "The application's database is not responding, or the table or its grant is missing."
+              description: "The application's database is not responding, or the table, its grant or its policy is missing."
               runbook_url: docs/runbooks.md#tidingsoutboxstuck
       - eval_time: 7m
         alertname: TidingsServiceDown

@@ -2,8 +2,8 @@
 
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
-from dataclasses import dataclass
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field
 from itertools import count
 from typing import Any
 from uuid import UUID
@@ -35,11 +35,17 @@ def welcome(**changed: object) -> dict[str, Any]:
 
 @dataclass
 class Front:
-    """A proxy in front of the gateway. It can respond to batches itself, and act before their responses."""
+    """A proxy in front of the gateway. It can respond to batches itself, and act before their responses.
+
+    `batches` lists the requests that it has passed on. With `rename`, the gateway gets another name for a
+    field, and its response has the first name again.
+    """
 
     app: Any
     refusal: tuple[int, dict[str, Any]] | None = None
     before_response: Callable[[], Awaitable[object]] | None = None
+    batches: list[list[dict[str, Any]]] = field(default_factory=list)
+    rename: tuple[bytes, bytes] = (b"", b"")
 
     async def __call__(self, scope, receive, send) -> None:
         """Pass a request on."""
@@ -53,9 +59,23 @@ class Front:
             if is_batch and message["type"] == "http.response.start" and self.before_response:
                 act, self.before_response = self.before_response, None
                 await act()
-            await send(message)
+            await send(message | {"body": message.get("body", b"").replace(*reversed(self.rename))})
 
-        await self.app(scope, receive, respond)
+        await self.app(scope, self._recorded(receive) if is_batch else receive, respond)
+
+    def _recorded(self, receive):
+        async def receive_whole():
+            message = await receive()
+            while message.get("more_body"):
+                more = await receive()
+                message = more | {"body": message["body"] + more["body"]}
+            if body := message.get("body"):
+                with suppress(RecursionError):
+                    self.batches.append(json.loads(body)["notifications"])
+                message["body"] = body.replace(*self.rename)
+            return message
+
+        return receive_whole
 
 
 @dataclass(frozen=True)
@@ -169,7 +189,7 @@ async def shared_installation(postgres_admin_url, service_token) -> AsyncIterato
 
 @pytest.fixture
 def installation(shared_installation: Installation) -> Installation:
-    shared_installation.front.refusal = shared_installation.front.before_response = None
+    vars(shared_installation.front).update(vars(Front(shared_installation.front.app)))
     return shared_installation
 
 

@@ -57,7 +57,7 @@ ODD = {
     "own send_at": (json.dumps(welcome(send_at="2999-01-01T00:00:00Z")), "invalid_request", "column"),
     "dry_run": (json.dumps(welcome(dry_run=True)), "invalid_request", "dry_run"),
     "unknown template": (json.dumps(welcome(template_id="nothing")), "unknown_template", "nothing"),
-    "commas": (json.dumps(welcome(variables={"name": "," * 250_000})), "malformed_request", "commas"),
+    "values": (json.dumps(welcome(variables={"name": [0] * 250_000})), "malformed_request", "values"),
     "deep": ('{"variables": {"n": ' + "[" * 5_000 + "]" * 5_000 + "}}", "", ""),
 }
 

@@ -348,7 +348,7 @@ groups:
         annotations:
           summary: The relay cannot use the outbox {{ $labels.table }}
           description: >-
-            The application's database is not responding, or the table or its grant is missing.
+            The application's database is not responding, or the table, its grant or its policy is missing.
           runbook_url: docs/runbooks.md#tidingsoutboxstuck
       - alert: TidingsQueueWithoutConsumers
         expr: |

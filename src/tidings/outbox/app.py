@@ -18,6 +18,7 @@ from tidings.kit.jobs import Job, Jobs
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import open_application_database
 from tidings.outbox.diagnosis import OutboxChecks, read_findings
+from tidings.outbox.inspection import TableInspection
 from tidings.outbox.settings import OutboxSettings
 from tidings.outbox.store import OutboxStore
 from tidings.outbox.worker import OutboxRelay
@@ -34,7 +35,7 @@ async def open_app(settings: OutboxSettings, *, background: bool = True) -> Asyn
     async with open_application_database(settings.database_url) as database, open_session() as session:
         store = OutboxStore(database, settings.table)
         client = RelayClient(session, settings.gateway_url, settings.api_key)
-        checks = OutboxChecks(store, client, settings.table)
+        checks = OutboxChecks(store, TableInspection(database, settings.table), client, settings.table)
         jobs = Jobs("outbox", _jobs(settings, store, client))
         app = build_app(
             API,
@@ -57,6 +58,7 @@ def _jobs(settings: OutboxSettings, store: OutboxStore, client: RelayClient) -> 
         job("send", relay.send_due, every=POLL_SECONDS, retry=1),
         job("follow", relay.follow, every=1),
         job("send_beside", relay.send_due, every=POLL_SECONDS, retry=1),
+        job("overtake", relay.overtake, every=POLL_SECONDS, retry=1),
     ]
     if days := settings.retention_days:
         jobs.append(job("delete", partial(store.delete_finished, timedelta(days=days)), every=60))

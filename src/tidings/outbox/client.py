@@ -1,7 +1,9 @@
 """The relay's calls to the public API. None is retried here, so that each error is certain."""
 
 from collections.abc import Sequence
+from datetime import UTC, datetime
 from http import HTTPStatus
+from time import time
 from typing import Final, Literal
 from uuid import UUID
 
@@ -9,11 +11,12 @@ import aiohttp
 import msgspec
 
 from tidings.client.api.notifications import PATH
-from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
+from tidings.client.http import Answer, RemoteProblem, RemoteUnavailable, ServiceHttp
 from tidings.contracts.batches import BatchAnswer, BatchItem, BatchProblem
 from tidings.contracts.keys import ApiKey
 from tidings.contracts.lookups import LookedUp, Lookup
 from tidings.contracts.scopes import Scope
+from tidings.kit.diagnosis.clocks import NOTICED, clock_in
 
 CALL_SECONDS: Final = 20.0
 SCOPES: Final = (Scope.NOTIFICATIONS_WRITE, Scope.NOTIFICATIONS_READ)
@@ -28,11 +31,25 @@ class RelayClient:
 
     def __init__(self, session: aiohttp.ClientSession, url: str, api_key: str) -> None:
         self._http = ServiceHttp(session, url, lambda: api_key, seconds=CALL_SECONDS, rest_seconds=1)
+        self._lead = 0.0
+
+    def on_gateway_clock(self, ours: float) -> datetime:
+        """A time of our clock, as the gateway's clock showed it."""
+        return datetime.fromtimestamp(max(ours + self._lead, 0), UTC)
+
+    async def _call(self, method: str, path: str, body: object = None) -> Answer:
+        """Call the gateway, and compare the clocks. Its `Date` is rounded down, and renewed once a second."""
+        asked = time()
+        answer = await self._http.call(method, path, body=body)
+        if date := clock_in(answer.headers):
+            theirs, answered = date.timestamp(), time()
+            self._lead = 0 if asked - 1 - NOTICED <= theirs <= answered else theirs - answered
+        return answer
 
     async def missing_scopes(self) -> list[str]:
         """The scopes that the relay needs, and that its key does not have."""
         try:
-            key = (await self._http.call("GET", "/v1/api-keys/current")).read(ApiKey)
+            key = (await self._call("GET", "/v1/api-keys/current")).read(ApiKey)
         except CALL_FAILED as error:
             problem = error.problem
             if problem and (problem.code == _FOREIGN or problem.status == HTTPStatus.NOT_FOUND):
@@ -43,14 +60,14 @@ class RelayClient:
     async def send(self, requests: Sequence[bytes]) -> list[BatchItem]:
         """Send requests in JSON as one batch. Returns a result for each."""
         body = {"notifications": [msgspec.Raw(one) for one in requests]}
-        return (await self._http.call("POST", f"{PATH}/batch", body=body)).read(BatchAnswer).items
+        return (await self._call("POST", f"{PATH}/batch", body)).read(BatchAnswer).items
 
     async def look_up(self, by: Literal["ids", "request_ids"], names: Sequence[UUID | str]) -> list[LookedUp]:
         """The notifications that Tidings knows, of up to 1,000."""
         if not names:
             return []
         try:
-            answer = await self._http.call("POST", f"{PATH}/lookup", body={by: names})
+            answer = await self._call("POST", f"{PATH}/lookup", {by: names})
         except RemoteProblem as error:
             if error.code != "lookup_too_large" or len(names) == 1:
                 raise

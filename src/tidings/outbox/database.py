@@ -7,7 +7,7 @@ from typing import Any, Final
 
 import asyncpg
 
-from tidings.kit.database import Database
+from tidings.kit.database import Connection, Database
 from tidings.kit.database_urls import create_pool
 from tidings.kit.errors import Unavailable
 
@@ -16,7 +16,9 @@ CONNECTIONS: Final = 4
 
 # The time limits end our locks and waits on the server, even if the relay hangs or its network is gone.
 # Statistics are often wrong for a queue, and a plan that reads the whole table would run ten times a second.
+# At a stricter isolation level, our statements would make the application's commits fail.
 _SETTINGS: Final = f"""
+set transaction isolation level read committed;
 set local statement_timeout = '{STATEMENT_SECONDS - 1:g}s';
 set local idle_in_transaction_session_timeout = '{STATEMENT_SECONDS:g}s';
 set local enable_seqscan = off; set local enable_bitmapscan = off; set local jit = off;
@@ -32,34 +34,57 @@ class TableUnusable(ConnectionError):
     """A statement failed. The message contains no values of rows, which PostgreSQL adds to some errors."""
 
 
-class UnreadableData(TableUnusable):
+class Refused(TableUnusable):
+    """A statement failed, and may succeed with other rows. `cause` is safe to show without a login."""
+
+    def __init__(self, error: asyncpg.PostgresError) -> None:
+        super().__init__(_describe(error))
+        name = getattr(error, "constraint_name", None)
+        self.cause = f"the constraint {name}" if name else f"the error {error.sqlstate}"
+
+
+class UnreadableData(Refused):
     """A statement failed because of a value in one of its rows."""
 
 
 class ApplicationDatabase:
-    """Runs each statement in a transaction of its own, which a pooler keeps in one session."""
+    """Runs all statements in transactions, because a pooler only keeps those in one session."""
 
     def __init__(self, pool: asyncpg.Pool) -> None:
         self._pool = pool
         self._database = Database(pool, patience=STATEMENT_SECONDS)
 
     async def fetch(self, statement: str, *values: object) -> list[asyncpg.Record]:
-        """Run one statement, and return its rows.
+        """Run one statement in a `transaction`, and return its rows."""
+        async with self.transaction() as connection:
+            return await connection.fetch(statement, *values)
+
+    @asynccontextmanager
+    async def transaction(self) -> AsyncIterator[Connection]:
+        """A connection in a transaction with the relay's settings.
 
         Raises:
-            TableUnusable: for any error. If the connection was lost, the statement may have been committed.
+            TableUnusable: for any error. If the connection was lost, the transaction may have been committed.
         """
         try:
             async with self._database.transaction() as connection:
                 await connection.execute(_SETTINGS)
-                return await connection.fetch(statement, *values)
+                yield connection
         except _CAUSED_BY_DATA as error:
-            raise UnreadableData(_describe(error)) from None
+            raise UnreadableData(error) from None
         except (Unavailable, asyncpg.PostgresError, ValueError) as error:
+            if isinstance(error, asyncpg.PostgresError) and _may_depend_on_rows(error):
+                raise Refused(error) from None
             # After a failover, the other connections may lead to a standby, or to nothing.
             await self._pool.expire_connections()
             cause = error.__cause__ if isinstance(error, Unavailable) else error
             raise TableUnusable(_describe(cause)) from None
+
+
+def _may_depend_on_rows(error: asyncpg.PostgresError) -> bool:
+    """A trigger can raise any error, and a policy rejects a row as a missing privilege."""
+    is_about_the_table = isinstance(error, asyncpg.SyntaxOrAccessError)
+    return not is_about_the_table or isinstance(error, asyncpg.InsufficientPrivilegeError)
 
 
 def _describe(error: BaseException | None) -> str:

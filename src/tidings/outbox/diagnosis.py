@@ -1,6 +1,6 @@
 """Checks whether the relay can use its table and its API key, and whether the table is being emptied."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Final
 
 from litestar import get
@@ -13,7 +13,8 @@ from tidings.kit.diagnosis.findings import Area, Finding, Severity, Subject
 from tidings.kit.gauges import GaugeReading
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import TableUnusable
-from tidings.outbox.store import OutboxStore
+from tidings.outbox.inspection import Flaws, TableInspection
+from tidings.outbox.store import OldestDue, OutboxStore
 
 SLOW_SECONDS: Final = 60
 STUCK_SECONDS: Final = 600
@@ -31,6 +32,11 @@ _CHECK_TABLE: Final = (
     "Check TIDINGS_OUTBOX_DATABASE_URL and TIDINGS_OUTBOX_TABLE. `tidings outbox sql` prints the table and "
     "its grant"
 )
+_ADD_POLICY: Final = (
+    "Run `create policy relay on {} to <the relay's role> using (true)`, and limit restrictive policies to "
+    "other roles"
+)
+_COMPARE: Final = "Compare the table with the output of `tidings outbox sql`, and correct your migrations"
 _NEW_KEY: Final = "Set TIDINGS_OUTBOX_API_KEY to a key with notifications:write and notifications:read"
 _KEY_TOO_WEAK: Final = {
     "missing_scope": "its `to` has more than one field, and the relay's API key does not have users:write",
@@ -41,8 +47,11 @@ _KEY_TOO_WEAK: Final = {
 class OutboxChecks:
     """The checks for the doctor, for `/health/ready` and for the metrics."""
 
-    def __init__(self, store: OutboxStore, client: RelayClient, table: str) -> None:
+    def __init__(
+        self, store: OutboxStore, inspection: TableInspection, client: RelayClient, table: str
+    ) -> None:
         self._store = store
+        self._inspection = inspection
         self._client = client
         self._table = table
         self.looks = [DiagnosticCheck(_TABLE, self._examine_table), DiagnosticCheck(_KEY, self._examine_key)]
@@ -54,18 +63,46 @@ class OutboxChecks:
     async def ping_gateway(self) -> None:
         _raise_problem(await self._examine_key())
 
-    async def _check_rights(self) -> None:
-        if lacks := await self._store.lacks():
-            raise TableUnusable(f"Its role lacks {', '.join(lacks)}")
-
     async def _examine_table(self) -> Iterable[Finding]:
+        found: list[Finding] = []
         try:
-            await self._check_rights()
-            oldest = await self._store.oldest_due()
+            flaws = await self._inspection.flaws()
+            found += [*self._judge_access(flaws), *self._judge_structure(flaws)]
+            found += self._judge_delay(await self._store.oldest_due())
+            if await self._inspection.has_rows_from_the_future():
+                message = f"Rows of {self._table} have a `created_at` in the future, so `send_at` may be late"
+                remedy = "Check the application's clock. With Prisma, set the time zone of its role to UTC"
+                found.append(_TABLE.warning(message, remedy))
         except TableUnusable as error:
-            return [_TABLE.error(f"The relay cannot use {self._table}: {error}", _CHECK_TABLE)]
+            found = found or [_TABLE.error(f"The relay cannot use {self._table}: {error}", _CHECK_TABLE)]
+        if cause := self._store.refusals.recent_cause:
+            message = (
+                f"{self._table} has refused a change by the relay, with {cause}. Such a row keeps its secret "
+                "values, or gets no outcome"
+            )
+            remedy = "Read `change_refused` in the relay's log, and change that constraint or trigger"
+            found.append(_TABLE.warning(message, remedy))
+        return found or [_TABLE.ok(f"No row of {self._table} is overdue")]
+
+    def _judge_access(self, flaws: Flaws) -> Iterator[Finding]:
+        if flaws.rights:
+            message = f"The relay cannot use {self._table}: Its role lacks {', '.join(flaws.rights)}"
+            yield _TABLE.error(message, _CHECK_TABLE)
+        if flaws.may_hide_rows:
+            message = f"The row-level security of {self._table} may hide rows, which are then not sent"
+            yield _TABLE.error(message, _ADD_POLICY.format(self._table))
+
+    def _judge_structure(self, flaws: Flaws) -> Iterator[Finding]:
+        if columns := ", ".join(flaws.columns):
+            message = f"{self._table} needs {columns}. Rows may be sent early, late or never"
+            yield _TABLE.error(message, _COMPARE)
+        if indexes := " or ".join(flaws.indexes):
+            message = f"{self._table} has no index on {indexes}, so the relay reads all its rows"
+            yield _TABLE.warning(message, _COMPARE)
+
+    def _judge_delay(self, oldest: OldestDue) -> list[Finding]:
         if oldest.seconds < SLOW_SECONDS:
-            return [_TABLE.ok(f"No row of {self._table} is overdue")]
+            return []
         message = f"A row of {self._table} has been due for {oldest.seconds // 60:,.0f} min"
         remedy = "Read the relay's log, and look for a transaction that has locked the row"
         if oldest.reason:
@@ -89,7 +126,7 @@ class OutboxChecks:
         return [_KEY.ok("The gateway accepts the relay's API key")]
 
     async def _read_gauges(self) -> None:
-        await self._check_rights()
+        _raise_problem(self._judge_access(await self._inspection.flaws()))
         OLDEST_DUE.labels(self._table).set((await self._store.oldest_due()).seconds)
         USABLE.labels(self._table).set(1)
 

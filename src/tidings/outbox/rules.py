@@ -45,6 +45,8 @@ class ClaimedRow:
     """A row that this relay is sending. `may_be_known`: Tidings may have it, without its idempotency key.
 
     `was_accepted`: the application has reset an accepted row. A failover would have lost `accepted_at` too.
+    `earliest`: the earlier of `created_at`, which may be wrong, and `send_at`, by the database's clock.
+    `written_at`: when the row was written, by our clock.
     """
 
     id: UUID
@@ -52,7 +54,8 @@ class ClaimedRow:
     was_waiting: bool
     was_accepted: bool
     may_be_known: bool
-    created_at: float
+    earliest: float
+    written_at: float
 
     @property
     def request_id(self) -> str:
@@ -60,7 +63,7 @@ class ClaimedRow:
 
     def could_have_caused(self, found: LookedUp, clock_seconds: float) -> bool:
         """False if the notification is older than the row: the application has used the id before."""
-        return found.accepted_at.timestamp() >= self.created_at - clock_seconds
+        return found.accepted_at.timestamp() >= self.earliest - clock_seconds
 
 
 class Answer(Struct, frozen=True):
@@ -100,6 +103,22 @@ class Outcome(Struct, frozen=True, kw_only=True):
     counts: list[StateCount] | None
     finished: bool
     delay: float | None
+
+
+def written_at(created_at: float | None, clock: float, asked: float, answered: float) -> float:
+    """A row's `created_at` by our clock. The database read its `clock` between `asked` and `answered`.
+
+    A row of unknown age counts as very old, so that it undoes no change.
+    """
+    if created_at is None or not 0 < created_at < clock + CLOCK_SECONDS:
+        return 0
+    lead = 0 if asked <= clock <= answered else clock - asked
+    return min(created_at, clock) - lead
+
+
+def lacks_written_at(item: BatchItem) -> bool:
+    """Whether the gateway is of a release that does not know `written_at`."""
+    return item.problem is not None and "unknown field `written_at`" in item.problem.detail
 
 
 def accepted(claim: ClaimedRow, notification_id: UUID, problem: dict[str, object] | None = None) -> Answer:

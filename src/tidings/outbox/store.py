@@ -3,6 +3,8 @@
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import timedelta
+from functools import partial
+from time import time
 from typing import Final
 from uuid import UUID
 
@@ -10,57 +12,90 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.channels import CHANNELS
-from tidings.outbox.database import ApplicationDatabase
-from tidings.outbox.rules import MAX_REQUEST_BYTES, REQUEST_ID_PREFIX, Answer, ClaimedRow, Followed, Outcome
+from tidings.kit.database import Connection
+from tidings.outbox.database import ApplicationDatabase, Refused
+from tidings.outbox.order import BULK, CRITICAL, NORMAL, ROWS, DueRow, next_turn
+from tidings.outbox.refusals import Refusals
+from tidings.outbox.rules import (
+    LONGEST_RETRY_SECONDS,
+    MAX_REQUEST_BYTES,
+    REQUEST_ID_PREFIX,
+    Answer,
+    ClaimedRow,
+    Followed,
+    Outcome,
+    written_at,
+)
 from tidings.outbox.table import ANSWERED, UNSENT, quoted
 
-ROWS: Final = 500
-"""A claim takes this many new rows, and as many that were tried before. A batch can have 1,000."""
-BATCH_BYTES: Final = 1024 * 1024
+_READ_BYTES: Final = 4 * 1024 * 1024
+"""A claim reads the priorities in this many stored bytes, because PostgreSQL unpacks whole requests."""
 _MAY_BE_SECRET: Final = ("variables", "content", *map(str, CHANNELS))
 """The fields that leave an accepted request, as the `destinations` in `to` do. A channel's own options
 contain its attachments."""
 
-# Idempotency keys are kept for at least an hour, and no row can have been sent before it was created.
+# A sorted row has its rank in `check_at`, as seconds since 1970, so that the index lists it by priority.
+_FIRST_UNSORTED: Final = "timestamptz 'epoch' + interval '1 minute'"
 # An accepted row that was reset still has the time of its next look, which can be days away.
-_CLAIM: Final = f"""
-with untried as (
-    select id, status, send_at, pg_column_size(request) as size from {{table}}
-    where {UNSENT} and check_at is null and send_at <= now()
-    order by check_at, send_at limit {ROWS} for no key update skip locked
-), tried as (
-    select id, status, send_at, pg_column_size(request) as size from {{table}}
-    where {UNSENT} and check_at <= now() and send_at <= now()
-    order by check_at, send_at limit {ROWS} for no key update skip locked
-), reset as (
-    select id, status, send_at, 0 as size from {{table}}
-    where {UNSENT} and check_at > now() + interval '90 s' and status = 'waiting' and accepted_at is not null
-    order by check_at, send_at limit {ROWS} for no key update skip locked
-), due as (
-    select id, status, coalesce(sum(size) over earlier, 0) as bytes_before, row_number() over earlier as place
-    from (table untried union all table tried union all table reset) as all_kinds
-    window earlier as (order by send_at rows between unbounded preceding and 1 preceding)
-), claimed as (
-    update {{table}} as outbox
-    set status = 'sending', attempts = attempts + 1, check_at = now() + $1::interval, finished_at = null
-    from due where outbox.id = due.id and due.bytes_before < {BATCH_BYTES}
-    returning due.place, outbox.id, outbox.attempts, due.status = 'waiting' as was_waiting,
-        outbox.accepted_at is not null as was_accepted,
-        outbox.attempts > 1 or least(outbox.created_at, outbox.send_at) < now() - interval '30 minutes'
-            as may_be_known,
-        extract(epoch from outbox.created_at)::float as created_at
+_RESET: Final = "check_at > now() + interval '90 s' and status = 'waiting' and accepted_at is not null"
+_KINDS: Final = " union all ".join(
+    f"""(select * from (
+        select id, ctid, send_at, check_at, attempts, request, pg_column_size(request) as size,
+            coalesce(check_at < {_FIRST_UNSORTED}, false) as is_sorted
+        from {{table}} where {UNSENT} and {condition} and id <> all($1::uuid[])
+        order by check_at {order}, send_at {order} limit {ROWS} for no key update skip locked
+    ) as locked)"""
+    for condition, order in [
+        (f"check_at < {_FIRST_UNSORTED} and send_at <= now()", "asc"),
+        ("check_at is null and send_at <= now()", "desc"),  # so that a backlog does not hide the newest rows
+        (f"check_at between {_FIRST_UNSORTED} and now() and send_at <= now()", "asc"),
+        (_RESET, "asc"),
+    ]
 )
-select id, attempts, was_waiting, was_accepted, may_be_known, created_at from claimed order by place
+_DUE: Final = f"""
+select id, size, is_sorted, case
+    when is_sorted then extract(epoch from greatest(check_at, timestamptz 'epoch'))::integer
+    when coalesce(sum(size) filter (where not is_sorted) over newer, 0) < {_READ_BYTES}
+    then (attempts > 0)::integer + 2 * case request ->> 'priority'
+        when 'critical' then {CRITICAL} when 'bulk' then {BULK} else {NORMAL} end
+    end as rank
+from ({_KINDS}) as due
+window newer as (order by send_at desc, ctid rows between unbounded preceding and 1 preceding)
+order by rank, send_at, ctid
+"""
+_SORT: Final = """
+update {table} as outbox set check_at = to_timestamp(due.rank)
+from unnest($1::uuid[], $2::integer[]) as due (id, rank) where outbox.id = due.id returning 1
+"""
+# Idempotency keys are kept for at least an hour, and no row can have been sent before it was created.
+_CLAIM: Final = f"""
+with free as (
+    select id, status,
+        {UNSENT} and (send_at <= now() and coalesce(check_at <= now(), true) or {_RESET}) as is_due
+    from {{table}} where id = any($1::uuid[]) for no key update skip locked
+)
+update {{table}} as outbox
+set status = 'sending', attempts = attempts + 1, check_at = now() + $2::interval, finished_at = null
+from free where outbox.id = free.id and free.is_due
+returning outbox.id, outbox.attempts, free.status = 'waiting' as was_waiting,
+    outbox.accepted_at is not null as was_accepted,
+    outbox.attempts > 1 or least(outbox.created_at, outbox.send_at) < now() - interval '30 minutes'
+        as may_be_known,
+    extract(epoch from least(outbox.created_at, outbox.send_at)::timestamptz)::float as earliest,
+    extract(epoch from outbox.created_at::timestamptz)::float as created_at,
+    extract(epoch from statement_timestamp())::float as clock
 """
 _READ: Final = f"""
 select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} then written.body end as body,
     jsonb_typeof(outbox.request) as kind, left(outbox.request ->> 'dedupe_key', 1000) as dedupe_key,
     array(select name from unnest(array['request_id', 'send_at']) as name
-        where jsonb_typeof(outbox.request -> name) <> 'null') as own_fields
+        where jsonb_typeof(outbox.request -> name) <> 'null') as own_fields,
+    jsonb_typeof(outbox.request -> 'to') <> 'null' as has_to,
+    nullif(outbox.request -> 'written_at', 'null')::text as written_at
 from {{table}} as outbox cross join lateral (
     select case when pg_column_size(request) <= {MAX_REQUEST_BYTES} and jsonb_typeof(request) = 'object'
-        then (request || jsonb_build_object('request_id', '{REQUEST_ID_PREFIX}' || id))::text end as body
-    offset 0
+        then (request - 'written_at' || jsonb_build_object('request_id', '{REQUEST_ID_PREFIX}' || id))::text
+    end as body offset 0
 ) as written
 where outbox.id = any($1::uuid[])
 """
@@ -82,7 +117,7 @@ with answer as (
         check_at = now() + make_interval(secs => free.delay),
         accepted_at = case when free.is_acceptance then now() else outbox.accepted_at end,
         finished_at = case when free.status in ('rejected', 'suppressed') then now() end,
-        request = case when free.is_acceptance and jsonb_typeof(request) = 'object'
+        request = case when $3 and free.is_acceptance and jsonb_typeof(request) = 'object'
             then request - $2::text[] || case jsonb_typeof(request -> 'to')
                 when 'object' then jsonb_build_object('to', (request -> 'to') - 'destinations')
                 when 'array' then jsonb_build_object('to', array(
@@ -101,7 +136,7 @@ _TO_FOLLOW: Final = f"""
 select id, notification_id, check_at, status, reason, problem ->> 'code' as left_out,
     coalesce(now() - accepted_at, interval '0') as age,
     coalesce(now() - finished_at, interval '0') as finished_for
-from {{table}} where {ANSWERED} and check_at <= now()
+from {{table}} where {ANSWERED} and check_at <= now() and id <> all($1::uuid[])
 order by check_at limit {ROWS} for no key update skip locked
 """
 _RECORD_OUTCOMES: Final = f"""
@@ -118,33 +153,40 @@ set status = free.status, reason = free.reason, counts = coalesce(free.counts, o
     finished_at = case when free.finished then coalesce(outbox.finished_at, now()) end
 from free where outbox.id = free.id
 """
+_FINISHED: Final = f"""
+select id from {{table}} where finished_at < now() - $2::interval and {ANSWERED} and id <> all($1::uuid[])
+order by finished_at limit {ROWS} for update skip locked
+"""
 _DELETE: Final = f"""
-delete from {{table}} where id = any(array(
-    select id from {{table}} where finished_at < now() - $1::interval and {ANSWERED}
-    order by finished_at limit {ROWS} for update skip locked
-)) returning 1
+with free as (
+    select id, finished_at < now() - $2::interval and {ANSWERED} as is_old
+    from {{table}} where id = any($1::uuid[]) for update skip locked
+)
+delete from {{table}} as outbox using free where outbox.id = free.id and free.is_old returning 1
 """
 _OLDEST_DUE: Final = f"""
 select extract(epoch from now() - greatest(send_at, 'epoch'))::float as seconds, reason from (
     (select send_at, reason from {{table}} where {UNSENT} and check_at is null and send_at <= now()
     order by check_at, send_at limit 1)
     union all
-    (select send_at, reason from {{table}} where {UNSENT} and check_at is not null and send_at <= now()
-    order by send_at limit 1)
+    (select first.* from generate_series(0, {2 * BULK + 1}) as ranks (number), lateral (
+        select send_at, reason from {{table}}
+        where {UNSENT} and check_at = to_timestamp(ranks.number) and send_at <= now() order by send_at limit 1
+    ) as first)
+    union all
+    (select send_at, reason from {{table}}
+    where {UNSENT} and check_at >= {_FIRST_UNSORTED} and send_at <= now() order by send_at limit 1)
 ) as oldest order by send_at limit 1
 """
-# Row-level security hides rows without an error.
-_LACKS: Final = """
-select array(
-    select name from unnest(array['select', 'update', 'delete']) as name
-    where not has_table_privilege($1::text, name)
-) as rights, row_security_active($1::text) and not exists (
-    select from pg_policy where polrelid = $1::text::regclass and polpermissive and exists (
-        select from unnest(polroles) as role
-        where case when role = 0 then true else pg_has_role(role, 'usage') end
-    )
-) as policy
-"""
+
+
+@dataclass(frozen=True, slots=True)
+class Claim:
+    """Rows of one priority. With `has_sorted`, there is a backlog, even if there are no rows."""
+
+    rows: list[ClaimedRow]
+    priority: int = BULK
+    has_sorted: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,10 +204,42 @@ class OutboxStore:
         self._database = database
         self._table = quoted(table)
         self._skipped: list[Answer] = []
+        self.refusals = Refusals()
 
-    async def claim(self, lease: timedelta) -> list[ClaimedRow]:
-        """Mark due rows as `sending`, oldest first. After the `lease`, they are due again."""
-        return [ClaimedRow(*row) for row in await self._fetch(_CLAIM, lease)]
+    async def claim(self, lease: timedelta, above: int) -> Claim:
+        """Mark the next rows as `sending` for the `lease`, if their priority is higher than `above`."""
+        turn = None
+        try:
+            async with self._database.transaction() as connection:
+                found = await connection.fetch(self._sql(_DUE), self.refusals.aside("claim"))
+                if not (due := [DueRow(*row) for row in found if row["rank"] is not None]):
+                    return Claim([])
+                turn = next_turn(due, above, has_unread=len(due) < len(found))
+                ids, ranks = [row.id for row in turn.to_sort], [row.rank for row in turn.to_sort]
+                has_sorted = bool(ids and await connection.fetch(self._sql(_SORT), ids, ranks))
+                if not turn.best or (turn.must_wait and has_sorted):
+                    return Claim([], has_sorted=has_sorted)
+                return Claim(await self._claim(connection, turn.best, lease), turn.priority, has_sorted)
+        except Refused:
+            if turn is None:
+                raise
+
+        async def claim_some(some: Sequence[UUID]) -> list[ClaimedRow]:
+            async with self._database.transaction() as connection:
+                return await self._claim(connection, some, lease)
+
+        rows, refused = await self.refusals.in_halves(claim_some, turn.best)
+        self.refusals.set_aside("claim", refused, LONGEST_RETRY_SECONDS)
+        return Claim(rows, turn.priority)
+
+    async def _claim(self, connection: Connection, ids: Sequence[UUID], lease: timedelta) -> list[ClaimedRow]:
+        asked = time()
+        found = {row["id"]: row for row in await connection.fetch(self._sql(_CLAIM), ids, lease)}
+        answered = time()
+        rows = [dict(found[one]) for one in ids if one in found]
+        for row in rows:
+            row["written_at"] = written_at(row.pop("created_at"), row.pop("clock"), asked, answered)
+        return [ClaimedRow(**row) for row in rows]
 
     async def read(self, ids: Sequence[UUID]) -> dict[UUID, asyncpg.Record]:
         """The requests of the rows that still exist. `body` is null if it is too large, or not an object.
@@ -176,11 +250,19 @@ class OutboxStore:
         return {row["id"]: row for row in await self._fetch(_READ, ids)}
 
     async def record(self, answers: Sequence[Answer]) -> None:
-        """Store the answers. Those of locked rows are kept until `record_skipped`."""
-        if answers:
-            rows = await self._fetch(_RECORD, msgspec.json.encode(answers).decode(), _MAY_BE_SECRET)
-            locked = {row["id"] for row in rows}
-            self._skipped += [answer for answer in answers if answer.id in locked]
+        """Store the answers. Those of locked rows are kept until `record_skipped`.
+
+        A row that refuses its answer stays `sending`. After its lease, its notification is looked up.
+        """
+
+        async def store(some: Sequence[Answer], *, removes_values: bool) -> list[asyncpg.Record]:
+            return await self._fetch(_RECORD, _json(some), _MAY_BE_SECRET, removes_values)
+
+        rows, refused = await self.refusals.in_halves(partial(store, removes_values=True), answers)
+        accepted = [answer for answer in refused if answer.is_acceptance]
+        more, _ = await self.refusals.in_halves(partial(store, removes_values=False), accepted)
+        locked = {row["id"] for row in rows + more}
+        self._skipped += [answer for answer in answers if answer.id in locked]
 
     async def record_skipped(self) -> None:
         """Store the answers of rows that the application, or another claim, had locked."""
@@ -189,23 +271,31 @@ class OutboxStore:
 
     async def to_follow(self) -> list[Followed]:
         """Accepted rows whose outcome should be read now."""
-        return [Followed(*row) for row in await self._fetch(_TO_FOLLOW)]
+        return [Followed(*row) for row in await self._fetch(_TO_FOLLOW, self.refusals.aside("follow"))]
 
     async def record_outcomes(self, outcomes: Sequence[Outcome]) -> None:
         """Store the outcomes, except where another relay was faster."""
-        await self._fetch(_RECORD_OUTCOMES, msgspec.json.encode(outcomes).decode())
+        _, refused = await self.refusals.in_halves(
+            lambda some: self._fetch(_RECORD_OUTCOMES, _json(some)), outcomes
+        )
+        self.refusals.set_aside("follow", [one.id for one in refused], 600)
 
     async def delete_finished(self, age: timedelta) -> bool:
         """Delete some rows that finished longer ago than `age`. Returns whether there may be more."""
-        return len(await self._fetch(_DELETE, age)) == ROWS
+        ids = [row["id"] for row in await self._fetch(_FINISHED, self.refusals.aside("delete"), age)]
+        deleted, refused = await self.refusals.in_halves(lambda some: self._fetch(_DELETE, some, age), ids)
+        self.refusals.set_aside("delete", refused, 3600)
+        return len(ids) == ROWS and bool(deleted)
 
     async def oldest_due(self) -> OldestDue:
         return next((OldestDue(*row) for row in await self._fetch(_OLDEST_DUE)), OldestDue())
 
-    async def lacks(self) -> list[str]:
-        """The rights on the table that the relay's role needs, and does not have."""
-        [(rights, policy)] = await self._database.fetch(_LACKS, self._table)
-        return [*rights, *(["a policy for row-level security"] if policy else [])]
-
     async def _fetch(self, statement: str, *values: object) -> list[asyncpg.Record]:
-        return await self._database.fetch(statement.format(table=self._table), *values)
+        return await self._database.fetch(self._sql(statement), *values)
+
+    def _sql(self, statement: str) -> str:
+        return statement.format(table=self._table)
+
+
+def _json(values: object) -> str:
+    return msgspec.json.encode(values).decode()

@@ -1,5 +1,6 @@
 """The table in the application's database. Its owner creates it, so a release can only add optional parts."""
 
+import re
 from typing import Final
 
 DEFAULT_TABLE: Final = "tidings_outbox"
@@ -30,6 +31,10 @@ create index {name}_unsent on {table} (check_at, send_at) where {unsent};
 create index {name}_followed on {table} (check_at) where {answered} and check_at is not null;
 create index {name}_finished on {table} (finished_at) where finished_at is not null;
 """
+COLUMNS: Final[dict[str, str]] = dict(re.findall(r"^    (\w+) (\w+)", _TABLE, re.MULTILINE))
+"""The type of each column."""
+INDEXES: Final[list[str]] = re.findall(r"on {table} (\(.+?\))", _TABLE)
+"""The keys of each index, such as `(check_at, send_at)`."""
 
 
 def quoted(table: str) -> str:

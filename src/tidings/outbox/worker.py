@@ -7,7 +7,7 @@ from contextlib import suppress
 from datetime import timedelta
 from http import HTTPStatus
 from itertools import zip_longest
-from typing import NamedTuple
+from typing import Final, NamedTuple
 
 import structlog
 from prometheus_client import Counter
@@ -17,17 +17,27 @@ from tidings.contracts.lookups import LookedUp
 from tidings.outbox import rules
 from tidings.outbox.client import CALL_FAILED, RelayClient, problem_in
 from tidings.outbox.database import UnreadableData
+from tidings.outbox.order import BATCH_BYTES, BULK, CRITICAL, ROWS
 from tidings.outbox.rules import Answer, ClaimedRow
-from tidings.outbox.store import BATCH_BYTES, ROWS, OutboxStore
+from tidings.outbox.store import OutboxStore
+
+SENDERS: Final = 2
 
 ACCEPTED = Counter("tidings_outbox_accepted_total", "Rows of the outbox that the API accepted")
 REJECTED = Counter("tidings_outbox_rejected_total", "Rows of the outbox that were rejected")
 
 
 class Request(NamedTuple):
+    """A row's request. `written_at` is JSON, and is not in `body`, because a gateway may not know it."""
+
     claim: ClaimedRow
     body: bytes
     dedupe_key: str | None
+    written_at: str | None
+
+    @property
+    def whole(self) -> bytes:
+        return f'{{"written_at":{self.written_at},'.encode() + self.body[1:] if self.written_at else self.body
 
 
 log = structlog.get_logger(__name__)
@@ -41,31 +51,41 @@ class OutboxRelay:
         self._client = client
         self._lease = lease
         self._is_answered = False
+        self._under_way: list[int] = []
 
-    async def send_due(self) -> bool:
+    async def overtake(self) -> bool:
+        """While both senders are busy, send the rows that have a higher priority than theirs."""
+        if len(self._under_way) < SENDERS or CRITICAL in self._under_way:
+            return False
+        return await self.send_due(above=min(self._under_way))
+
+    async def send_due(self, above: int = BULK + 1) -> bool:
         """Claim due rows, and send them. If the relay stops, they do not have to wait for their lease."""
-        sending = asyncio.create_task(self._send_due())
+        sending = asyncio.create_task(self._send_due(above))
         try:
             return await asyncio.shield(sending)
         finally:
             with suppress(Exception):
                 await sending  # until `background` cancels a second time
 
-    async def _send_due(self) -> bool:
+    async def _send_due(self, above: int) -> bool:
         await self._store.record_skipped()
         if not self._is_answered:
             # During an outage, rows stay `waiting`, so that deleting them still cancels them for certain.
             if missing := await self._client.missing_scopes():
                 raise RemoteUnavailable(f"The API key does not have the scope {missing[0]}")
             self._is_answered = True
-        claims = await self._store.claim(self._lease)
-        if not claims:
-            return False
+        claim = await self._store.claim(self._lease, above)
+        if not claim.rows:
+            return claim.has_sorted
+        self._under_way.append(claim.priority)
         try:
-            await _Attempt(self._store, self._client, claims).run()
+            await _Attempt(self._store, self._client, claim.rows).run()
         except CALL_FAILED:
             self._is_answered = False
             raise
+        finally:
+            self._under_way.remove(claim.priority)
         return True
 
     async def follow(self) -> bool:
@@ -129,14 +149,17 @@ class _Attempt:
             if problem := rules.unsendable(row["kind"], row["own_fields"], fits=row["body"] is not None):
                 answers.append(rules.rejected(claim, problem))
             else:
-                requests.append(Request(claim, row["body"].encode(), row["dedupe_key"]))
+                written_at = row["written_at"]
+                if row["has_to"] and not written_at:
+                    written_at = f'"{self._client.on_gateway_clock(claim.written_at).isoformat()}"'
+                requests.append(Request(claim, row["body"].encode(), row["dedupe_key"], written_at))
         await self._record(answers)
         return requests
 
     async def _send(self, batch: Sequence[Request]) -> None:
         claims = [one.claim for one in batch]
         try:
-            items = await self._client.send([one.body for one in batch])
+            items = await self._client.send([one.whole for one in batch])
         except CALL_FAILED as error:
             problem = problem_in(error)
             if problem.code != "malformed_request" and problem.status != HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
@@ -148,7 +171,12 @@ class _Attempt:
             else:
                 await self._record([rules.rejected(claims[0], problem)])
             return
-        answers = {claim: rules.answer_to(claim, item) for claim, item in zip(claims, items, strict=True)}
+        answers, again = {}, []
+        for one, item in zip(batch, items, strict=True):
+            if one.written_at and rules.lacks_written_at(item):
+                again.append(one._replace(written_at=None))
+            else:
+                answers[one.claim] = rules.answer_to(one.claim, item)
         reused = [claim for claim, answer in answers.items() if answer.reason == rules.KEY_REUSED]
         await self._record([answer for claim, answer in answers.items() if claim not in reused])
         # These rows were edited after a failover made them `waiting` again, or have the id of another row.
@@ -157,6 +185,8 @@ class _Attempt:
         for item in items:
             if item.problem and item.problem.limit not in {None, "recipient"}:
                 raise RemoteUnavailable(item.problem.detail)  # further rows would be refused too
+        if again:
+            await self._send(again)
 
     async def _record(self, answers: Sequence[Answer]) -> None:
         await self._store.record(answers)

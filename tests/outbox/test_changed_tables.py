@@ -1,0 +1,185 @@
+"""The relay on a table that its owner has changed: policies, types, constraints and the isolation level."""
+
+from dataclasses import replace
+
+import pytest
+
+from outbox.conftest import ROLE, connect, welcome
+from outbox.test_faults import is_sent_once
+from support import pgbouncer
+from support.world import fresh_address
+
+TENANT = "using (reason = current_setting('app.tenant', true))"
+RELAY = f"create policy relay on {{}} to {ROLE} using (true)"
+
+
+async def change(outbox, statements: str) -> None:
+    """Run statements in which `{}` is the table."""
+    await outbox.sql.execute(statements.replace("{}", outbox.table))
+
+
+async def problems(relay) -> str:
+    """The text of all findings that are not `ok`."""
+    findings = (await relay.get("/health/findings")).json()
+    return " ".join(one["detail"] for one in findings if one["severity"] != "ok")
+
+
+@pytest.mark.parametrize(
+    ("policies", "may_hide"),
+    [
+        (f"create policy tenant on {{}} {TENANT}", True),
+        (f"{RELAY}; create policy tenant on {{}} as restrictive {TENANT}", True),
+        (f"{RELAY}; create policy tenant on {{}} as restrictive for delete {TENANT}", True),
+        ("create policy relay on {} for select using (true)", True),
+        ("create policy relay on {} with check (true)", True),
+        (f"{RELAY} with check (status = 'waiting')", True),
+        (f"{RELAY}; create policy tenant on {{}} {TENANT}", False),
+        (f"{RELAY}; create policy tenant on {{}} as restrictive to pg_monitor {TENANT}", False),
+        (f"{RELAY}; create policy tenant on {{}} as restrictive for insert with check (false)", False),
+    ],
+)
+async def test_policies(outbox, policies, may_hide):
+    """The doctor, the health and the alert's metric show each policy that may hide rows from the relay."""
+    await change(outbox, f"alter table {{}} enable row level security; {policies}")
+    async with outbox.relay() as relay:
+        assert ("row-level security" in await problems(relay)) == may_hide
+        assert ((await relay.get("/health/ready")).json()["checks"]["table"]["status"] != "pass") == may_hide
+        usable = f'tidings_outbox_usable{{table="{outbox.table}"}} {int(not may_hide)}'
+        assert usable in (await relay.get("/metrics")).text
+
+
+@pytest.mark.parametrize(
+    ("damage", "words"),
+    [
+        ("alter table {} alter send_at type timestamp(3)", "`send_at timestamptz`"),
+        ("alter table {} alter request type json", "`request jsonb`"),
+        ("alter table {} drop counts", "`counts jsonb`"),
+        ("alter table {} drop check_at", "`check_at timestamptz`"),
+        ("drop index {}_unsent", "no index on (check_at, send_at)"),
+        ("insert into {} (request, created_at, send_at) values ('1', now() + '5h', now() + '5h')", "future"),
+        (
+            "insert into {} (request,created_at,accepted_at,finished_at) values ('1','infinity','now','now')",
+            "future",
+        ),
+    ],
+)
+async def test_columns_and_times(outbox, damage, words):
+    """The doctor names a wrong column, a missing index, and rows that were created in the future."""
+    await change(outbox, damage)
+    async with outbox.relay() as relay:
+        assert words in await problems(relay)
+
+
+async def test_equivalent_types(outbox, installation):
+    """Types that hold the same values work, and are not a finding."""
+    types = {"send_at": "timestamptz(6)", "reason": "varchar(200)", "attempts": "bigint"}
+    await change(outbox, "alter table {} " + ", ".join(f"alter {name} type {types[name]}" for name in types))
+    row = await outbox.add()
+    async with outbox.relay() as relay:
+        await relay.run("send")
+        assert await problems(relay) == ""
+    assert await is_sent_once(outbox, installation, row)
+
+
+async def test_row_from_the_future_is_sent_once(outbox, installation):
+    """If `created_at` is ahead, a row whose result was lost still finds its notification."""
+    row = await outbox.value(
+        "insert into {} (request, created_at) values ($1, now() + '5h') returning id", welcome()
+    )
+    backup = await outbox.row(row) | {"status": "sending", "attempts": 1}
+    await outbox.run("send")
+    await installation.expire_keys()
+    await outbox.value("truncate {}")
+    await outbox.value("insert into {} select * from jsonb_populate_record(null::{}, $1)", backup)
+    await outbox.run("send")
+    assert await is_sent_once(outbox, installation, row)
+
+
+@pytest.mark.parametrize(
+    "constraint",
+    [
+        "alter table {} add check (request ?| array['template_id', 'content'])",
+        "create unique index on {} (request)",
+    ],
+)
+async def test_constraint_on_the_request(outbox, installation, constraint):
+    """A row whose values cannot be removed keeps them and gets its outcome. The others lose their values."""
+    await change(outbox, constraint)
+    to = fresh_address()
+    rows = [
+        await outbox.add({"to": to, "content": {"email": {"subject": "Hi", "text": text}}}) for text in "ab"
+    ]
+    other = await outbox.add()
+    async with outbox.relay() as relay:
+        await relay.run("send")
+        assert "with the constraint outbox_" in await problems(relay)
+    assert all([await is_sent_once(outbox, installation, row) for row in (*rows, other)])
+    assert "variables" not in (await outbox.row(other))["request"]
+
+
+@pytest.mark.parametrize("refused", ["true", "new.status = 'accepted'"], ids=["claim", "result"])
+async def test_row_that_refuses_changes(outbox, installation, refused):
+    """A row whose trigger fails holds up no others. It is sent once, and the doctor shows no values."""
+    first, odd, last = [await outbox.add() for _ in range(3)]
+    await change(
+        outbox,
+        "create function {}_no() returns trigger language plpgsql as $$ begin raise 'sesame'; end $$; "
+        f"create trigger no before update of status on {{}} for each row "
+        f"when (new.id = '{odd}' and {refused}) execute function {{}}_no()",
+    )
+    async with outbox.relay() as relay:
+        for _ in range(2):
+            await relay.run("send")
+            await installation.expire_keys()
+            await outbox.let_time_pass()
+        assert "the error P0001" in (found := await problems(relay))
+    assert "sesame" not in found
+    assert all([await is_sent_once(outbox, installation, row) for row in (first, last)])
+    await change(outbox, "drop trigger no on {}")
+    await outbox.run("send")
+    assert await is_sent_once(outbox, installation, odd)
+
+
+async def test_backlog_that_cannot_be_sorted(outbox):
+    """If a constraint does not allow the ranks in `check_at`, all rows are still sent."""
+    await outbox.value("alter table {} add check (check_at >= created_at)")
+    await outbox.value("insert into {} (request) select '1' from generate_series(1, 600)")
+    await outbox.run("send")
+    assert await outbox.value("select count(*) from {} where status = 'rejected'") == 600
+
+
+async def test_outcomes_and_deletes_that_are_refused(outbox, installation):
+    """A row that refuses its outcome, and one that another table refers to, hold up no others."""
+    bounced, referred, other = rows = [await outbox.add() for _ in range(3)]
+    await outbox.run("send")
+    for row, status in zip(rows, ["bounced", "delivered", "delivered"], strict=True):
+        await installation.end(*await installation.notifications(row), status)
+    await change(
+        outbox, "alter table {} add check (status <> 'bounced'); create table {}_log (row uuid references {})"
+    )
+    await outbox.value("insert into {}_log values ($1)", referred)
+    await outbox.let_time_pass()
+    await outbox.run("follow")
+    assert await outbox.state(other) == ("delivered", None)
+    await outbox.value("update {} set finished_at = finished_at - interval '1 year'")
+    await outbox.run("delete")
+    assert set(await outbox.value("select array_agg(id) from {}")) == {bounced, referred}
+
+
+async def test_isolation_level(outbox):
+    """The relay works at `read committed`, and leaves a pooler's session at the database's default."""
+    await change(
+        outbox,
+        f"alter role {ROLE} set default_transaction_isolation = serializable; "
+        "alter table {} add check (current_setting('transaction_isolation') = 'read committed')",
+    )
+    row, url = await outbox.add(), outbox.settings.database_url
+    try:
+        with pgbouncer.pgbouncer(url, [ROLE], sessions=1) as port:
+            await outbox.run("send", database_url=pgbouncer.through(port, url))
+            pooled = replace(outbox, sql=await connect(pgbouncer.through(port, url)))
+            assert await pooled.value("show transaction_isolation") == "serializable"
+            await pooled.sql.close()
+    finally:
+        await outbox.value(f"alter role {ROLE} reset default_transaction_isolation")
+    assert await outbox.state(row) == ("accepted", None)

@@ -1,0 +1,92 @@
+"""A row that has waited never undoes a newer change of its user."""
+
+from datetime import UTC, datetime, timedelta
+from email.utils import format_datetime
+from time import time
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+
+from outbox.conftest import welcome
+from tidings.client.http import open_session
+from tidings.kit.ids import now
+from tidings.outbox import rules
+from tidings.outbox.client import RelayClient
+
+OWN = "2020-01-31T09:00:00+01:00"
+OLDER_GATEWAY = (b"written_at", b"written_on")
+"""The gateway does not know this name, so it responds as a release without the field does."""
+
+
+async def test_age_of_rows(outbox, installation):
+    """A request with `to` gets its row's time, unless it has its own. The row does not change."""
+    rows = [await outbox.add(welcome(**own)) for own in ({}, {"written_at": None}, {"written_at": OWN})]
+    await outbox.add({"user_id": "nobody", "template_id": "welcome"})
+    await outbox.value("update {} set created_at = now() - interval '3 days'")
+    await outbox.run("send")
+    [[first, null, own, by_id]] = installation.front.batches
+    for request in (first, null):
+        age = now() - datetime.fromisoformat(request["written_at"])
+        assert timedelta(days=3) <= age < timedelta(days=3, hours=1)
+    assert own["written_at"] == OWN
+    assert "written_at" not in by_id | (await outbox.row(rows[0]))["request"]
+    assert [await outbox.state(row) for row in rows] == [("accepted", None)] * 3
+
+
+async def test_invalid_own_time(outbox):
+    """A row's own `written_at` is checked like any field."""
+    row = await outbox.add(welcome(written_at="yesterday"))
+    await outbox.run("send")
+    assert await outbox.state(row) == ("rejected", "invalid_request")
+
+
+async def test_gateway_without_the_field(outbox, installation):
+    """If the gateway does not know `written_at`, rows are sent without it. Other errors still reject them."""
+    installation.front.rename = OLDER_GATEWAY
+    rows = [await outbox.add(welcome(**own)) for own in ({}, {"written_at": OWN}, {"colour": "red"})]
+    await outbox.run("send")
+    assert [(await outbox.state(row))[0] for row in rows] == ["accepted", "accepted", "rejected"]
+    assert "colour" in (await outbox.row(rows[2]))["problem"]["detail"]
+
+
+@pytest.mark.parametrize("rename", [OLDER_GATEWAY, (b"", b"")], ids=["without", "with another time"])
+async def test_repeated_row(outbox, installation, rename):
+    """A row is the same request whatever `written_at` it had before, so it is replayed without a look-up."""
+    row = await outbox.add()
+    backup = await outbox.row(row) | {"created_at": (now() - timedelta(minutes=1)).isoformat()}
+    installation.front.rename = rename
+    await outbox.run("send")
+    installation.front.rename = (b"", b"")
+    await outbox.value("truncate {}")
+    await outbox.value("insert into {} select * from jsonb_populate_record(null::{}, $1)", backup)
+    replayed = []
+
+    async def forget_request_id():
+        update = "update notifications set request_id = 'other' where request_id = $1 returning id"
+        replayed.extend(await installation.admin.fetch(update, f"outbox-{row}"))
+
+    installation.front.before_response = forget_request_id
+    await outbox.run("send")
+    assert [str(one["id"]) for one in replayed] == [(await outbox.row(row))["notification_id"]]
+
+
+@pytest.mark.parametrize("lead", [-3600, 0, 3600])
+def test_clock_of_the_database(lead):
+    """A row that is a minute old by the database's clock was written a minute ago by the relay's."""
+    assert rules.written_at(9_940 + lead, 10_000 + lead, asked=10_000, answered=10_001) == 9_940
+
+
+@pytest.mark.parametrize("hours", [-5, 5])
+async def test_clock_of_the_gateway(hours):
+    """Times are converted to the gateway's clock, and are never later than they should be."""
+    lead = timedelta(hours=hours)
+
+    async def respond(_request):
+        date = format_datetime(datetime.now(UTC) + lead, usegmt=True)
+        return web.json_response({"notifications": []}, headers={"Date": date})
+
+    async with RawTestServer(respond) as gateway, open_session() as session:
+        client = RelayClient(session, str(gateway.make_url("")), "key")
+        await client.look_up("request_ids", ["one"])
+    assert timedelta(0) <= -(client.on_gateway_clock(time()) - now() - lead) < timedelta(minutes=1)

@@ -1,0 +1,31 @@
+"""Rows name their recipients in the forms that SQL makes easy."""
+
+import secrets
+
+from outbox.conftest import welcome
+from outbox.test_faults import is_sent_once
+from support.world import fresh_address
+
+
+async def test_own_id_as_a_number(outbox, installation):
+    """An integer key of the application names its user."""
+    number = 10**8 + secrets.randbelow(10**8)
+    user = await installation.api.put(f"/v1/users/external/{number}", json={"email": fresh_address()})
+    row = await outbox.add()
+    await outbox.value("update {} set request['to'] = jsonb_build_object('external_id', $1::integer)", number)
+    await outbox.run("send")
+    [notification] = await installation.notifications(row)
+    assert (await installation.api.get(f"/v1/notifications/{notification}")).json()["user_id"] == user.json()[
+        "id"
+    ]
+
+
+async def test_followers(outbox, installation):
+    """A row can ask for a topic's followers. A look-up that found nothing does not reach them."""
+    topic, own_id = f"post:{secrets.token_hex(6)}", secrets.token_hex(6)
+    await installation.api.put(f"/v1/users/external/{own_id}", json={"email": fresh_address()})
+    (await installation.api.post(f"/v1/topics/{topic}/followers", json={"add": [own_id]})).raise_for_status()
+    followers, null = [await outbox.add(welcome(to=to, topic=topic)) for to in ({"followers": True}, None)]
+    await outbox.run("send")
+    assert await is_sent_once(outbox, installation, followers)
+    assert await outbox.state(null) == ("rejected", "invalid_request")
