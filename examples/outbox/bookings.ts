@@ -1,26 +1,10 @@
 // Bookings with a reminder, in Drizzle. README.md shows how to run it.
 import { and, eq, isNotNull, notInArray } from "drizzle-orm";
 import { drizzle } from "drizzle-orm/node-postgres";
-import { integer, jsonb, pgTable, text, timestamp } from "drizzle-orm/pg-core";
+import { outbox } from "./outbox.js";
+import { bookings } from "./schema.js";
 
 const DAY = 24 * 60 * 60 * 1000;
-
-const bookings = pgTable("bookings", {
-  id: integer().primaryKey().generatedAlwaysAsIdentity(),
-  email: text().notNull(),
-  startsAt: timestamp("starts_at", { withTimezone: true }).notNull(),
-});
-
-/** The columns of the outbox that this application uses. */
-const outbox = pgTable("tidings_outbox", {
-  bookingId: integer("booking_id").references(() => bookings.id, { onDelete: "cascade" }),
-  request: jsonb().notNull(),
-  sendAt: timestamp("send_at", { withTimezone: true }),
-  status: text(),
-  reason: text(),
-  finishedAt: timestamp("finished_at", { withTimezone: true }),
-});
-
 const db = drizzle(process.env.DATABASE_URL!);
 
 /** Adds a booking, and a reminder for the day before. Returns the booking's id. */
