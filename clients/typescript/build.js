@@ -1,5 +1,5 @@
-// Generates the types from the description of the API, and compiles the package for `import` and for `require`.
-import { readFileSync, rmSync, writeFileSync } from "node:fs";
+// Generates types and tables from the description of the API, and compiles the package for `import` and `require`.
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import process from "node:process";
 
@@ -14,6 +14,45 @@ const schema = astToString(await openapiTS(description))
   .replace(/\b((?:variables|attributes|sample)\?: {\s+\[key: string\]: )unknown/g, "$1any")
   .replace(/\b((?:since|until|created_from|created_to)\?: )string/g, "$1Date | string");
 writeFileSync("src/schema.d.ts", schema);
+
+const keys = {}, uploads = [], bodies = {}, shapes = {};
+for (const [path, methods] of Object.entries(description.paths)) {
+  for (const [method, { parameters, requestBody }] of Object.entries(methods)) {
+    if (method === "get") continue;
+    const name = `${method.toUpperCase()} ${path}`;
+    const key = parameters?.find((one) => one.name === "Idempotency-Key");
+    keys[name] = key ? { overrides: key["x-overrides"], bytes: key["x-max-body-bytes"] } : null;
+    const json = Object.entries(requestBody?.content ?? {}).find(([type]) => /[/+]json$/.test(type));
+    if (json) bodies[name] = shapeOf(json[1].schema);
+    else if (requestBody) uploads.push(name);
+  }
+}
+mkdirSync("src/generated", { recursive: true });
+writeFileSync(
+  "src/generated/writes.ts",
+  `export const KEYS: Record<string, { overrides?: string; bytes?: number } | null> = ${JSON.stringify(keys)};
+export const UPLOADS: string[] = ${JSON.stringify(uploads)};\n`,
+);
+writeFileSync(
+  "src/generated/bodies.ts",
+  `import type { Shape } from "../shapes.js";
+export const BODIES: Record<string, Shape> = JSON.parse(${JSON.stringify(JSON.stringify(bodies))});
+export const SHAPES: Record<string, Shape> = JSON.parse(${JSON.stringify(JSON.stringify(shapes))});\n`,
+);
+
+/** A schema without its texts. The schemas that it refers to are added to `shapes`. */
+function shapeOf({ description: _, title: _t, examples: _e, default: _d, format: _f, ...shape }) {
+  if (shape.$ref && !(shape.$ref in shapes)) {
+    shapes[shape.$ref] = {}; // a schema can refer to itself
+    shapes[shape.$ref] = shapeOf(description.components.schemas[shape.$ref.split("/").at(-1)]);
+  }
+  for (const name of ["oneOf", "anyOf", "allOf"]) shape[name] &&= shape[name].map(shapeOf);
+  for (const name of ["items", "additionalProperties"]) shape[name] &&= shapeOf(shape[name]);
+  shape.properties &&= Object.fromEntries(Object.entries(shape.properties).map(([name, one]) => [name, shapeOf(one)]));
+  // The gateway also accepts other spellings, such as `en_GB`.
+  delete shape.properties?.locale?.pattern;
+  return shape;
+}
 
 rmSync("dist", { recursive: true, force: true });
 const { config } = ts.readConfigFile("src/tsconfig.json", ts.sys.readFile);

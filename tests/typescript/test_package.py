@@ -13,7 +13,7 @@ from tidings.kit.ids import now
 from tidings.kit.standard_webhooks import signed_headers
 from typescript.package import DENO, PACKAGE, TSC, build, page_blocks, write_project
 
-TESTS = sorted(str(path) for path in (PACKAGE / "test").glob("*.test.ts"))
+TESTS = sorted(str(path) for path in (PACKAGE / "test").glob("*.test.[jt]s"))
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,9 @@
 import { readSecret, type Settings } from "./configuration.js";
 import { Refused } from "./errors.js";
-import { type Call, type Gateway, HttpGateway, replaced } from "./gateway.js";
+import { type Gateway, HttpGateway, replaced } from "./gateway.js";
+import { guardArguments } from "./guards.js";
 import {
+  asBroadcast,
   asDefaults,
   asItem,
   asNotification,
@@ -9,28 +11,37 @@ import {
   type Recipients,
   type UserName,
   type What,
+  type WhatToBroadcast,
 } from "./notifications.js";
 import {
   type Abortable,
   type Body,
+  draftCall,
   type Input,
-  makeCall,
   type Operation,
   type Parts,
   type Query,
   type Result,
+  type Schemas,
+  takesKey,
 } from "./operations.js";
 import { now, sleep } from "./retries.js";
-import { asUser } from "./values.js";
+import { asList, asUser, kindOf } from "./values.js";
 
 export type Accepted = Result<"POST /v1/notifications">;
 export type Batch = Result<"POST /v1/notifications/batch">;
 export type Notification = Result<"GET /v1/notifications/{notification_id}">;
+export type Broadcast = Result<"GET /v1/broadcasts/{broadcast_id}">;
 export type User = Result<"GET /v1/users/{user_id}">;
 export type Preferences = Result<"GET /v1/users/{user_id}/preferences">;
 
+type Users = UserName | Iterable<UserName>;
+type Mute = Omit<Schemas["Mute"], "topic">;
+
 /** Seconds between the first reads of `wait`. Later ones are two seconds apart. */
 const LOOKS = [0.1, 0.1, 0.2, 0.4, 0.8];
+/** For writes whose retry needs the first response. Others get no key, so that the gateway stores no response. */
+const ONCE = { once: true };
 
 /**
  * An installation of Tidings. One client is enough for a whole program.
@@ -40,6 +51,10 @@ const LOOKS = [0.1, 0.1, 0.2, 0.4, 0.8];
  */
 export class Tidings {
   readonly #gateway: Gateway;
+
+  static {
+    guardArguments(this.prototype);
+  }
 
   constructor(settings: Settings = {}) {
     this.#gateway = new HttpGateway(settings);
@@ -58,11 +73,17 @@ export class Tidings {
     return await this.#send({ ...asItem(what), topic });
   }
 
-  /** Send up to 1,000 notifications. Each is accepted or rejected separately: check `refused` in the result. */
-  async sendMany(notifications: readonly BatchItem[], defaults: BatchItem = {}): Promise<Batch> {
-    const items = notifications.map((one) => asNotification(one, defaults));
-    const body = { notifications: items, defaults: asDefaults(defaults) };
-    return await this.#ask("POST /v1/notifications/batch", { body, headers: newKey(), signal: defaults.signal });
+  /**
+   * Send up to 1,000 notifications. Each is accepted or rejected separately: check `refused` in the result.
+   * With `all_or_nothing`, up to 100 are accepted together, and a rejected one throws.
+   */
+  async sendMany(
+    notifications: Iterable<BatchItem>,
+    { all_or_nothing, ...defaults }: BatchItem & { all_or_nothing?: boolean } = {},
+  ): Promise<Batch> {
+    const items = asList(notifications).map((one) => kindOf(one) === "Object" ? asNotification(one, defaults) : one);
+    const body = { notifications: items, defaults: asDefaults(defaults), all_or_nothing: all_or_nothing || undefined };
+    return await this.#ask("POST /v1/notifications/batch", { body, signal: defaults.signal }, ONCE);
   }
 
   /** The current state of a notification, with its timeline. */
@@ -87,7 +108,10 @@ export class Tidings {
   }
 
   /** Cancel a notification. If it is too late, the call is refused with `already_sending` or `already_settled`. */
-  cancel(id: string, options: { reason?: string } = {}): Promise<Notification> {
+  cancel(
+    id: string,
+    options: { reason?: string } = {},
+  ): Promise<Result<"POST /v1/notifications/{notification_id}/cancel">> {
     const path = { notification_id: id };
     return this.#ask("POST /v1/notifications/{notification_id}/cancel", { path, body: options });
   }
@@ -97,10 +121,39 @@ export class Tidings {
     return this.#ask("POST /v1/notifications/cancel", { body: which });
   }
 
+  /** Send a notification to everyone in an audience. With the same `request_id`, you get the same broadcast. */
+  async sendBroadcast(audience: string, ...what: WhatToBroadcast): Promise<Broadcast> {
+    return await this.#ask("POST /v1/broadcasts", { body: { ...asBroadcast(asItem(what)), audience } });
+  }
+
+  /** A broadcast with its progress. */
+  readBroadcast(id: string): Promise<Broadcast> {
+    return this.#ask("GET /v1/broadcasts/{broadcast_id}", { path: { broadcast_id: id } });
+  }
+
+  /** Pause a broadcast. After a few seconds, it sends nothing until you resume it. */
+  pauseBroadcast(id: string): Promise<Broadcast> {
+    return this.#ask("POST /v1/broadcasts/{broadcast_id}/pause", { path: { broadcast_id: id } });
+  }
+
+  resumeBroadcast(id: string): Promise<Broadcast> {
+    return this.#ask("POST /v1/broadcasts/{broadcast_id}/resume", { path: { broadcast_id: id } });
+  }
+
+  /** Stop a broadcast permanently. */
+  stopBroadcast(id: string): Promise<Broadcast> {
+    return this.#ask("DELETE /v1/broadcasts/{broadcast_id}", { path: { broadcast_id: id } });
+  }
+
   /** Store or replace a user under your own id. */
   async putUser(externalId: UserName, details: Body<"PUT /v1/users/external/{external_id}">): Promise<User> {
     const path = { external_id: asUser(externalId) };
     return await this.#ask("PUT /v1/users/external/{external_id}", { path, body: details });
+  }
+
+  /** Change only the details that you name. `null` clears a field, and `attributes` are merged. */
+  async updateUser(user: UserName, changes: Body<"PATCH /v1/users/{user_id}">): Promise<User> {
+    return await this.#ask("PATCH /v1/users/{user_id}", { path: await this.#pathOf(user), body: changes });
   }
 
   /** The user with your own id, if there is one. */
@@ -108,10 +161,11 @@ export class Tidings {
     return (await this.#ask("GET /v1/users", { query: { external_id: asUser(externalId) } })).users[0];
   }
 
-  /** Erase all personal data of a user, who is named by the `id` in Tidings or by `{ external_id }`. */
-  async eraseUser(user: UserName): Promise<void> {
-    const id = typeof user === "object" ? await this.#lookUp(user) : user;
-    await this.#ask("DELETE /v1/users/{user_id}", { path: { user_id: id } });
+  /** Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone. */
+  async eraseUser(user: UserName, { include_paired }: { include_paired?: boolean } = {}): Promise<void> {
+    // The look-up also works with a gateway that takes only its own ids in this path.
+    const path = { user_id: typeof user === "object" || isReserved(user) ? await this.#lookUp(user) : user };
+    await this.#ask("DELETE /v1/users/{user_id}", { path, query: { include_paired: include_paired || null } }, ONCE);
   }
 
   /** A user's choices and opt-outs. */
@@ -129,13 +183,27 @@ export class Tidings {
     return await this.#ask("PATCH /v1/users/{user_id}/preferences", parts);
   }
 
-  /** Add a chat destination. For `webhook` without a `secret`, only the first response contains the new one. */
+  /** Register a device for push notifications, as an app does at each start. */
+  async addDevice(
+    user: UserName,
+    device: Body<"POST /v1/users/{user_id}/tokens">,
+  ): Promise<Result<"POST /v1/users/{user_id}/tokens">> {
+    return await this.#ask("POST /v1/users/{user_id}/tokens", { path: await this.#pathOf(user), body: device });
+  }
+
+  /** Send no more push notifications to a device. Removing it twice is not an error. */
+  async removeDevice(user: UserName, id: string): Promise<void> {
+    const path = { ...await this.#pathOf(user), token_id: id };
+    await this.#ask("DELETE /v1/users/{user_id}/tokens/{token_id}", { path });
+  }
+
+  /** Add a chat destination. For a new `webhook` without a `secret`, the response contains a generated one. */
   async addDestination(
     user: UserName,
     destination: Body<"POST /v1/users/{user_id}/destinations">,
   ): Promise<Result<"POST /v1/users/{user_id}/destinations">> {
     const parts = { path: await this.#pathOf(user), body: destination };
-    return await this.#ask("POST /v1/users/{user_id}/destinations", parts);
+    return await this.#ask("POST /v1/users/{user_id}/destinations", parts, ONCE);
   }
 
   /** Remove a chat destination from this user. Removing it twice is not an error. */
@@ -147,10 +215,31 @@ export class Tidings {
   /** Add and remove up to 1,000 followers. Notifications about the topic that wait for removed ones are cancelled. */
   async changeFollowers(
     topic: string,
-    { add = [], remove = [] }: { add?: readonly UserName[]; remove?: readonly UserName[] },
+    { add = [], remove = [], ...rest }: { add?: Users; remove?: Users },
   ): Promise<Result<"POST /v1/topics/{topic}/followers">> {
-    const body = { add: [...add].map((one) => asUser(one)), remove: [...remove].map((one) => asUser(one)) };
-    return await this.#ask("POST /v1/topics/{topic}/followers", { path: { topic }, body });
+    const ids = (users: Users) => asList(users).map((one) => asUser(one));
+    const body = { ...rest, add: ids(add), remove: ids(remove) };
+    return await this.#ask("POST /v1/topics/{topic}/followers", { path: { topic }, body }, ONCE);
+  }
+
+  /** Send a user nothing about a topic or a prefix. `category` and `channel` narrow the mute. */
+  async mute(user: UserName, topic: string, options: Mute = {}): Promise<void> {
+    const body = { add: [{ ...options, topic }] };
+    await this.#ask("POST /v1/users/{user_id}/mutes", { path: await this.#pathOf(user), body });
+  }
+
+  /** Remove the mute with these arguments. */
+  async unmute(user: UserName, topic: string, options: Mute = {}): Promise<void> {
+    const body = { remove: [{ ...options, topic }] };
+    await this.#ask("POST /v1/users/{user_id}/mutes", { path: await this.#pathOf(user), body });
+  }
+
+  /** A page of a user's mutes. */
+  async mutes(
+    user: UserName,
+    page: Query<"GET /v1/users/{user_id}/mutes"> = {},
+  ): Promise<Result<"GET /v1/users/{user_id}/mutes">> {
+    return await this.#ask("GET /v1/users/{user_id}/mutes", { path: await this.#pathOf(user), query: page });
   }
 
   /** A token that opens the inbox of the user with your own id. Return it as JSON from your endpoint for the bell. */
@@ -169,23 +258,20 @@ export class Tidings {
     options: Omit<Body<"PUT /v1/callback-endpoints/named/{name}">, "url"> = {},
   ): Promise<Result<"PUT /v1/callback-endpoints/named/{name}">> {
     const body = { ...options, url, secret: options.secret || readSecret("TIDINGS_CALLBACK_SECRET") || null };
-    return await this.#ask("PUT /v1/callback-endpoints/named/{name}", { path: { name }, body, headers: newKey() });
+    return await this.#ask("PUT /v1/callback-endpoints/named/{name}", { path: { name }, body }, ONCE);
   }
 
-  /** Call any operation of the API. A write gets an `Idempotency-Key`, unless it has its own key. */
+  /** Call any operation of the API. A write gets an `Idempotency-Key`, unless it has its own key or is too large. */
   async call<O extends Operation>(
     operation: O,
     ...[input]: object extends Input<O> ? [input?: Input<O>] : [input: Input<O>]
   ): Promise<Result<O>> {
-    const call = makeCall(operation, input ?? {}, true);
-    if (needsKey(operation, input?.body)) call.headers = { ...newKey(), ...call.headers };
-    return await this.#carryOut(call) as Result<O>;
+    return await this.#ask(operation, input ?? {}, { once: true, anyResponse: true });
   }
 
   async #pathOf(user: UserName): Promise<{ user_id: string }> {
     const name = asUser(user);
-    // Paths that begin with /v1/users/external/ belong to another operation.
-    return { user_id: name === "external" ? await this.#lookUp(name) : name };
+    return { user_id: isReserved(name) ? await this.#lookUp(name) : name };
   }
 
   async #lookUp(externalId: UserName): Promise<string> {
@@ -195,28 +281,30 @@ export class Tidings {
   }
 
   #send(item: BatchItem): Promise<Accepted> {
-    const body = asNotification(item);
-    const operation = "POST /v1/notifications";
-    return this.#ask(operation, { body, headers: needsKey(operation, body) ? newKey() : {} });
+    return this.#ask("POST /v1/notifications", { body: asNotification(item) }, ONCE);
   }
 
-  async #ask<O extends Operation>(operation: O, parts: Parts): Promise<Result<O>> {
-    return await this.#carryOut(makeCall(operation, parts)) as Result<O>;
-  }
-
-  #carryOut(call: Call): Promise<unknown> {
-    return (replaced.__tidingsFake ?? this.#gateway).ask(call);
+  async #ask<O extends Operation>(
+    operation: O,
+    parts: Parts,
+    { once = false, anyResponse = false } = {},
+  ): Promise<Result<O>> {
+    // A test may remove its double before a blob has been read.
+    const gateway = replaced.__tidingsFake ?? this.#gateway;
+    const { refused, ...draft } = draftCall(operation, parts);
+    const body = draft.body instanceof Promise ? await draft.body : draft.body;
+    if (once && takesKey(operation, body)) draft.headers["idempotency-key"] ??= crypto.randomUUID();
+    const result = await gateway.ask({ ...draft, body, anyResponse });
+    for (const [index, { problem }] of refused) {
+      Object.assign((result as Batch).items?.[index]?.problem ?? {}, { ...problem, errors: [] });
+    }
+    return result as Result<O>;
   }
 }
 
-function needsKey(operation: Operation, body: unknown): boolean {
-  // With a key in the header, the gateway would take the `request_id` as a name only.
-  if (operation === "POST /v1/notifications") return (body as BatchItem | undefined)?.request_id == null;
-  return !operation.startsWith("GET ");
-}
-
-function newKey(): Record<string, string> {
-  return { "idempotency-key": crypto.randomUUID() };
+/** Whether an id is a word that other operations have below /v1/users. */
+function isReserved(id: unknown): boolean {
+  return id === "external" || id === "import" || id === "search";
 }
 
 /** The client that the environment configures. */

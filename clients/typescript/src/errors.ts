@@ -22,6 +22,10 @@ export class TidingsError extends Error {
   /** Finds the request in the gateway's logs. */
   readonly correlation_id: string | undefined;
 
+  static {
+    shareWithCopies(this, "TidingsError");
+  }
+
   constructor(readonly problem: Problem, options?: { cause?: unknown }) {
     super(`${problem.detail} (${problem.code})`, options);
     this.code = problem.code;
@@ -34,6 +38,10 @@ export class TidingsError extends Error {
 /** The same call would be rejected again. */
 export class Refused extends TidingsError {
   override readonly name = "Refused";
+
+  static {
+    shareWithCopies(this, "Refused");
+  }
 }
 
 /**
@@ -45,6 +53,10 @@ export class Unavailable extends TidingsError {
   /** Seconds to wait, if the gateway asks for it. */
   readonly retry_after: number | undefined;
 
+  static {
+    shareWithCopies(this, "Unavailable");
+  }
+
   constructor(problem: Problem, options?: { retry_after?: number | undefined; cause?: unknown }) {
     super(problem, options);
     this.retry_after = options?.retry_after;
@@ -53,4 +65,15 @@ export class Unavailable extends TidingsError {
 
 export function invalid(detail: string): Refused {
   return new Refused({ code: "invalid_request", detail });
+}
+
+/** Let `instanceof` also recognise the errors of another copy of this package, such as the one for `require`. */
+function shareWithCopies(kind: { prototype: object }, name: string): void {
+  const mark = Symbol.for(`tidings-client.${name}`);
+  Object.defineProperty(kind.prototype, mark, { value: true });
+  Object.defineProperty(kind, Symbol.hasInstance, {
+    value(this: unknown, error: unknown): boolean {
+      return this === kind ? mark in Object(error) : Function.prototype[Symbol.hasInstance].call(this, error);
+    },
+  });
 }

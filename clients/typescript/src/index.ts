@@ -5,6 +5,7 @@ export { type CallbackEvent, type RawCallback, verifyCallback } from "./callback
 export {
   type Accepted,
   type Batch,
+  type Broadcast,
   type Notification,
   type Preferences,
   Tidings,
@@ -13,7 +14,16 @@ export {
 } from "./client.js";
 export type { Settings } from "./configuration.js";
 export { type Fault, type Problem, Refused, TidingsError, Unavailable } from "./errors.js";
-export type { BatchItem, Message, Options, Recipients, To, UserName, Variables } from "./notifications.js";
+export type {
+  BatchItem,
+  BroadcastOptions,
+  Message,
+  Options,
+  Recipients,
+  To,
+  UserName,
+  Variables,
+} from "./notifications.js";
 export type { Body, Input, Operation, Query, Result, Schemas } from "./operations.js";
 export type { components, operations, paths } from "./schema.js";
 

@@ -1,7 +1,8 @@
 // The options of notifications, and how they become fields of the API.
 import { invalid } from "./errors.js";
+import { asObject } from "./guards.js";
 import type { Abortable, Schemas } from "./operations.js";
-import { asId, asUser, type Id } from "./values.js";
+import { asList, type Id, type Json, kindOf } from "./values.js";
 
 type Fields = Required<Schemas["NotificationRequest"]>;
 type Field<Name extends keyof Fields> = NonNullable<Fields[Name]>;
@@ -11,14 +12,14 @@ type Optional<T> = { [Name in keyof T]?: T[Name] | undefined };
 export type UserName = Id | { external_id: Id };
 /** An email address, a phone number that begins with `+`, a user's `id` in Tidings, or a user's details. */
 export type To = string | (Omit<Schemas["Recipient"], "external_id"> & { external_id?: Id | null });
-/** One recipient, or up to 1,000. In a list, a string or a number can also be your own id. */
-export type Recipients = To | readonly (To | UserName)[];
+/** One recipient, up to 1,000, or the followers of the `topic`. A number is your own id, and a string can be. */
+export type Recipients = To | UserName | readonly (To | UserName)[] | { followers: true };
 // deno-lint-ignore no-explicit-any -- only `any` accepts values whose type is an interface
 export type Variables = Record<string, any>;
 
 type Attachment = Omit<NonNullable<Field<"email">["attachments"]>[number], "content"> & {
   /** Bytes, or base64. */
-  content?: Uint8Array | string;
+  content?: ArrayBufferView | ArrayBuffer | Blob | string;
 };
 
 interface Friendlier {
@@ -45,63 +46,118 @@ interface Texts {
   content: Field<"content">;
 }
 
-/** Your own content instead of a template, with the options. */
-export type Message =
-  & Options
+type Content =
   & Optional<Texts>
   & (Pick<Texts, "subject" | "text"> | Pick<Texts, "subject" | "html"> | Pick<Texts, "content"> | {
     channel: "sms";
     text: string;
   });
 
-/** A notification in a batch, or the defaults of the batch. */
-export type BatchItem = Options & Optional<Texts & { to: Recipients; template_id: string; variables: Variables }>;
+/** Your own content instead of a template, with the options. */
+export type Message = Options & Content;
+
+type Item = Options & Optional<Texts & { to: Recipients; template_id: string; variables: Variables }>;
+
+/** A notification in a batch, or the defaults of the batch. In a notification, `null` removes a default. */
+export type BatchItem = { [Name in keyof Item]: Item[Name] | null } & Abortable;
 
 /** The arguments that follow the recipient. */
-export type What = [template: string, variables?: Variables | undefined, options?: Options] | [message: Message];
+export type What =
+  | [template: string, variables?: Variables | undefined, options?: Options]
+  | [message: Message, options?: Options];
+
+/** The fields of a broadcast, and those options of a notification that it can have. */
+export type BroadcastOptions =
+  & Optional<Omit<Schemas["BroadcastRequest"], "audience" | "notification" | "send_at">>
+  & Pick<Options, keyof Options & keyof Schemas["BroadcastNotification"] | "send_at" | "sender" | "signal">
+  & { request_id: string };
+
+/** The arguments that follow the audience. */
+export type WhatToBroadcast =
+  | [template: string, variables: Variables | undefined, options: BroadcastOptions]
+  | [message: Content & BroadcastOptions]
+  | [message: Content, options: BroadcastOptions];
 
 const ID = /^[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}$/i;
+const TEXTS = ["subject", "text", "html"] as const;
+const CONTENT = ["content", ...TEXTS] as const;
 
-export function asItem([first, variables, options]: What): BatchItem {
-  return typeof first === "string" ? { ...options, template_id: first, variables } : first;
+/** The arguments of a send method as one object. */
+export function asItem([first, ...others]: What | WhatToBroadcast): BatchItem {
+  const hasTemplate = typeof first === "string";
+  if (!hasTemplate && kindOf(first) !== "Object") throw invalid("Give the id of a template, or your own content");
+  const item: Json = hasTemplate ? { template_id: first, variables: others.shift() ?? undefined } : { ...first };
+  for (const [name, value] of others.flatMap((one) => Object.entries(asObject(one, "options")))) {
+    item[name] ??= value;
+    if (!hasTemplate && value != null && item[name] !== value) throw invalid(`\`${name}\` is given twice`);
+  }
+  return item;
 }
 
 /** A notification as fields of the API, with its channel. `defaults` are those of its batch. */
-export function asNotification(own: BatchItem, defaults: BatchItem = {}): Record<string, unknown> {
-  const all = { ...given(defaults), ...given(own) };
-  if (all.topic && all.to == null && ("to" in own || "to" in defaults)) {
-    throw invalid("`to` has no value. For the followers of a topic, use `sendToFollowers`");
-  }
-  const hasContent = (own.content ?? own.subject ?? own.text ?? own.html) != null;
-  const hasTemplate = own.template_id || (all.template_id && !hasContent);
-  const templateDecides = hasTemplate && !all.also && !all.fallback;
-  return asFields({ ...own, channel: all.channel ?? (templateDecides ? undefined : "email") });
-}
-
-/** The defaults of a batch as fields of the API. Each notification has its own channel, or none. */
-export function asDefaults(defaults: BatchItem): Record<string, unknown> {
-  return { ...asFields(defaults), channel: undefined, signal: undefined };
-}
-
-function asFields(item: BatchItem): Record<string, unknown> {
-  const { to, actor, subject, text, html, sender, ...rest } = given(item);
-  const fields: Record<string, unknown> = rest;
-  if (typeof to === "string" && ID.test(to)) fields.user_id = to;
-  else if (Array.isArray(to) || to instanceof Set) fields.to = [...to].map(asRecipient);
-  else fields.to = typeof to === "object" ? asRecipient(to) : to;
-  if (actor != null) fields.actor = asUser(actor, "actor");
-  if (sender != null) fields.email = { sender, ...rest.email };
-  const isSms = rest.channel === "sms" && text != null;
-  const email = given({ subject, html, text: isSms ? undefined : text });
-  const parts = given({ sms: isSms ? { text } : undefined, email: Object.keys(email).length ? email : undefined });
-  if (Object.keys(parts).length) fields.content = { ...rest.content, ...parts };
+export function asNotification(own: BatchItem, defaults: BatchItem = {}): Json {
+  const all = withDefaults(own, defaults);
+  const { email = null, content = null, channel } = asFields(all);
+  const fields: Json = { ...asFields(own), channel };
+  // The gateway replaces a default `email` or `content` whole, but several options make up each of them.
+  if (own.email !== undefined || own.sender !== undefined) fields.email = email;
+  const shared = asDefaults(defaults).content;
+  const differs = CONTENT.some((name) => all[name] !== defaults[name]) || all.channel !== (defaults.channel ?? "email");
+  if (differs || !shared) fields.content = content ?? (shared && !own.template_id ? null : undefined);
   return fields;
 }
 
-function asRecipient(one: unknown): unknown {
-  if (typeof one === "number") return asId(one, "to");
-  const id = (one as { external_id?: unknown } | null)?.external_id;
-  return typeof id === "number" ? { ...one as object, external_id: asId(id, "external_id") } : one;
+/** The defaults of a batch as fields of the API. Each notification has its own channel, or none. */
+export function asDefaults(defaults: BatchItem): Json {
+  const fields = asFields(defaults);
+  // The gateway would reject the whole batch. Each notification gets this content with its own subject instead.
+  const email = (fields.content as Texts["content"] | undefined)?.email;
+  if (email && !email.subject) delete fields.content;
+  return { ...fields, channel: undefined, signal: undefined };
+}
+
+/** A broadcast as fields of the API, without its audience. */
+export function asBroadcast(item: BatchItem): Json {
+  const { channel, template_id, variables, content, locale, priority, metadata, email, category, topic, ...rest } =
+    asFields({ ...item, channel: item.channel ?? "email" });
+  const notification = { channel, template_id, variables, content, locale, priority, metadata, email, category, topic };
+  return { ...rest, notification };
+}
+
+/** The options of a notification with the defaults that it can use, and with its channel. */
+function withDefaults(own: BatchItem, defaults: BatchItem): BatchItem {
+  const all = { ...defaults, ...given(own) };
+  const hasTemplate = own.template_id || (all.template_id && CONTENT.every((name) => own[name] == null));
+  all.channel ??= hasTemplate && !all.also && !all.fallback ? undefined : "email";
+  const usesEmail = (all.channel ?? "email") === "email" || all.also || all.fallback;
+  // A default text is left out if the notification has that part of the content, or is not sent as an email.
+  for (const name of TEXTS) {
+    const part = name === "text" && all.channel === "sms" ? "sms" : "email";
+    if (own.content?.[part] || (part === "email" && !usesEmail)) all[name] = own[name];
+  }
+  for (const name of own.template_id ? CONTENT : []) all[name] = own[name] as never;
+  // The notification's `sender` also overrides the `email.sender` of the defaults.
+  if (own.sender !== undefined && !own.email && all.email) all.email = { ...all.email, sender: own.sender };
+  return all;
+}
+
+function asFields(item: BatchItem): Json {
+  const { to, actor, subject, text, html, sender, ...rest } = item;
+  const fields: Json = rest;
+  // A `to` without a value stays a field, so that the guards see it.
+  if (typeof to === "string" && ID.test(to)) fields.user_id = to;
+  else if (typeof to === "number" || typeof to === "bigint") fields.to = { external_id: to };
+  else if (/^(Array|Set|Generator)$|Iterator$/.test(kindOf(to))) fields.to = asList<unknown>(to);
+  else if ("to" in item) fields.to = to;
+  fields.actor = Object(actor).external_id ?? actor;
+  if (sender != null) fields.email = { sender, ...given(rest.email ?? {}) };
+  const isSms = rest.channel === "sms" && text != null;
+  const email = Object.entries({ subject, html, text: isSms ? null : text }).filter(([, value]) => value != null);
+  if (email.length) {
+    fields.content = { ...rest.content, email: { ...rest.content?.email, ...Object.fromEntries(email) } };
+  }
+  if (isSms) fields.content = { ...fields.content as object, sms: { text } };
+  return fields;
 }
 
 function given<T extends object>(fields: T): T {

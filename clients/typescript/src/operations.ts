@@ -1,8 +1,10 @@
 // The operations of the API: their types, which come from its description, and their requests.
 import { invalid, Refused } from "./errors.js";
 import type { Call } from "./gateway.js";
+import { KEYS, UPLOADS } from "./generated/writes.js";
+import { asObject, guardRecipient, guardRequest } from "./guards.js";
 import type { components, paths } from "./schema.js";
-import { asId, asJson } from "./values.js";
+import { asBytes, asId, asPlain, asUser, isBlob, type Json as Fields, withBlobs } from "./values.js";
 
 /** The types of the API by name, such as `Schemas["Notification"]`. */
 export type Schemas = components["schemas"];
@@ -23,7 +25,8 @@ type Content<O extends Operation> = Operations[O] extends { requestBody?: { cont
 type Json<C> = Values<Pick<C, keyof C & JsonType>>;
 type Success<R> = R extends { content: infer C } ? ([Json<C>] extends [never] ? Response : Json<C>) : undefined;
 type Responses<O extends Operation> = Operations[O]["responses"];
-type File<C> = C extends unknown ? (keyof C extends JsonType ? never : Blob) : never;
+type File<C> = C extends unknown ? (keyof C extends JsonType ? never : Blob | ArrayBuffer | ArrayBufferView | string)
+  : never;
 
 /** A method and a path, such as `GET /v1/notifications/{notification_id}`. */
 export type Operation = keyof Operations;
@@ -32,7 +35,7 @@ export type Body<O extends Operation> = Content<O> extends infer C ? (C extends 
 export type Query<O extends Operation> = NonNullable<Operations[O]["parameters"]["query"]>;
 /** The JSON that an operation returns, or the `Response` if it returns a stream or a file. */
 export type Result<O extends Operation> = Success<Responses<O>[keyof Responses<O> & (200 | 201 | 202 | 204)]>;
-/** The parameters and the body of an operation. A file is a `Blob` with its `type`. */
+/** The parameters and the body of an operation. A file is bytes, a text, or a `Blob` with its `type`. */
 export type Input<O extends Operation> =
   & Pick<Operations[O]["parameters"], "path" | "query">
   & (Operations[O] extends { requestBody: unknown } ? { body: Body<O> | File<Content<O>> }
@@ -45,8 +48,6 @@ export interface Abortable {
   signal?: AbortSignal | undefined;
 }
 
-const IDENTIFYING = /(^|_)id$|^(email|phone|address)$/;
-
 /** An `Input` of any operation. */
 export interface Parts extends Abortable {
   path?: object | undefined;
@@ -55,33 +56,102 @@ export interface Parts extends Abortable {
   headers?: Record<string, string> | undefined;
 }
 
-export function makeCall(operation: string, parts: Parts, anyResponse = false): Call {
-  const [method = "", pattern = ""] = operation.split(" ");
-  const [body, ofBody] = takeSignal(parts.body);
-  const [query, ofQuery] = takeSignal(parts.query ?? {}) as [object, AbortSignal?];
-  checkFilters(operation, query, body);
+/** A call whose JSON may still wait for its blobs. */
+export interface Draft extends Omit<Call, "body" | "anyResponse"> {
+  body: Call["body"] | Promise<string>;
+  /** The notifications of a batch that the client refuses, by index. */
+  refused: Map<number, Refused>;
+}
+
+/** The request for an operation. Every call passes here. */
+export function draftCall(operation: string, parts: Parts): Draft {
+  const { path, query: givenQuery, body: givenBody, headers: givenHeaders, signal, ...others } = parts;
+  const [other] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
+  if (other) throw invalid(`\`${other}\` belongs into \`path\`, \`query\`, \`body\` or \`headers\``);
   try {
-    const headers = new Headers(parts.headers);
-    const isFile = body instanceof Blob;
-    if (body !== undefined && !isFile && !headers.has("content-type")) headers.set("content-type", "application/json");
+    const [method = "", pattern = ""] = operation.split(" ");
+    const name = nameOf(operation);
+    const [fields, ofBody] = takeSignal(givenBody);
+    const [filters, ofQuery] = takeSignal(asObject(givenQuery, "query"));
+    const query = asPlain(filters, []) as Fields;
+    const blobs: Blob[] = [];
+    const refused = new Map<number, Refused>();
+    const file = asFile(name, fields);
+    const isBatch = name.startsWith("POST /v1/notifications/batch");
+    const body = file ? undefined : isBatch ? asBatch(Object(fields), blobs, refused) : asPlain(fields, blobs);
+    guardRequest(name, query, Object(body));
+    const headers = new Headers(givenHeaders);
+    if (body !== undefined && !headers.has("content-type")) headers.set("content-type", "application/json");
     return {
-      method,
-      path: pattern.replace(/{(\w+)}/g, (_, name) => inPath(name, Reflect.get(parts.path ?? {}, name))),
+      method: method.toUpperCase(),
+      path: pattern.replace(/{(\w+)}/g, (_, name) => inPath(name, Reflect.get(path ?? {}, name))),
       query: asQuery(query),
       headers: Object.fromEntries(headers),
-      body: isFile || body === undefined ? body : asJson(body),
-      anyResponse,
-      signal: parts.signal ?? ofBody ?? ofQuery,
+      signal: signal ?? ofBody ?? ofQuery,
+      refused,
+      body: file ?? (blobs.length ? withBlobs(body, blobs).catch(cannotSend) : JSON.stringify(body)),
     };
   } catch (cause) {
-    throw cause instanceof Refused ? cause : invalid(`This cannot be sent: ${(cause as Error).message}`);
+    return cannotSend(cause);
   }
+}
+
+/** Whether the description of the API lets the client add an `Idempotency-Key` to a request. */
+export function takesKey(operation: string, body: Call["body"] = ""): boolean {
+  const name = nameOf(operation);
+  const key = KEYS[name];
+  // A newer gateway may have writes that this package does not know.
+  if (!key) return key === undefined && !name.startsWith("GET ");
+  if (key.overrides) return typeof body !== "string" || JSON.parse(body || "{}")?.[key.overrides] == null;
+  return !key.bytes || (typeof body === "string" ? new TextEncoder().encode(body).length : body.size) <= key.bytes;
+}
+
+/** An operation as the description spells it. The gateway also accepts other spellings. */
+function nameOf(operation: string): string {
+  return operation.replace(/^\w+/, (method) => method.toUpperCase()).replace(/\/?(\?.*)?$/, "");
+}
+
+function cannotSend(cause: unknown): never {
+  throw cause instanceof Refused ? cause : invalid(`This cannot be sent: ${(cause as Error).message}`);
 }
 
 /** Methods take a `signal` among their fields. It is not sent. */
 function takeSignal(fields: unknown): [rest: unknown, signal?: AbortSignal] {
-  const { signal, ...rest } = (fields ?? {}) as Abortable;
-  return signal instanceof AbortSignal ? [rest, signal] : [fields];
+  if (!((fields as Abortable | undefined)?.signal instanceof AbortSignal)) return [fields];
+  const { signal, ...rest } = fields as Abortable;
+  return [rest, signal];
+}
+
+/** A batch with null for each notification that the client refuses. The gateway then rejects only that one. */
+function asBatch({ notifications, ...rest }: Fields, blobs: Blob[], refused: Draft["refused"]): Fields {
+  const batch = asPlain(rest, blobs) as Fields;
+  const isList = Array.isArray(notifications) || notifications instanceof Set;
+  if (!isList) throw invalid("`notifications` must be a list");
+  batch.notifications = [...notifications].map((one, index) => {
+    try {
+      const item = asPlain(one, blobs);
+      guardRecipient(Object(item), Object(batch.defaults));
+      return item;
+    } catch (error) {
+      if (batch.all_or_nothing || !(error instanceof Refused)) throw error;
+      refused.set(index, error);
+      return null;
+    }
+  });
+  return batch;
+}
+
+/** The file in a body. Without a type, its first bytes show its format. */
+function asFile(operation: string, body: unknown): Blob | undefined {
+  if (isBlob(body)) return body;
+  if (!UPLOADS.includes(operation)) return undefined;
+  const bytes = typeof body === "string" ? new TextEncoder().encode(body) : asBytes(body);
+  if (!bytes) throw invalid("`body` must be a file: bytes, a text or a `Blob`");
+  const start = new TextDecoder().decode(bytes.subarray(0, 8));
+  const workbook = start.startsWith("PK\x03") && "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet";
+  return new Blob([bytes as BlobPart], {
+    type: workbook || (/^\s*{/.test(start) ? "application/x-ndjson" : "text/csv"),
+  });
 }
 
 function inPath(name: string, value: unknown): string {
@@ -91,23 +161,10 @@ function inPath(name: string, value: unknown): string {
   return encodeURIComponent(text);
 }
 
-function asQuery(parameters: object): string {
+function asQuery(parameters: Fields): string {
   const query = new URLSearchParams();
   for (const [name, given] of Object.entries(parameters)) {
-    const values = JSON.parse(asJson(given ?? [], name));
-    for (const value of [values].flat()) query.append(name, value);
+    for (const one of [given ?? []].flat()) query.append(name, typeof one === "object" ? asUser(one, name) : `${one}`);
   }
   return String(query) && `?${query}`;
-}
-
-/** A filter without a value would be left out, so that the call would match more than its caller meant. */
-function checkFilters(operation: string, query: object, body: unknown): void {
-  const isBulk = /cancel|dead-letters/.test(operation) && !operation.startsWith("GET ");
-  const filter = isBulk ? (body as { filter?: object } | undefined)?.filter : undefined;
-  for (const [name, value] of Object.entries({ ...query, ...filter })) {
-    const isEmptyList = (value instanceof Set || Array.isArray(value)) && [...value].length === 0;
-    if (isEmptyList || ((isBulk || IDENTIFYING.test(name)) && (value ?? "") === "")) {
-      throw invalid(`The filter \`${name}\` has no value. Give it one, or leave it out`);
-    }
-  }
 }

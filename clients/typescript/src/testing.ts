@@ -1,9 +1,10 @@
 /** A test double for your unit tests: `fakeTidings()` replaces the gateway for all clients. */
-import { type Problem, Refused, type TidingsError, Unavailable } from "./errors.js";
+import { Refused, type TidingsError, Unavailable } from "./errors.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
-import type { Schemas } from "./operations.js";
+import type { Operation, Schemas } from "./operations.js";
+import { checkBody, checkContent, checkRecipient } from "./shapes.js";
+import { type Json, kindOf } from "./values.js";
 
-type Json = Record<string, unknown>;
 type Request = Schemas["NotificationRequest"];
 type Fields = Partial<Pick<Request, keyof Request>>;
 
@@ -17,30 +18,18 @@ export interface RecordedCall {
 /** The fields of an accepted request to the API, and the notification's `id`. */
 export type SentNotification = Fields & { id: string };
 
-const FIELDS: Record<keyof Request, 1> = {
-  to: 1,
-  user_id: 1,
-  topic: 1,
-  actor: 1,
-  channel: 1,
-  also: 1,
-  fallback: 1,
-  template_id: 1,
-  variables: 1,
-  content: 1,
-  email: 1,
-  locale: 1,
-  category: 1,
-  priority: 1,
-  confidential: 1,
-  metadata: 1,
-  send_at: 1,
-  send_at_local: 1,
-  expires_at: 1,
-  request_id: 1,
-  dedupe_key: 1,
-  dedupe_seconds: 1,
+/** The fields of a request for a broadcast, and its `id`. */
+export type SentBroadcast = Schemas["BroadcastRequest"] & { id: string };
+
+/** The defaults of a batch that do not apply to a notification with one of these fields. */
+const INSTEAD: Record<string, string[]> = {
+  template_id: ["content", "category", "confidential"],
+  content: ["template_id", "variables"],
+  user_id: ["to"],
+  to: ["user_id"],
 };
+const SEND = "POST /v1/notifications";
+const PROGRESS = { people: 0, complete: true, waiting: 0, sent: 0, delivered: 0, failed: 0, skipped: 0, on_hold: 0 };
 const PREFERENCES = {
   email: true,
   push: true,
@@ -54,15 +43,16 @@ const PREFERENCES = {
 /** A gateway in memory. It does not check whether templates and recipients exist. */
 class FakeTidings {
   readonly sent: SentNotification[] = [];
+  readonly broadcasts: SentBroadcast[] = [];
   /** All calls, including those that failed. */
   readonly calls: RecordedCall[] = [];
 
   readonly #before: Gateway | undefined = replaced.__tidingsFake;
   readonly #responses = new Map<string, unknown>();
-  readonly #accepted = new Map<string, Json>();
-  readonly #requests = new Map<string, string>();
-  readonly #notifications = new Map<string, Json>();
-  readonly #users = new Map<string, Json>();
+  readonly #requests = new Map<string, { request: string; response: Json }>();
+  readonly #stored = new Map<string, Json>();
+  readonly #users = new Map<unknown, Json>();
+  readonly #mutes = new Map<unknown, Set<string>>();
   #failure: TidingsError | undefined;
 
   constructor() {
@@ -108,96 +98,171 @@ class FakeTidings {
 
   #usual({ method, path, query }: Call, body: Json): Json | undefined {
     let name = "";
-    const is = (operation: string): boolean => {
-      const found = new RegExp(`^${operation.replace("*", "([^/]+)")}$`).exec(`${method} ${path}`);
+    /** Whether this is the call's operation. If so, its body must be valid. */
+    const is = (operation: Operation): boolean => {
+      const found = new RegExp(`^${operation.replace(/{\w+}/g, "([^/]+)")}$`).exec(`${method} ${path}`);
       name = decodeURIComponent(found?.[1] ?? "");
+      if (found) checkBody(operation, body);
       return found !== null;
     };
-    if (is("POST /v1/notifications")) {
-      const problem = this.#check(body);
-      if (problem) throw new Refused(problem);
-      return this.#accept(body);
+    const id = crypto.randomUUID();
+    const created_at = new Date().toISOString();
+    if (is(SEND)) return this.#accept(this.#checked(body));
+    if (`${method} ${path}` === "POST /v1/notifications/batch") return this.#acceptBatch(body);
+    if (is("GET /v1/notifications/{notification_id}")) return this.#find(name, "notification");
+    if (is("POST /v1/notifications/{notification_id}/cancel")) {
+      return { ...this.#find(name, "notification", "cancelled"), left: 0, warnings: [] };
     }
-    if (is("POST /v1/notifications/batch")) {
-      return this.#acceptBatch(body.notifications as Fields[], body.defaults ?? {});
+    if (is("POST /v1/broadcasts")) return this.#broadcast(body as Schemas["BroadcastRequest"]);
+    if (is("GET /v1/broadcasts/{broadcast_id}")) return this.#find(name, "broadcast");
+    if (is("POST /v1/broadcasts/{broadcast_id}/pause")) return this.#find(name, "broadcast", "paused");
+    if (is("POST /v1/broadcasts/{broadcast_id}/resume")) return this.#find(name, "broadcast", "running");
+    if (is("DELETE /v1/broadcasts/{broadcast_id}")) return this.#find(name, "broadcast", "stopped");
+    if (is("PUT /v1/users/external/{external_id}")) {
+      return this.#store({ ...body, id: this.#ownUser(name)?.id ?? id, external_id: name });
     }
-    if (is("GET /v1/notifications/*")) return this.#notification(name);
-    if (is("POST /v1/notifications/*/cancel")) return Object.assign(this.#notification(name), { status: "cancelled" });
-    if (is("PUT /v1/users/external/*")) return this.#putUser(name, body);
+    if (is("PATCH /v1/users/{user_id}")) {
+      const user = this.#user(name) ?? { id, external_id: name };
+      const attributes = withoutNull({ ...user.attributes as Json, ...body.attributes as Json });
+      return this.#store({ ...user, ...body, attributes });
+    }
     if (is("GET /v1/users")) {
-      const user = this.#users.get(new URLSearchParams(query).get("external_id") ?? "");
+      const user = this.#ownUser(new URLSearchParams(query).get("external_id"));
       return { users: user ? [user] : [] };
     }
-    if (is("DELETE /v1/users/*") || is("DELETE /v1/users/*/destinations/[^/]+")) return undefined;
-    if (is("POST /v1/users/*/destinations")) {
-      const created_at = new Date().toISOString();
-      return { id: crypto.randomUUID(), provider: body.provider, name: body.name ?? null, shown: "fake", created_at };
+    if (is("DELETE /v1/users/{user_id}")) {
+      this.#mutesOf(name).clear();
+      return void this.#users.delete(this.#user(name)?.id);
     }
-    if (is("PATCH /v1/users/*/preferences")) {
+    if (is("POST /v1/users/{user_id}/tokens")) return { ...body, id, created_at, last_seen: created_at };
+    if (is("DELETE /v1/users/{user_id}/tokens/{token_id}")) return undefined;
+    if (is("POST /v1/users/{user_id}/destinations")) {
+      return { id, provider: body.provider, name: body.name ?? null, shown: "fake", created_at };
+    }
+    if (is("DELETE /v1/users/{user_id}/destinations/{destination_id}")) return undefined;
+    if (is("PATCH /v1/users/{user_id}/preferences")) {
       return { ...PREFERENCES, ...withoutNull(body), categories: withoutNull(body.categories ?? {}) };
     }
-    if (is("POST /v1/topics/*/followers")) {
-      const { add = [], remove = [] } = body as Record<string, string[]>;
+    if (is("GET /v1/users/{user_id}/mutes")) {
+      return { mutes: [...this.#mutesOf(name)].map((one) => JSON.parse(one)), next_cursor: null };
+    }
+    const { add = [], remove = [] } = Object(body) as Record<string, Json[]>;
+    if (is("POST /v1/users/{user_id}/mutes")) {
+      for (const one of add) this.#mutesOf(name).add(sorted({ category: null, channel: null, ...one }));
+      for (const one of remove) this.#mutesOf(name).delete(sorted({ category: null, channel: null, ...one }));
+      return { added: add.length, removed: remove.length };
+    }
+    if (is("POST /v1/topics/{topic}/followers")) {
       return { added: add.length, removed: remove.length, unknown: [], cancelled: 0 };
     }
-    if (is("POST /v1/tokens")) {
-      return { access_token: "fake-inbox-token", token_type: "Bearer", expires_in: body.seconds ?? 900, scope: "" };
+    if (is("POST /v1/tokens") || is("POST /v1/tokens/inbox")) {
+      return { access_token: "fake-inbox-token", token_type: "Bearer", expires_in: body?.seconds ?? 900, scope: "" };
     }
-    if (is("PUT /v1/callback-endpoints/named/*")) return { ...body, id: crypto.randomUUID(), name, status: "active" };
+    if (is("PUT /v1/callback-endpoints/named/{name}")) return { ...body, id, name, status: "active" };
     const detail = `Set a response: \`fake.respond("${method}", "${decodeURIComponent(path)}", …)\``;
     throw new Refused({ code: "not_faked", detail });
   }
 
-  #check(request: Fields): Problem | undefined {
-    const rejected = (code: string, detail: string) => ({ code, status: 422, detail });
-    const unknown = Object.keys(request).find((name) => !(name in FIELDS));
-    if (unknown) return rejected("invalid_request", `A notification has no field \`${unknown}\``);
-    if (!(request.to || request.user_id || request.topic)) return rejected("invalid_request", "`to` has no value");
-    const earlier = this.#requests.get(request.request_id ?? "");
-    if (!earlier || earlier === sorted(request)) return undefined;
-    return rejected("idempotency_key_reused", "This `request_id` was used for another request");
+  #checked(request: Fields): Fields {
+    checkRecipient(request);
+    checkContent(request);
+    if (request.request_id) this.#earlier(`notification ${request.request_id}`, request);
+    return request;
+  }
+
+  /** The response to an earlier request with this key. */
+  #earlier(key: string, request: object): Json | undefined {
+    const earlier = this.#requests.get(key);
+    if (!earlier || earlier.request === sorted(request)) return earlier?.response;
+    const detail = "This `request_id` was used for another request";
+    throw new Refused({ code: "idempotency_key_reused", status: 422, detail });
   }
 
   #accept(request: Fields): Json {
     const request_id = request.request_id ?? crypto.randomUUID();
-    const known = this.#accepted.get(request_id);
-    if (known) return known;
+    const earlier = this.#earlier(`notification ${request_id}`, request);
+    if (earlier) return earlier;
     const id = crypto.randomUUID();
     const at = new Date().toISOString();
-    const accepted = { id, request_id, status: "accepted", accepted_at: at };
+    const response = { id, request_id, status: "accepted", accepted_at: at };
     const usual = { channel: "email", user_id: crypto.randomUUID(), template_id: "inline-content", priority: "normal" };
     const finished = { status: "sent", settled: true, updated_at: at, timeline: [{ status: "sent", at }] };
-    this.#requests.set(request_id, sorted(request));
-    this.#accepted.set(request_id, accepted);
-    this.#notifications.set(id, { ...usual, ...request, ...accepted, ...finished });
+    this.#requests.set(`notification ${request_id}`, { request: sorted(request), response });
+    this.#stored.set(`notification ${id}`, { ...usual, ...request, ...response, ...finished });
     this.sent.push({ ...request, id });
-    return accepted;
+    return response;
   }
 
-  #acceptBatch(notifications: Fields[], defaults: Fields): Json {
+  #acceptBatch(batch: Json): Json {
+    const notifications = batch.notifications as unknown[];
+    const defaults = withoutNull(batch.defaults ?? {});
+    // An invalid notification does not make the batch invalid.
+    checkBody("POST /v1/notifications/batch", { ...batch, defaults, notifications: notifications.map(() => ({})) });
+    const read = (own: unknown): Fields => {
+      const request = kindOf(own) === "Object" ? withDefaults(own as Json, defaults) : own;
+      checkBody(SEND, request);
+      return this.#checked(request as Fields);
+    };
+    if (batch.all_or_nothing) notifications.forEach(read);
     const items = notifications.map((own, index) => {
-      const request = { ...defaults, ...own };
-      if (defaults.variables) request.variables = { ...defaults.variables, ...own.variables };
-      if (defaults.metadata) request.metadata = { ...defaults.metadata, ...own.metadata };
-      const problem = this.#check(request);
-      return { ...(!problem && this.#accept(request)), index, problem };
+      try {
+        return { ...this.#accept(read(own)), index, problem: undefined };
+      } catch (error) {
+        return { index, problem: (error as Refused).problem };
+      }
     });
     const refused = items.filter((one) => one.problem).length;
     return { accepted: items.length - refused, refused, items };
   }
 
-  #notification(id: string): Json {
-    const found = this.#notifications.get(id);
-    if (found) return found;
-    const detail = "The fake has not accepted a notification with this id";
-    throw new Refused({ code: "unknown_notification", status: 404, detail });
+  #broadcast(request: Schemas["BroadcastRequest"]): Json {
+    checkContent(request.notification);
+    const key = `broadcast ${request.request_id ?? crypto.randomUUID()}`;
+    const earlier = this.#earlier(key, request);
+    if (earlier) return earlier;
+    const id = crypto.randomUUID();
+    const response = { ...request, id, status: "running", progress: PROGRESS, warnings: [] };
+    this.#requests.set(key, { request: sorted(request), response });
+    this.#stored.set(`broadcast ${id}`, response);
+    this.broadcasts.push({ ...request, id });
+    return response;
   }
 
-  #putUser(external_id: string, details: Json): Json {
-    const user = { ...details, id: this.#users.get(external_id)?.id ?? crypto.randomUUID(), external_id };
-    this.#users.set(external_id, user);
+  /** A notification or a broadcast, which first gets the `status` if there is one. */
+  #find(id: string, kind: string, status?: string): Json {
+    const found = this.#stored.get(`${kind} ${id}`);
+    if (found) return Object.assign(found, status && { status });
+    const detail = `The fake has not accepted a ${kind} with this id`;
+    throw new Refused({ code: `unknown_${kind}`, status: 404, detail });
+  }
+
+  #store(user: Json): Json {
+    this.#users.set(user.id, user);
     return user;
   }
+
+  #ownUser(externalId: string | null): Json | undefined {
+    return [...this.#users.values()].find((one) => one.external_id === externalId);
+  }
+
+  #user(name: string): Json | undefined {
+    return this.#users.get(name) ?? this.#ownUser(name);
+  }
+
+  #mutesOf(name: string): Set<string> {
+    const key = this.#user(name)?.external_id ?? name;
+    return this.#mutes.get(key) ?? this.#mutes.set(key, new Set()).get(key)!;
+  }
+}
+
+function withDefaults(own: Json, defaults: Json): Json {
+  const unwanted = Object.keys(withoutNull(own)).flatMap((name) => INSTEAD[name] ?? []);
+  const shared = Object.fromEntries(Object.entries(defaults).filter(([name]) => !unwanted.includes(name)));
+  const request = { ...shared, ...own };
+  for (const name of ["variables", "metadata"]) {
+    if (shared[name] && kindOf(own[name]) === "Object") request[name] = { ...shared[name], ...own[name] as Json };
+  }
+  return withoutNull(request);
 }
 
 function withoutNull(fields: object): Json {
@@ -205,7 +270,7 @@ function withoutNull(fields: object): Json {
 }
 
 /** JSON in which the order of fields does not matter. */
-function sorted(request: Fields): string {
+function sorted(request: object): string {
   return JSON.stringify(request, (_, value) => {
     if (typeof value !== "object" || !value || Array.isArray(value)) return value;
     return Object.fromEntries(Object.keys(value).sort().map((name) => [name, value[name]]));

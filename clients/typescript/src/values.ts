@@ -2,12 +2,18 @@
 import { invalid } from "./errors.js";
 
 export type Id = string | number | bigint;
+export type Json = Record<string, unknown>;
+
+/** The paths at which a number is the id of a user, such as `$.to[2].external_id`. */
+const OF_USER = /^\$(\.(notification|defaults|filter|to|recipient|add|remove|user_id|external_id|actor)|\[\d+])+$/;
+const IN_VARIABLES = /^\$(\.notification|\.defaults)?\.variables\./;
 
 /** An id as text. With `String`, all invalid ids would name the same user, such as "undefined" or "NaN". */
 export function asId(value: unknown, name: string): string {
-  const isId = typeof value === "string" ? value !== "" : typeof value === "bigint" || Number.isFinite(value);
-  if (!isId) throw invalid(`\`${name}\` must be a string that is not empty, or a number`);
-  return String(value);
+  // A larger number has lost its last digits, and may be the id of another user.
+  const isExact = typeof value === "number" && Math.abs(value) <= Number.MAX_SAFE_INTEGER;
+  if (isExact || typeof value === "bigint" || (typeof value === "string" && value)) return wellFormed(String(value));
+  throw invalid(`\`${name}\` must be a string that is not empty, a BigInt, or a number below 2^53`);
 }
 
 /** The id of a user who is named by an id or by `{ external_id }`. */
@@ -15,31 +21,77 @@ export function asUser(user: unknown, name = "user"): string {
   return asId((user as { external_id?: unknown } | undefined)?.external_id ?? user, name);
 }
 
-/** JSON text. Errors name the path of a value, beginning with `root`. */
-export function asJson(body: unknown, root = "$"): string {
-  const paths = new Map<unknown, string>();
-  return JSON.stringify(body, function (this: Record<string, unknown>, name: string, value: unknown) {
-    const path = paths.has(this) ? paths.get(this) + (Array.isArray(this) ? `[${name}]` : `.${name}`) : root;
-    const converted = convert(this[name], value, path);
-    if (typeof converted === "object") paths.set(converted, path);
-    return converted;
-  });
+/** The entries of a list, a set or an iterator. Any other value is a list of one, and so is a text. */
+export function asList<T>(value: T | Iterable<T>): T[] {
+  return typeof value === "object" && Symbol.iterator in Object(value) ? [...value as Iterable<T>] : [value as T];
 }
 
-/** `value` is the result of the `toJSON` of `given`. */
-function convert(given: unknown, value: unknown, path: string): unknown {
-  if (ArrayBuffer.isView(given)) return toBase64(new Uint8Array(given.buffer, given.byteOffset, given.byteLength));
-  // Unlike `instanceof`, this also recognises values from the sandbox of a test runner.
-  const kind = Object.prototype.toString.call(value).slice(8, -1);
-  if (kind === "Set") return [...value as Set<unknown>];
-  if (kind === "Map") return Object.fromEntries(value as Map<string, unknown>);
-  if (kind === "BigInt") return String(value);
-  if (kind === "Error" || kind === "Promise") throw invalid(`\`${path}\` cannot be sent: JSON has no ${kind}`);
+/** Unlike `instanceof`, this also recognises values from the sandbox of a test runner. */
+export function kindOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice(8, -1);
+}
+
+export function isBlob(value: unknown): value is Blob {
+  return value instanceof Blob || /^(Blob|File)$/.test(kindOf(value));
+}
+
+export function asBytes(value: unknown): Uint8Array | undefined {
+  if (ArrayBuffer.isView(value)) return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  return kindOf(value).endsWith("ArrayBuffer") ? new Uint8Array(value as ArrayBuffer) : undefined;
+}
+
+/**
+ * A copy that contains only values of JSON, blobs, and `undefined` for each field that JSON would leave out.
+ * Its blobs are also added to `blobs`. Errors name the `path` of a value.
+ */
+export function asPlain(given: unknown, blobs: Blob[], path = "$", parents: unknown[] = []): unknown {
+  const bytes = asBytes(given);
+  if (bytes) return toBase64(bytes);
+  const value = convert(given, path);
+  if (typeof value !== "object" || value === null) return value;
+  if (isBlob(value)) {
+    blobs.push(value);
+    return value;
+  }
+  if (parents.includes(given)) throw invalid(`\`${path}\` cannot be sent: it contains itself`);
+  const inner = (one: unknown, step: string) => asPlain(one, blobs, path + step, [...parents, given]);
+  if (Array.isArray(value)) return value.map((one, index) => inner(one, `[${index}]`));
+  return Object.fromEntries(Object.entries(value).map(([name, one]) => [wellFormed(name), inner(one, `.${name}`)]));
+}
+
+/** The JSON text of a result of `asPlain`, with its blobs in base64. */
+export async function withBlobs(plain: unknown, blobs: Blob[]): Promise<string> {
+  const texts = new Map<unknown, string>();
+  for (const blob of new Set(blobs)) texts.set(blob, toBase64(new Uint8Array(await blob.arrayBuffer())));
+  return JSON.stringify(plain, (_, value) => texts.get(value) ?? value);
+}
+
+function convert(given: unknown, path: string): unknown {
+  if (/^(BigInt|Decimal|BigNumber)$/.test(kindOf(given)) && IN_VARIABLES.test(path)) {
+    const digits = (given as { toFixed?(): string }).toFixed?.() ?? String(given);
+    return /^-?\d+$/.test(digits) && Number.isSafeInteger(Number(digits)) || !/\d/.test(digits)
+      ? convert(Number(digits), path)
+      : digits;
+  }
+  const { toJSON } = Object(given);
+  const value = typeof toJSON === "function" ? toJSON.call(given) : given;
+  const kind = kindOf(value);
+  if (typeof value === "function" || kind === "Symbol") return undefined;
+  if (kind === "Set") return [...value];
+  if (kind === "Map") return Object.fromEntries(value);
+  if (kind === "String" || kind === "BigInt") return wellFormed(String(value));
+  if (/^(Error|Promise|ReadableStream)$/.test(kind)) throw invalid(`\`${path}\` cannot be sent: JSON has no ${kind}`);
   // As null, an invalid `send_at` would mean now.
   if (kind === "Number" ? !Number.isFinite(Number(value)) : value === null && given !== null) {
     throw invalid(`\`${path}\` cannot be sent: it is ${given}`);
   }
-  return value;
+  if (kind === "Number" && OF_USER.test(path)) return asId(value, path);
+  return kind === "Number" || kind === "Boolean" ? value.valueOf() : value;
+}
+
+/** A text with U+FFFD for half an emoji, which `slice` can leave. The gateway could not store it. */
+function wellFormed(text: string): string {
+  return text.replace(/\p{Surrogate}/gu, "\uFFFD");
 }
 
 function toBase64(bytes: Uint8Array): string {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { test } from "node:test";
-import { Refused, tidings, Unavailable } from "tidings-client";
+import { inspect } from "node:util";
+import { type BatchItem, Refused, tidings, Unavailable } from "tidings-client";
 import { type FakeTidings, fakeTidings } from "tidings-client/testing";
 import { remote } from "./remote.ts";
 
@@ -74,4 +75,90 @@ withFake("The fake rejects malformed requests and a reused `request_id`", async 
   await assert.rejects(tidings.send(ADA, "t", {}, { request_id: "r" }), { code: "idempotency_key_reused" });
   const { refused, items } = await tidings.sendMany([{ to: ADA, template_id: "u", request_id: "r" }]);
   assert.deepEqual([refused, items[0]?.problem?.code, fake.sent.length], [1, "idempotency_key_reused", 1]);
+});
+
+withFake("The fake rejects what the gateway rejects", async (fake) => {
+  const hello = { subject: "Hi", text: "Hello" };
+  for (
+    const wrong of [
+      ...["", {}, [], [null], { external_id: null }, { externalId: "7" }].map((to) => ({ ...hello, to })),
+      ...[{ email: { replyTo: ADA } }, { priority: "high" }, { text: "\0" }, { metadata: { a: 1 } }],
+      ...[{ also: ["push"] }, { template_id: "t" }, { variables: { a: 1 } }, { user_id: "7" }],
+      ...[{ subject: undefined }, { text: undefined }, { subject: undefined, text: undefined }],
+    ]
+  ) {
+    const item = { to: ADA, ...hello, ...wrong } as never;
+    await assert.rejects(tidings.send((item as BatchItem).to!, item), { code: "invalid_request" }, inspect(wrong));
+    assert.equal((await tidings.sendMany([item])).refused, 1);
+  }
+  await assert.rejects(tidings.putUser(7, { mail: ADA } as never), { message: /\$\.mail/ });
+  assert.deepEqual(fake.sent, []);
+  await tidings.send({ external_id: 7, locale: "en_GB" }, "t", {}, { actor: 8, send_at: "2027-01-31 09:00Z" });
+  await tidings.send({ followers: true }, "t", {}, { topic: "issue:17" });
+});
+
+withFake("An invalid notification fails its batch only with `all_or_nothing`", async (fake) => {
+  const notifications = [{ to: ADA }, { to: undefined }, { to: ADA, variables: { price: NaN } }];
+  const defaults = { template_id: "t", topic: "issue:17" };
+  await assert.rejects(tidings.sendMany([{ to: ADA }, { to: "" }], { ...defaults, all_or_nothing: true }), Refused);
+  const { accepted, items } = await tidings.sendMany(notifications, defaults);
+  assert.deepEqual([accepted, fake.sent.length], [1, 1]);
+  assert.match(items[1]?.problem?.detail ?? "", /`to` has no value/);
+  assert.match(items[2]?.problem?.detail ?? "", /price/);
+});
+
+withFake("The options of a batch are merged as the caller wrote them", async (fake) => {
+  const hello = { subject: "Hi", text: "Hello" };
+  const content = { email: hello };
+  const [cc, bcc] = [{ cc: [ADA] }, { bcc: [ADA] }];
+  const table: [defaults: BatchItem, own: BatchItem, sent: object][] = [
+    [{ ...hello, sender: "shop" }, { email: cc }, { content, email: { sender: "shop", ...cc } }],
+    [{ ...hello, email: bcc }, { sender: "shop" }, { content, email: { sender: "shop", ...bcc } }],
+    [{ ...hello, email: { sender: "a" } }, { sender: "b" }, { content, email: { sender: "b" } }],
+    [{ ...hello, sender: "a", email: bcc }, { email: { sender: "b" } }, { content, email: { sender: "b" } }],
+    [{ ...hello, sender: "shop", email: bcc }, { email: null }, { content, email: { sender: "shop" } }],
+    [{ ...hello, sender: "shop" }, { sender: null }, { content }],
+    [{ ...hello, priority: "bulk", actor: 7 }, { priority: null, actor: null }, { content }],
+    [{ ...hello, priority: "bulk" }, { priority: undefined }, { content, priority: "bulk" }],
+    [{ subject: "Hi" }, { text: "Hello" }, { content }],
+    [{ text: "Hello" }, { subject: "Hi" }, { content }],
+    [{ ...hello, html: "<p>Hello" }, { html: null }, { content }],
+    [{ subject: "Other", html: "<p>Other" }, { content }, { content }],
+    [hello, { channel: "sms" }, { channel: "sms", content: { sms: { text: "Hello" } } }],
+    [{ template_id: "t", variables: { a: 1 } }, hello, { content }],
+    [{ ...hello, category: "news", channel: "email" }, { template_id: "t" }, { template_id: "t" }],
+    [{ template_id: "t", variables: { a: 1 }, channel: "email" }, { variables: null }, { template_id: "t" }],
+  ];
+  for (const [defaults, own, sent] of table) {
+    const { items } = await tidings.sendMany([{ to: ADA, ...own }], defaults);
+    assert.deepEqual(fake.sent.pop(), { id: items[0]?.id, to: ADA, channel: "email", ...sent });
+  }
+});
+
+withFake("The fake updates users, keeps their mutes, and forgets erased users", async () => {
+  const { id } = await tidings.putUser(7, { name: "Ada", attributes: { a: 1, b: 2 } });
+  await tidings.updateUser(7, { email: ADA, attributes: { b: null } });
+  assert.deepEqual(await tidings.findUser(7), { id, external_id: "7", name: "Ada", email: ADA, attributes: { a: 1 } });
+  await tidings.removeDevice(7, (await tidings.addDevice(7, { provider: "fcm", token: "t" })).id);
+  for (const topic of ["a/", "b/"]) await tidings.mute(7, topic, { channel: "email" });
+  await tidings.unmute(id, "a/", { channel: "email" });
+  assert.deepEqual((await tidings.mutes(7)).mutes, [{ topic: "b/", category: null, channel: "email" }]);
+  await tidings.eraseUser({ external_id: 7 });
+  assert.deepEqual([await tidings.findUser(7), (await tidings.mutes(7)).mutes], [undefined, []]);
+});
+
+withFake("The fake records each broadcast once", async (fake) => {
+  const send = () => tidings.sendBroadcast("all", { subject: "Hi", text: "Hi", request_id: "r", per_second: 5 });
+  const { id } = await send();
+  assert.equal((await send()).id, id);
+  const notification = { channel: "email", content: { email: { subject: "Hi", text: "Hi" } } };
+  assert.deepEqual(fake.broadcasts, [{ id, audience: "all", request_id: "r", per_second: 5, notification }]);
+  assert.equal((await tidings.pauseBroadcast(id)).status, "paused");
+  assert.equal((await tidings.readBroadcast(id)).status, "paused");
+});
+
+withFake("The fake records a call that its caller does not await", async (fake) => {
+  const sending = tidings.send(ADA, "t");
+  assert.equal(fake.sent.length, 1);
+  await sending;
 });

@@ -4,7 +4,7 @@ import { Tidings } from "tidings-client";
 
 const name = `ts|${crypto.randomUUID()}`;
 const email = `${name.slice(3)}@example.com`;
-const variables = { name: "Ada", link: "https://example.com/start" };
+const variables = { name: "Ada", link: "https://simulator.tidings.test/start" };
 
 // The gateway carries out each write, but its first response is lost.
 let lose = true;
@@ -25,12 +25,12 @@ const sent = await tidings.send(user.id, { subject: "Hello", text: "Hello", emai
 assert.match((await tidings.wait(sent.id)).status, /^(sent|delivered)$/);
 
 const send_at = new Date(Date.now() + 86_400_000);
-const batch = await tidings.sendMany([{ to: email }, { to: "no address" }], {
+const batch = await tidings.sendMany([{ to: email }, { to: "no address" }, { to: email, variables: { a: NaN } }], {
   template_id: "welcome",
   variables,
   send_at,
 });
-assert.deepEqual([batch.accepted, batch.refused], [1, 1]);
+assert.deepEqual([batch.accepted, batch.refused], [1, 2]);
 assert.equal((await tidings.cancel(batch.items[0]!.id!)).status, "cancelled");
 
 const topic = `issue:${user.id}`;
@@ -51,5 +51,20 @@ assert.match(await events.text(), /"sent"/);
 const file = new Blob([`email\nother-${email}\n`], { type: "text/csv" });
 assert.match(await (await tidings.call("POST /v1/users/import/dry-run", { body: file })).text(), /"created":1/);
 
-await tidings.eraseUser(user.id);
+assert.equal((await tidings.updateUser(user.id, { locale: "de" })).email, email);
+await tidings.removeDevice(name, (await tidings.addDevice(name, { provider: "fcm", token: name })).id);
+assert.ok(
+  (await tidings.addDestination(name, { provider: "webhook", address: `https://example.com/${user.id}` })).secret,
+);
+await tidings.mute(name, topic);
+assert.equal((await tidings.mutes(name)).mutes[0]?.topic, topic);
+await tidings.unmute(name, topic);
+
+await tidings.call("PUT /v1/audiences/{audience_id}", { path: { audience_id: user.id }, body: { name } });
+const news = { subject: "News", text: "{{ unsubscribe_url }}", category: "marketing", request_id: name, send_at };
+const broadcast = await tidings.sendBroadcast(user.id, news);
+assert.equal((await tidings.sendBroadcast(user.id, news)).id, broadcast.id);
+assert.equal((await tidings.stopBroadcast(broadcast.id)).status, "stopped");
+
+await tidings.eraseUser({ external_id: name });
 assert.equal(await tidings.findUser(name), undefined);

@@ -16,7 +16,7 @@ test("A call becomes one request with the field names of the API", async () => {
     {
       to: ADA,
       template_id: "welcome",
-      variables: { order: "17" },
+      variables: { order: 17 },
       send_at: "1970-01-01T00:00:00.000Z",
       email: { sender: "shop" },
     },
@@ -76,7 +76,6 @@ test("Values that would change the meaning of a request are refused before it is
   for (
     const call of [
       client.send(missing, "t", {}, { topic: "issue:17" }),
-      client.sendMany([{ to: missing }], { template_id: "t", topic: "issue:17" }),
       client.send(ADA, "t", {}, { send_at: new Date("tomorrow") }),
       client.send(ADA, "t", circle),
       client.read(missing),
@@ -129,7 +128,7 @@ test("A filter without a value does not match everything", async () => {
 test("Sets and maps are converted, and values without a JSON form are named", async () => {
   const { client, asked } = remote();
   await client.send(ADA, "t", { a: new Set([1]), b: new Map([["c", 2n]]) });
-  assert.deepEqual(asked[0]?.body, { to: ADA, template_id: "t", variables: { a: [1], b: { c: "2" } } });
+  assert.deepEqual(asked[0]?.body, { to: ADA, template_id: "t", variables: { a: [1], b: { c: 2 } } });
   for (const price of [NaN, Infinity, new Error(), Promise.resolve()]) {
     await assert.rejects(client.send(ADA, "t", { rows: [{ price }] }), { message: /\$\.variables\.rows\[0\]\.price/ });
   }

@@ -17,7 +17,12 @@ declare const order: Order;
 await tidings.send({ external_id: 17, attributes: order }, "welcome", order, { signal: AbortSignal.timeout(1) });
 await tidings.putUser(17, { attributes: order });
 await tidings.cancelMany({ filter: { since: new Date() } });
+await tidings.send({ followers: true }, { subject: "Hi", text: "Hi" }, { topic: "issue:17" });
+await tidings.sendMany([{ to: 17n, email: null }], { template_id: "welcome", all_or_nothing: true });
+await tidings.sendBroadcast("all", "news", {}, { request_id: "r", send_at: new Date(), sender: "shop" });
 
+// @ts-expect-error: no `request_id`
+await tidings.sendBroadcast("all", { subject: "Hi", text: "Hi" });
 // @ts-expect-error: no recipient
 await tidings.send(undefined, "welcome");
 // @ts-expect-error: no recipient

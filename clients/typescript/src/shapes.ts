@@ -1,0 +1,83 @@
+// The test double's checks of requests. Most come from the description of the API.
+import { Refused } from "./errors.js";
+import { BODIES, SHAPES } from "./generated/bodies.js";
+import { type Json, kindOf } from "./values.js";
+
+/** The part of JSON Schema that the description uses. */
+export type Shape =
+  & { $ref?: string; type?: string | string[]; enum?: unknown[]; const?: unknown; pattern?: string }
+  & { properties?: Record<string, Shape>; required?: string[]; additionalProperties?: Shape; items?: Shape }
+  & { [Name in "oneOf" | "anyOf" | "allOf"]?: Shape[] }
+  & { [Name in `${"min" | "max"}${"Length" | "Items" | "imum"}`]?: number };
+
+type Fault = [field: string, message: string];
+
+/** Throw `Refused` unless a body fits the description of its operation. */
+export function checkBody(operation: string, body: unknown): void {
+  const shape = BODIES[operation];
+  const fault = shape && faultIn(body === undefined ? {} : body, shape, "$");
+  if (fault) reject(...fault);
+}
+
+/** Throw `Refused` unless a notification names its recipients in exactly one way. */
+export function checkRecipient({ to, user_id, topic }: Json): void {
+  if (to != null && user_id != null) reject("$.to", "Give either `to` or `user_id`, not both");
+  const isNamed = (one: Json | string) =>
+    typeof one === "string" ? one.trim() : one.external_id ?? one.email ?? one.phone ?? one.device ?? one.destinations;
+  const named = [to ?? user_id ?? []].flat() as Json[];
+  const isForFollowers = (to ?? user_id) == null || Object(to).followers;
+  if (isForFollowers ? !topic : !named.length || !named.every(isNamed)) reject("$.to", "Name a recipient");
+}
+
+/** Throw `Refused` unless a notification has either a template, or content for each of its channels. */
+export function checkContent({ template_id, variables, content, category, channel, also, fallback }: Json): void {
+  if (content == null) {
+    if (category != null) reject("$.category", "The template decides the category");
+    return;
+  }
+  if (template_id != null) reject("$.template_id", "Give either `template_id` or `content`, not both");
+  if (Object.keys(variables ?? {}).length) reject("$.variables", "Only a template has variables");
+  const parts = content as Record<string, Json | undefined>;
+  for (const name of [channel, also, Object(fallback).channel].flat()) {
+    if (name && !parts[name]) reject(`$.content.${name}`, "This part is missing");
+  }
+  if (parts.email && !parts.email.text && !parts.email.html) reject("$.content.email", "Give `text` or `html`");
+}
+
+/** `isPart`: the shape adds rules to another one, which knows all fields. */
+function faultIn(value: unknown, shape: Shape, path: string, isPart = false): Fault | undefined {
+  if (shape.$ref) return faultIn(value, SHAPES[shape.$ref] ?? {}, path);
+  const kind = kindOf(value).toLowerCase();
+  const kinds = [shape.type ?? kind].flat();
+  if (!kinds.includes(kind) && !(kinds.includes("integer") && Number.isInteger(value))) {
+    return [path, `Expected ${kinds.join(" or ")}, got ${kind}`];
+  }
+  const allowed = "const" in shape ? [shape.const] : shape.enum;
+  if (allowed && !allowed.includes(value)) return [path, `Expected one of ${JSON.stringify(allowed)}`];
+  if (typeof value === "string" && (value.includes("\0") || !new RegExp(shape.pattern ?? "").test(value))) {
+    return [path, "This text is not valid"];
+  }
+  const size = typeof value === "string" ? [...value].length : Array.isArray(value) ? value.length : value;
+  const least = shape.minLength ?? shape.minItems ?? shape.minimum ?? -Infinity;
+  const most = shape.maxLength ?? shape.maxItems ?? shape.maximum ?? Infinity;
+  if (typeof size === "number" && (size < least || size > most)) return [path, `The limits are ${least} and ${most}`];
+  const missing = kind === "object" && shape.required?.find((name) => !(name in (value as Json)));
+  if (missing) return [`${path}.${missing}`, "This field is required"];
+  for (const [name, one] of typeof value === "object" ? Object.entries(value ?? {}) : []) {
+    const place = kind === "array" ? `${path}[${name}]` : `${path}.${name}`;
+    const known = Object.hasOwn(shape.properties ?? {}, name) ? shape.properties?.[name] : undefined;
+    const inner = known ?? shape.items ?? shape.additionalProperties;
+    if (!inner && shape.properties && !isPart) return [place, "The API has no such field"];
+    const fault = faultIn(one, inner || {}, place);
+    if (fault) return fault;
+  }
+  const faults = (shape.oneOf ?? shape.anyOf ?? []).map((one) => faultIn(value, one, path, isPart));
+  // The alternative that fits best has the deepest fault.
+  if (faults.length && faults.every(Boolean)) return faults.sort((a, b) => b![0].length - a![0].length)[0];
+  return shape.allOf?.map((one) => faultIn(value, one, path, true)).find(Boolean);
+}
+
+function reject(field: string, message: string): never {
+  const detail = `${field}: ${message}`;
+  throw new Refused({ code: "invalid_request", status: 422, detail, errors: [{ field, message }] });
+}

@@ -1,0 +1,174 @@
+// Calls that no compiler has checked.
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import { Refused, TidingsError, Unavailable } from "tidings-client";
+import { accepted, ID, lost, remote } from "./remote.ts";
+
+const ADA = "ada@example.com";
+const INVALID = { name: "Refused", code: "invalid_request" };
+const HELLO = { subject: "Hi", text: "Hello" };
+const NO_VALUES = [undefined, null, () => ADA, Symbol(), { toJSON() {} }];
+
+test("A recipient without a value does not reach the followers", async () => {
+  const { client, asked } = remote();
+  const event = { template_id: "t", topic: "issue:17" };
+  for (const value of NO_VALUES) {
+    await assert.rejects(client.send(value, "t", {}, { topic: "issue:17" }), INVALID);
+    await assert.rejects(client.sendToFollowers("issue:17", HELLO, { to: value }), INVALID);
+    for (const operation of ["POST /v1/notifications", "post /v1/notifications/", "POST /v1/notifications/dry-run"]) {
+      await assert.rejects(client.call(operation, { body: { ...event, to: value } }), INVALID);
+      await assert.rejects(client.call(operation, { body: { ...event, user_id: value } }), INVALID);
+    }
+  }
+  assert.deepEqual(asked, []);
+  await client.call("POST /v1/notifications", { body: { ...event, to: undefined, user_id: ID } });
+  await client.send({ followers: true }, "t", undefined, { topic: "issue:17" });
+  assert.deepEqual(asked.map((one) => one.body), [{ ...event, user_id: ID }, { ...event, to: { followers: true } }]);
+});
+
+test("In a batch, a recipient without a value gets neither the followers nor the default", async () => {
+  const { client, asked } = remote();
+  for (const defaults of [{ topic: "t" }, { to: ADA }, { to: ID }, { to: { followers: true }, topic: "t" }]) {
+    await client.sendMany([{ to: undefined }, { to: ADA }], { ...defaults, template_id: "t" });
+    const notifications = [{ user_id: undefined }, { to: ADA }];
+    await client.call("POST /v1/notifications/batch", { body: { notifications, defaults } });
+  }
+  await client.sendMany([{}, { to: ADA }], { to: undefined, topic: "t", template_id: "t" });
+  for (const { body } of asked) assert.deepEqual(body.notifications, [null, { to: ADA }]);
+  await assert.rejects(client.sendMany([{ to: undefined }], { topic: "t", all_or_nothing: true }), INVALID);
+});
+
+test("A field without a value does not widen a token or a removal", async () => {
+  const { client, asked } = remote();
+  for (const value of NO_VALUES) {
+    await assert.rejects(client.call("POST /v1/tokens", { body: { recipient: value } }), INVALID);
+    await assert.rejects(client.call("POST /v1/tokens", { body: { scopes: value } }), INVALID);
+    await assert.rejects(client.cancelMany({ filter: { topic: value, status: ["scheduled"] } }), INVALID);
+    const input = { path: { user_id: 7 }, query: { topic: value } };
+    await assert.rejects(client.call("DELETE /v1/users/{user_id}/topics", input), INVALID);
+  }
+  await assert.rejects(client.call("POST /v1/tokens", { recipient: "7" }), { message: /`recipient` belongs into/ });
+  await assert.rejects(client.call("DELETE /v1/dead-letters", { query: new URLSearchParams("id=1") }), INVALID);
+  assert.deepEqual(asked, []);
+  await client.call("POST /v1/tokens", { body: { recipient: 7, scopes: undefined } });
+  assert.deepEqual(asked[0].body, { recipient: "7" });
+});
+
+test("Options after your own content apply", async () => {
+  const { client, asked } = remote();
+  await client.send(ADA, HELLO, { request_id: "r" });
+  await client.send(ADA, HELLO, {}, { request_id: "r" });
+  const body = { to: ADA, channel: "email", content: { email: HELLO }, request_id: "r" };
+  assert.deepEqual(asked.map((one) => [one.body, one.key]), [[body, null], [body, null]]);
+  await assert.rejects(client.send(ADA, { ...HELLO, request_id: "a" }, { request_id: "b" }), { message: /twice/ });
+});
+
+test("An argument that would be ignored is refused", async () => {
+  const { client, asked } = remote();
+  for (
+    const call of [
+      () => client.send(ADA, "t", {}, {}, { request_id: "r" }),
+      () => client.send(ADA, "t", {}, "order-17"),
+      () => client.send(ADA, "t", {}, Promise.resolve({ request_id: "r" })),
+      () => client.send(ADA, HELLO, "order-17"),
+      () => client.send(ADA, undefined, HELLO),
+      () => client.sendMany([{ to: ADA }], "welcome"),
+      () => client.putUser(7, { name: "Ada" }, { email: ADA }),
+      () => client.inboxToken(7, 60),
+      () => client.changeFollowers("t", ["17"]),
+      () => client.call("GET /v1/users", {}, { email: ADA }),
+    ]
+  ) await assert.rejects(call(), INVALID);
+  assert.deepEqual(asked, []);
+  await Promise.all([ID].map(client.read.bind(client)));
+  assert.equal(asked.length, 1);
+});
+
+test("One id in place of a list is one user", async () => {
+  const { client, asked } = remote();
+  for (const add of ["17", 17, 17n, { external_id: 17 }, new Set([17]), [17].values()]) {
+    await client.changeFollowers("t", { add });
+    assert.deepEqual(asked.pop().body, { add: ["17"], remove: [] });
+  }
+});
+
+test("A number is an own id, unless it has lost digits", async () => {
+  const { client, asked } = remote();
+  await client.send(17, "t");
+  await client.send(2n ** 60n, "t");
+  await client.find({ user_id: { external_id: 17n } });
+  assert.deepEqual(asked.map((one) => one.body?.to.external_id ?? one.line), [
+    "17",
+    "1152921504606846976",
+    "GET /v1/notifications?user_id=17",
+  ]);
+  for (const id of [2 ** 60, NaN]) {
+    await assert.rejects(client.send({ external_id: id }, "t"), INVALID);
+    await assert.rejects(client.send(ADA, "t", {}, { actor: id }), INVALID);
+    await assert.rejects(client.eraseUser(id), INVALID);
+  }
+});
+
+test("A BigInt or a Decimal in variables is a number, if that has the same digits", async () => {
+  const { client, asked } = remote();
+  const decimal = (digits) => ({ [Symbol.toStringTag]: "Decimal", toFixed: () => digits, toJSON: () => digits });
+  const values = [5n, 0n, 2n ** 53n, decimal("5"), decimal("19.90")];
+  await client.send(ADA, "t", { values }, { metadata: { order: 5n } });
+  assert.deepEqual(asked[0].body.variables, { values: [5, 0, "9007199254740992", 5, "19.90"] });
+  assert.deepEqual(asked[0].body.metadata, { order: "5" });
+  await assert.rejects(client.send(ADA, "t", { price: decimal("NaN") }), INVALID);
+});
+
+test("Half an emoji becomes the replacement character", async () => {
+  const { client, asked } = remote();
+  await client.send(ADA, "t", { ["😀".slice(1)]: "😀😀".slice(0, 3) });
+  assert.deepEqual(asked[0].body.variables, { "\uFFFD": "😀\uFFFD" });
+});
+
+test("Each kind of bytes can be an attachment or an import", async () => {
+  const { client, asked } = remote();
+  const bytes = new TextEncoder().encode("email");
+  for (const content of [bytes, bytes.buffer, Buffer.from("email"), new Blob([bytes], { type: "text/csv" })]) {
+    await client.send(ADA, { ...HELLO, email: { attachments: [{ filename: "a", content }] } });
+    assert.equal(asked.pop().body.email.attachments[0].content, btoa("email"));
+    await client.call("POST /v1/users/import", { body: content });
+    assert.deepEqual([asked[0].body.type, await asked.pop().body.text()], ["text/csv", "email"]);
+  }
+  await client.call("POST /v1/users/import", { body: '{"email": "ada@example.com"}' });
+  assert.equal(asked.pop().body.type, "application/x-ndjson");
+  await assert.rejects(client.call("POST /v1/users/import", { body: [{ email: ADA }] }), INVALID);
+});
+
+test("A write gets a key only where the description of the API allows it", async () => {
+  const { client, asked } = remote();
+  const body = { audience: "all", notification: { channel: "email", template_id: "t" } };
+  await client.call("POST /v1/broadcasts", { body });
+  await client.call("POST /v1/users/import", { body: new Uint8Array(2 * 1024 ** 2) });
+  await client.call("POST /v1/of-a-newer-gateway");
+  await client.call("POST /v1/broadcasts", { body: { ...body, request_id: "r" } });
+  await client.sendBroadcast("all", "t", {}, { request_id: "r" });
+  await client.call("POST /v1/users/import", { body: new Uint8Array(2 * 1024 ** 2 + 1) });
+  await client.call("PUT /v1/partials/{name}", { path: { name: "p" }, body: { html: "é".repeat(1024 ** 2) } });
+  await client.call("POST /v1/notifications/search", { body: { text: "a" } });
+  assert.deepEqual(asked.map((one) => one.key !== null), [true, true, true, false, false, false, false, false]);
+});
+
+test("The retry of a new destination has the key of its first attempt", async () => {
+  const { client, asked } = remote([lost, accepted]);
+  await client.addDestination(7, { provider: "webhook", address: "https://shop.test" });
+  assert.ok(asked[0].key);
+  assert.equal(asked[1].key, asked[0].key);
+});
+
+test("`instanceof` recognises the errors of another copy of the package", () => {
+  const other = createRequire(import.meta.url)("tidings-client");
+  class Own extends Refused {}
+  const kinds = (error) => [TidingsError, Refused, Unavailable, Own].map((one) => error instanceof one);
+  assert.notEqual(other.Refused, Refused);
+  assert.deepEqual(kinds(new other.Refused({})), [true, true, false, false]);
+  assert.deepEqual(kinds(new other.Unavailable({})), [true, false, true, false]);
+  assert.deepEqual(kinds(new Own({})), [true, true, false, true]);
+  for (const value of [null, "Refused", new Error()]) assert.ok(!kinds(value).includes(true));
+});
