@@ -8,6 +8,7 @@ from outbox.conftest import ROLE, connect, welcome
 from outbox.test_faults import is_sent_once
 from support import pgbouncer
 from support.world import fresh_address
+from tidings.outbox.database import TableUnusable
 
 TENANT = "using (reason = current_setting('app.tenant', true))"
 RELAY = f"create policy relay on {{}} to {ROLE} using (true)"
@@ -164,6 +165,21 @@ async def test_outcomes_and_deletes_that_are_refused(outbox, installation):
     await outbox.value("update {} set finished_at = finished_at - interval '1 year'")
     await outbox.run("delete")
     assert set(await outbox.value("select array_agg(id) from {}")) == {bounced, referred}
+
+
+async def test_locked_table_is_not_a_refusal(outbox, installation, other_session):
+    """If a migration locks the table during the call, no row is blamed, and values are removed later."""
+    row, url = await outbox.add(), outbox.settings.database_url
+    installation.front.before_response = lambda: other_session.execute(f"begin; lock {outbox.table}")
+    async with outbox.relay(database_url=url + ("&" if "?" in url else "?") + "lock_timeout=200") as relay:
+        with pytest.raises(TableUnusable):
+            await relay.run("send")
+        await other_session.execute("rollback")
+        assert await problems(relay) == ""
+    await outbox.let_time_pass()
+    await outbox.run("send")
+    assert await is_sent_once(outbox, installation, row)
+    assert "variables" not in (await outbox.row(row))["request"]
 
 
 async def test_isolation_level(outbox):

@@ -83,7 +83,7 @@ class ApplicationDatabase:
 
 def _may_depend_on_rows(error: asyncpg.PostgresError) -> bool:
     """A trigger can raise any error, and a policy rejects a row as a missing privilege."""
-    is_about_the_table = isinstance(error, asyncpg.SyntaxOrAccessError)
+    is_about_the_table = isinstance(error, asyncpg.SyntaxOrAccessError | asyncpg.LockNotAvailableError)
     return not is_about_the_table or isinstance(error, asyncpg.InsufficientPrivilegeError)
 
 
