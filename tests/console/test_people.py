@@ -160,6 +160,23 @@ async def test_details_and_devices(page, tidings, ada, check):
     assert (user.time_zone, user.attributes, user.tokens) == ("Europe/Lisbon", {"plan": "silver"}, [])
 
 
+async def test_a_pair_is_exported_and_erased(page, tidings, ada, check):
+    """Both pages name the other user with the address, and include her on request."""
+    other = await tidings.users.add(NewUser(email=ada.email))
+    await page.goto(f"/people/{ada.id}/details")
+    async with page.expect_download() as begun:
+        await page.get_by_role("link", name="Export them together").click()
+    known = json.loads(await asyncio.to_thread((await (await begun.value).path()).read_text))
+    assert [one["user"]["id"] for one in known["paired"]] == [str(other.id)]
+    await page.get_by_role("link", name="Erase user").click()
+    await page.get_by_label("Also erase").check()
+    await check()
+    await page.get_by_label(f"Type {ada.email}").fill(ada.email)
+    await page.get_by_role("button", name="Erase permanently").click()
+    await page.get_by_text("This user was erased").wait_for()
+    assert (await tidings.users.read(other.id)).erased_at is not None
+
+
 async def test_a_person_is_exported_and_erased(page, tidings, ada, check):
     """The exported file contains all data. Erasing needs the address, and the page then shows its time."""
     await page.goto(f"/people/{ada.id}/details")

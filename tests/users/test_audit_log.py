@@ -34,6 +34,11 @@ async def a_user(client: httpx.AsyncClient) -> dict[str, str]:
     return {"user_id": await made(client, "/users", {"email": ADDRESS, "name": "Ada"})}
 
 
+async def an_own_id(client: httpx.AsyncClient) -> dict[str, str]:
+    await made(client, "/users", {"external_id": "erased"})
+    return {"external_id": "erased"}
+
+
 async def a_device(client: httpx.AsyncClient) -> dict[str, str]:
     user = await a_user(client)
     path = f"/users/{user['user_id']}/tokens"
@@ -98,7 +103,10 @@ PEOPLE = '{"email": "grace@example.com"}\n{"name": "Ada"}\n'
 WRITES = [
     Write(route="/users", action="user.created", body={"email": ADDRESS}),
     Write(
-        method="put", route="/users/external/{external_id}", action="user.created", body={"email": ADDRESS}
+        method="put",
+        route="/users/external/{external_id}",
+        action="user.created",
+        body={"email": "new@example.com"},
     ),
     Write(
         method="patch",
@@ -108,6 +116,7 @@ WRITES = [
         prepare=a_user,
     ),
     Write(method="delete", route="/users/{user_id}", action="user.erased", prepare=a_user),
+    Write(method="delete", route="/users/external/{external_id}", action="user.erased", prepare=an_own_id),
     Write(
         route="/users/import",
         action="users.imported",

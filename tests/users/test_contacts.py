@@ -19,6 +19,7 @@ from tidings.users.contacts.cache import ContactCache
 from tidings.users.contacts.store import ContactStore
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import UserStore
+from tidings.users.people.takeovers import Takeovers
 from tidings.users.settings import UsersSettings
 from users.conftest import fresh_phone
 
@@ -78,6 +79,7 @@ async def test_reading_a_contact(users: httpx.AsyncClient, add_user: AddUser) ->
     assert first.json() == second.json()
     assert first.json() == {
         "external_id": None,
+        "taken_over_at": None,
         "user_id": user_id,
         "email": "ada@example.com",
         "email_suppressed": None,
@@ -224,7 +226,7 @@ async def test_slow_reader_does_not_cache_old_contact(
     ):
         cache = ContactCache(redis)
         opt_outs = OptOuts([users_settings.service_secret], cache.forget)
-        store = UserStore(database, cache.forget, opt_outs)
+        store = UserStore(database, cache.forget, opt_outs, Takeovers())
         user_id = (await store.add_user(NewUser(), actor="test")).id
         read_before = await ContactStore(database, opt_outs).contacts([user_id])
         await store.change_user(user_id, UserPatch(email=None), actor="test")

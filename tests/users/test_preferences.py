@@ -17,6 +17,7 @@ from tidings.users.app import open_app
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.store import UserStore
+from tidings.users.people.takeovers import Takeovers
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.settings import UsersSettings
 
@@ -185,7 +186,7 @@ async def test_concurrent_preferences_are_not_mixed(users: httpx.AsyncClient, ad
 
 async def test_concurrent_opt_outs_are_all_stored(database: Database) -> None:
     """A user who unsubscribes from several categories at the same time gets none of them any more."""
-    user = await UserStore(database, nobody_to_tell, OPT_OUTS).add_user(NewUser(), actor="test")
+    user = await UserStore(database, nobody_to_tell, OPT_OUTS, Takeovers()).add_user(NewUser(), actor="test")
     store = PreferencesStore(database, nobody_to_tell, OPT_OUTS)
     turns = [("marketing", channel) for channel in Channel] + [(None, Channel.PUSH)]
     await asyncio.gather(

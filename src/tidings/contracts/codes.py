@@ -204,6 +204,7 @@ class Reason(StrEnum):
     CLICKED = "clicked"
     NOT_NEEDED = "not_needed"
     USER_ERASED = "user_erased"
+    USER_TAKEN_OVER = "user_taken_over"
     TOPIC_MUTED = "topic_muted"
     NO_RECIPIENTS = "no_recipients"
     DIGESTED = "digested"

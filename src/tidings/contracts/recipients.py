@@ -17,6 +17,7 @@ from tidings.contracts.users import (
     TimeZone,
 )
 from tidings.contracts.users.destinations import MOST_DESTINATIONS
+from tidings.contracts.users.fields import OR_NUMBER
 
 MOST_RECIPIENTS = 200
 """How many recipients one request can have. Even if all are new, it takes less than a second."""
@@ -26,10 +27,11 @@ WrittenAddress = Annotated[
     Meta(
         min_length=1,
         max_length=500,
-        description="An email address, alone or as `Ada Lovelace <ada@example.com>`, or a phone number that "
-        "begins with `+`",
+        description="An email address, alone or as `Ada Lovelace <ada@example.com>`, a phone number that "
+        "begins with `+`, or the id of a stored user",
         examples=["ada@example.com"],
     ),
+    OR_NUMBER,
 ]
 
 

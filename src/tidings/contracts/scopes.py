@@ -35,6 +35,7 @@ SERVICE_SCOPES = frozenset(
         "emails:domains",
         "emails:test",
         "erasures:read",
+        "inboxes:close",
         "inboxes:follow",
         RECIPIENT_SCOPE,
     }

@@ -43,6 +43,10 @@ def refusal(
     sent in quiet hours, like critical messages. A dead address or a complaint stops everything. So does the
     reply STOP, because providers and carriers then block the number anyway.
     """
+    if contact.was_taken_over_after(message.notification_id, channel):
+        text = "The notification was accepted before an external id took over the user"
+        trace.note(Step.ADDRESS, Verdict.STOPPED, "an external id has taken over the user")
+        return Suppressed(Reason.USER_TAKEN_OVER, text)
     if listed := _suppression(contact, category, channel, trace):
         return Suppressed(Reason.ADDRESS_SUPPRESSED, f"The address is on the suppression list: {listed}")
     if category.required:

@@ -6,7 +6,9 @@ from functools import partial
 
 from litestar import Litestar
 
+from tidings.client.http import ServiceHttp, open_session
 from tidings.client.internal.credentials import open_credential_checks
+from tidings.contracts.codes import Channel
 from tidings.kit.audit.retention import audit_retention
 from tidings.kit.audit.store import AuditLog
 from tidings.kit.auth import Authenticator, ServiceTokens
@@ -36,6 +38,7 @@ from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.erasures import ErasureStore
 from tidings.users.people.search import UserFinder
 from tidings.users.people.store import UserStore
+from tidings.users.people.takeovers import Takeovers
 from tidings.users.people.time_zone_changes import TimeZoneStore
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
@@ -60,11 +63,17 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         open_storage("users", settings) as database,
         open_redis(settings.cache_url) as redis,
         open_workbooks() as workbooks,
+        open_session() as session,
     ):
         contact_cache = ContactCache(redis)
         opt_outs = OptOuts(settings.service_secrets, contact_cache.forget)
         reply_store = ReplyStore(database, settings.retention_days)
         destination_store = DestinationStore(database, contact_cache.forget, settings.service_secrets)
+        gateway = settings.gateway_url and ServiceHttp(
+            session, settings.gateway_url, partial(tokens.sign, "gateway")
+        )
+        takeovers = Takeovers(gateway or None, has_inbox=Channel.INBOX in settings.channels)
+        store = UserStore(database, contact_cache.forget, opt_outs, takeovers)
         concerns = production_checks(settings)
         examination = Examination(
             "users",
@@ -86,7 +95,9 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
                 checks={"postgresql": database.ping},
                 optional_checks={"redis": Cache(redis, "users:").ping, **concerns},
                 provides=[
-                    *_collaborators(settings, database, contact_cache, opt_outs, destination_store),
+                    *_collaborators(
+                        settings, database, contact_cache, opt_outs, destination_store, store=store
+                    ),
                     workbooks,
                     destination_store,
                     reply_store,
@@ -128,9 +139,10 @@ def _collaborators(
     contact_cache: ContactCache,
     opt_outs: OptOuts,
     destinations: DestinationStore,
+    *,
+    store: UserStore,
 ) -> list[object]:
     phone_numbers = PhoneNumbers(settings.phone_country)
-    store = UserStore(database, contact_cache.forget, opt_outs)
     preferences_store = PreferencesStore(database, contact_cache.forget, opt_outs)
     category_store, sender_store = CategoryStore(database), SenderStore(database)
     contact_store = ContactStore(database, opt_outs)

@@ -148,6 +148,8 @@ CALLS: dict[str, Call] = {
     "POST /v1/users/search": lambda t: t.users.search("love"),
     "PUT /v1/users/external/{}": lambda t: t.users.put("17", NewUser()),
     "POST /v1/users/import": lambda t: t.users.import_many([NewUser(external_id="17")]),
+    "GET /v1/users/external/{}": lambda t: t.users.read_external("17"),
+    "DELETE /v1/users/external/{}": lambda t: t.users.erase_external("17"),
     "POST /v1/users/import/columns": lambda t: t.users.outline_import(b"17"),
     "GET /v1/users/{}": lambda t: t.users.read(ID),
     "PATCH /v1/users/{}": lambda t: t.users.change(ID, UserPatch()),

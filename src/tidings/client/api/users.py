@@ -56,8 +56,16 @@ class PeopleClient:
 
         Fields that `user` leaves out are cleared. Preferences and devices stay.
         """
-        path = f"{PATH}/external/{quote(external_id, safe='')}"
-        return (await self._http.call("PUT", path, body=user, attempts=REPEATS)).read(User)
+        return (await self._http.call("PUT", _external(external_id), body=user, attempts=REPEATS)).read(User)
+
+    async def read_external(self, external_id: str) -> User:
+        """The same as `read`, but never by the `id`."""
+        return await self._http.read(User, _external(external_id))
+
+    async def erase_external(self, external_id: str, *, include_paired: bool = False) -> None:
+        """The same as `erase`, but never by the `id`."""
+        params = query(include_paired=include_paired or None)
+        await self._http.call("DELETE", _external(external_id), params=params, attempts=REPEATS)
 
     async def import_many(
         self, people: Iterable[NewUser], *, audience: str | None = None, dry_run: bool = False
@@ -131,13 +139,18 @@ class PeopleClient:
         answer = await self._http.call("PATCH", path_of(user_id), body=patch, attempts=REPEATS)
         return answer.read(User)
 
-    async def erase(self, user_id: UUID | str) -> None:
-        """Erase all personal data of a user. The id stays, so past notifications can still be read."""
-        await self._http.call("DELETE", path_of(user_id), attempts=REPEATS)
+    async def erase(self, user_id: UUID | str, *, include_paired: bool = False) -> None:
+        """Erase all personal data of a user. The id stays, so past notifications can still be read.
 
-    async def export(self, user_id: UUID | str) -> UserExport:
-        """All stored data about a user."""
-        return await self._http.read(UserExport, path_of(user_id, "export"))
+        With `include_paired`, the users in `paired_with` are erased too.
+        """
+        params = query(include_paired=include_paired or None)
+        await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS)
+
+    async def export(self, user_id: UUID | str, *, include_paired: bool = False) -> UserExport:
+        """All stored data about a user, and with `include_paired` about the users in `paired_with`."""
+        params = query(include_paired=include_paired or None)
+        return await self._http.read(UserExport, path_of(user_id, "export"), params=params)
 
     async def contact(self, user_id: UUID | str) -> Contact:
         """A user's addresses, devices and preferences, as the channels request them."""
@@ -226,6 +239,10 @@ class CategoriesClient:
 
     async def delete(self, category_id: str) -> None:
         await self._http.call("DELETE", _path(category_id))
+
+
+def _external(external_id: str) -> str:
+    return f"{PATH}/external/{quote(external_id, safe='')}"
 
 
 def _path(category_id: str) -> str:

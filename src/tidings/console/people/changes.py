@@ -86,9 +86,10 @@ async def change_details(user_id: PersonId, context: SignedIn) -> Response[Any]:
 
 
 @routes.get("/export")
-async def export(user_id: PersonId, context: SignedIn) -> Response[bytes]:
+async def export(user_id: PersonId, context: SignedIn, *, paired: FromQuery[bool] = False) -> Response[bytes]:
     """All data about a person, as a file."""
-    known = msgspec.json.format(msgspec.json.encode(await context.tidings.users.export(user_id)))
+    found = await context.tidings.users.export(user_id, include_paired=paired)
+    known = msgspec.json.format(msgspec.json.encode(found))
     headers = {**HEADERS, "Content-Disposition": f'attachment; filename="user-{user_id}.json"'}
     return Response(known, headers=headers, media_type="application/json")
 
@@ -107,7 +108,7 @@ async def erase(user_id: PersonId, context: SignedIn) -> Response[Any]:
     typed = context.form.text("typed").strip()
     if user.erased_at is None and typed.lower() != (user.email or str(user.id)).lower():
         return await _erasing(user_id, context, typed=typed)
-    await context.tidings.users.erase(user_id)
+    await context.tidings.users.erase(user_id, include_paired=bool(context.form.text("paired")))
     return redirect(f"/people/{user_id}")
 
 

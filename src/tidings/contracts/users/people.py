@@ -19,6 +19,7 @@ from tidings.contracts.users.devices import PushToken
 from tidings.contracts.users.fields import EmailAddress, ExternalId, Name, PhoneNumber, TimeZone
 from tidings.contracts.users.preferences import OptOut, Preferences
 from tidings.contracts.users.suppressions import Suppression, SuppressionReason
+from tidings.kit.ids import first_id_at
 
 
 class NewUser(Incoming, WithAddresses, frozen=True, kw_only=True):
@@ -49,7 +50,10 @@ class UserPatch(Incoming, frozen=True, kw_only=True):
 
 
 class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
-    """A user with preferences, devices and destinations. After `erased_at`, no personal data is left."""
+    """A user with preferences, devices and destinations. After `erased_at`, no personal data is left.
+
+    `paired_with` lists other users with the same address, if either they or this user have no `external_id`.
+    """
 
     id: UUID
     external_id: str | None = None
@@ -63,6 +67,7 @@ class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
     opt_outs: list[OptOut] = []
     tokens: list[PushToken] = []
     destinations: list[Destination] = []
+    paired_with: list[UUID] = []
     created_at: datetime
     updated_at: datetime
     erased_at: datetime | None = None
@@ -98,6 +103,12 @@ class Contact(Outgoing, WithAddresses, frozen=True, kw_only=True):
     tokens: list[PushToken] = []
     destinations: list[SealedDestination] = []
     mutes: list[StoredMute] = []
+    taken_over_at: datetime | None = None
+
+    def was_taken_over_after(self, notification_id: UUID, channel: Channel) -> bool:
+        """Whether a notification would reach the inbox, devices or destinations of a later external id."""
+        at = self.taken_over_at
+        return at is not None and CHANNELS[channel].single_kind is None and notification_id < first_id_at(at)
 
     def has_muted(self, topic: str | None, category: Category, channel: Channel) -> bool:
         """Whether the user wants no such notification. Required categories cannot be muted."""
@@ -158,7 +169,8 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
 
     `audiences` contains the ids of the lists that the user is on. With the scope to read notifications, you
     also get `notifications`, `schedules` and `inbox_messages`, in the formats of their lists, the
-    `contents` of the notifications, and the `broadcasts` that have not reached the user yet.
+    `contents` of the notifications, and the `broadcasts` that have not reached the user yet. With
+    `include_paired`, `paired` contains an export for each user in `user.paired_with`.
     """
 
     user: User
@@ -175,6 +187,7 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
     schedules: list[dict[str, Any]] | UnsetType = UNSET
     broadcasts: list[WaitingBroadcast] | UnsetType = UNSET
     inbox_messages: list[dict[str, Any]] | UnsetType = UNSET
+    paired: "list[UserExport] | UnsetType" = UNSET
 
 
 class Erasure(Outgoing, frozen=True, kw_only=True):

@@ -55,6 +55,15 @@ def example_of(
     return Shown
 
 
+class WithoutBody(Operation):
+    """The `operation_class` of a 204 with headers. Litestar would describe its `Response[None]` as JSON."""
+
+    def __init__(self, **fields: Any) -> None:  # noqa: ANN401 - those of `Operation`
+        super().__init__(**fields)
+        if isinstance(response := (self.responses or {}).get("204"), OpenAPIResponse):
+            response.content = None
+
+
 def _show(content: dict[str, OpenAPIMediaType], value: object) -> None:
     for media_type in content.values():
         media_type.examples = {"example": Example(value=value)}

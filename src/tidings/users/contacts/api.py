@@ -3,7 +3,7 @@
 from typing import Any
 
 from litestar.di import NamedDependency
-from litestar.params import FromPath, JSONBody
+from litestar.params import JSONBody
 from msgspec import structs
 
 from tidings.contracts.kept_contacts import compact
@@ -15,7 +15,8 @@ from tidings.kit.ids import uuid_of
 from tidings.users import examples
 from tidings.users.contacts.cache import CategoriesAndSenders, ContactFinder
 from tidings.users.contacts.store import ContactStore
-from tidings.users.people.store import USER, UserStore, erased_user
+from tidings.users.people.api import UserInPath
+from tidings.users.people.store import UserStore, erased_user
 
 Finder = NamedDependency[ContactFinder]
 
@@ -30,16 +31,15 @@ routes = Routes(guards=[requires("users:read")], tags=["contacts"])
     errors={404: "`unknown_user`", 410: "`erased_user`"},
 )
 async def read_contact(
-    user_id: FromPath[str], contact_finder: Finder, store: NamedDependency[UserStore]
+    user_id: UserInPath, contact_finder: Finder, store: NamedDependency[UserStore]
 ) -> Contact:
     """Returns the addresses of one user. Suppressed addresses are marked.
 
     Suppressed devices and destinations are left out.
     """
-    parsed = USER.id_of(user_id)
+    parsed = await store.id_of(user_id)
     found = await contact_finder.find([parsed])
     if parsed not in found:
-        await store.user(parsed)
         raise erased_user(user_id)
     contact = found[parsed]
     masked = [structs.replace(one, sealed="", key="") for one in contact.destinations]

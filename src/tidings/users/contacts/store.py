@@ -42,7 +42,7 @@ _OTHER_ADDRESSES = ", ".join(
 )
 _CONTACT = f"""
     select
-        id as user_id, external_id, name, locale, time_zone, preferences, {_ADDRESSES},
+        id as user_id, external_id, name, locale, time_zone, preferences, taken_over_at, {_ADDRESSES},
         coalesce(
             (
                 select json_agg({DEVICE_AS_JSON} order by id) from push_tokens
@@ -61,7 +61,7 @@ _CONTACT = f"""
 SELECT_CONTACTS = f"{_CONTACT} from users where id = any($1) and erased_at is null"
 SELECT_ADDRESSED = f"""
     {_CONTACT} from (
-        select id, external_id, name, locale, time_zone, preferences, {_OTHER_ADDRESSES}
+        select id, external_id, name, locale, time_zone, preferences, taken_over_at, {_OTHER_ADDRESSES}
         from users where id = $1 and erased_at is null
     ) as users
 """

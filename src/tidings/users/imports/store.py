@@ -24,16 +24,11 @@ from tidings.users.imports.consent import Consent
 from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Row
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.identities import LOCK, attach_ids, find_ids
+from tidings.users.people.placeholders import settle_placeholders
 from tidings.users.people.store import Forget
 from tidings.users.plans import BY_KEY
 from tidings.users.recipients.rules import key_of, updated
-from tidings.users.recipients.store import (
-    LOCK,
-    TAKE_TURNS,
-    find_ids,
-    taken_ids,
-    turn_of,
-)
 from tidings.users.suppressions.rules import default_expiry
 from tidings.users.suppressions.store import SuppressionStore
 
@@ -80,11 +75,6 @@ _UPDATE_KNOWN = f"""
         readings = users.readings || given.readings,
         updated_at = now()
     from {_GIVEN} where users.id = given.id
-"""
-_NAME = """
-    update users set external_id = given.external_id
-    from unnest($1::uuid[], $2::text[]) as given (id, external_id)
-    where users.id = given.id and users.external_id is null and erased_at is null
 """
 
 
@@ -135,10 +125,13 @@ class ImportStore:
         Raises:
             NotFound: the audience has been deleted.
         """
-        async with self._transaction() as connection:
-            created = await self._store(
-                connection, _one_each(rows), import_id, actor=actor, audience=audience
+        by_key = _one_each(rows)
+        async with self._database.connection() as connection:
+            await settle_placeholders(
+                connection, (one.person for one in by_key.values() if one.person.addresses)
             )
+        async with self._transaction() as connection:
+            created = await self._store(connection, by_key, import_id, actor=actor, audience=audience)
         # If a user is in the batch twice, the second line counts as an update.
         return Stored(created=created, updated=len(rows) - created)
 
@@ -182,7 +175,8 @@ class ImportStore:
         audience: str | None,
     ) -> int:
         proposed = {new_id(): key for key in by_key}
-        await self._name_known(connection, [one.person for one in by_key.values()])
+        people = sorted((one.person for one in by_key.values()), key=lambda one: one.external_id or "")
+        await attach_ids(connection, people)
         ids = await self._with_external_id(connection, proposed, by_key)
         ids |= await self._with_address(connection, proposed, by_key)
         known = set(ids.values()).difference(proposed)
@@ -197,22 +191,6 @@ class ImportStore:
         if known:
             await self._forget(known)
         return stored.created
-
-    async def _name_known(self, connection: Connection, people: Sequence[NewUser]) -> None:
-        """Lock the recipients, and give users known by their address alone the external id of their line."""
-        addresses = [one for person in people if not person.external_id for one in person.addresses.values()]
-        nameless = await _nameless(connection, people)
-        addresses += [one for person in nameless.values() for one in person.addresses.values()]
-        # This comes first, as in requests that name recipients, so that the two cannot deadlock.
-        await connection.execute(TAKE_TURNS, sorted(set(map(turn_of, addresses))))
-        nameless = await _nameless(connection, people)
-        if nameless:
-            await connection.fetch(LOCK, list(nameless))
-            taken = await taken_ids(connection, [one.external_id for one in nameless.values()])
-            named = {
-                user_id: one.external_id for user_id, one in nameless.items() if one.external_id not in taken
-            }
-            await connection.execute(_NAME, list(named), list(named.values()))
 
     async def _with_external_id(
         self, connection: Connection, proposed: Mapping[UUID, str], by_key: Mapping[str, _Imported]
@@ -315,14 +293,6 @@ def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
             )
         )
     return known
-
-
-async def _nameless(connection: Connection, people: Sequence[NewUser]) -> dict[UUID, NewUser]:
-    """The users without an external id who have an address of a line with one."""
-    own = [one for one in people if one.external_id and one.addresses]
-    own.sort(key=lambda one: one.external_id or "")
-    found = await find_ids(connection, own)
-    return {user_id: own[place] for place, (user_id, name) in reversed(found.items()) if name is None}
 
 
 def _columns(people: Sequence[_Imported]) -> list[list[object]]:

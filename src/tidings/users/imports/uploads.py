@@ -9,6 +9,7 @@ import msgspec
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.patterns import in_words
 from tidings.kit.spreadsheets import unmarked
+from tidings.kit.surrogates import without_halves
 from tidings.users.imports.batches import ReadRow
 from tidings.users.imports.cells import Cells, read_rows
 from tidings.users.imports.columns import ColumnNames
@@ -49,7 +50,7 @@ async def read_objects(
             _refuse_other_text(line.number, line.text.strip())
             begun = True
         try:
-            yield row_of(line.number, msgspec.json.decode(line.text))
+            yield row_of(line.number, msgspec.json.decode(without_halves(line.text.encode())))
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
             yield refuse(line.number, [_shape_fault(error)])
 

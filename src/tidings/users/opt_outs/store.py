@@ -191,10 +191,12 @@ class OptOuts:
         await connection.execute(_TAKE_OVER, list(user_ids), self.keys)
 
     async def spread(self, connection: Connection, user_ids: Collection[UUID]) -> None:
-        """Copy users' opt-outs to their addresses, so that they apply to all users with the same address."""
-        done = await connection.execute(_SPREAD, list(user_ids), self.keys)
-        if done != "INSERT 0 0":
-            rows = await connection.fetch(_SAME_ADDRESS, list(user_ids))
+        """Copy users' opt-outs to their addresses, so that they apply to all users with the same address.
+
+        These users are forgotten even without a new opt-out, because a new address can also bring them mutes.
+        """
+        await connection.execute(_SPREAD, list(user_ids), self.keys)
+        if rows := await connection.fetch(_SAME_ADDRESS, list(user_ids)):
             await self._forget([row["id"] for row in rows])
 
     async def outlive(self, connection: Connection, user_id: UUID) -> None:

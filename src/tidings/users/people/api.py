@@ -1,6 +1,7 @@
 """People over HTTP."""
 
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from typing import Annotated
 from uuid import UUID
 
@@ -8,17 +9,17 @@ import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
+from litestar.params import JSONBody, PathParameter, QueryParameter
 
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch, Users
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import invalid_field
-from tidings.kit.http.examples import example_of
+from tidings.kit.http.examples import WithoutBody, example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.routes import Routes
 from tidings.users import examples
 from tidings.users.people.rules import shown_to
-from tidings.users.people.store import USER, PageQuery, UserStore
+from tidings.users.people.store import PageQuery, UserStore
 from tidings.users.phone_numbers import PhoneNumbers, escaped
 from tidings.users.validation import NO_NUL, checked_user, normal_locale
 
@@ -40,6 +41,7 @@ UserInPath = Annotated[
     ),
 ]
 ExternalIdInPath = Annotated[str, PathParameter(min_length=1, max_length=200)]
+IncludePaired = Annotated[bool, QueryParameter(description="Also cover the users in `paired_with`")]
 Text = Annotated[str | None, QueryParameter(max_length=254)]
 Moment = Annotated[datetime | None, QueryParameter(description="A time with a UTC offset (RFC 3339)")]
 Ids = Annotated[
@@ -61,7 +63,10 @@ routes = Routes(
 async def add_user(
     data: JSONBody[NewUser], store: Store, phone_numbers: Phones, request: AuthenticatedRequest
 ) -> Response[User]:
-    """Creates a user. Addresses and phone numbers are normalised; nothing is sent to check them."""
+    """Creates a user. Addresses and phone numbers are normalised; nothing is sent to check them.
+
+    A new `external_id` takes over the user who is stored by the address alone, as with `PUT`.
+    """
     user = await store.add_user(checked_user(data, phone_numbers), actor=request.user.owner)
     # Relative (RFC 9110, section 10.2.2), so that it is also right behind the gateway's /v1.
     return Response(shown_to(request.user, user, data), headers={"Location": f"users/{user.id}"})
@@ -71,7 +76,7 @@ async def add_user(
     "/external/{external_id:str}",
     summary="Create or replace a user by your own id",
     operation_class=example_of(request=examples.ADA_BY_PATH, answer=examples.ADA),
-    responses={201: ResponseSpec(User, description="The user was created")},
+    responses={201: ResponseSpec(User, description="The `external_id` is new")},
     errors={422: INVALID},
 )
 async def put_user(
@@ -84,6 +89,9 @@ async def put_user(
     """Stores a user under their id in your own system. Preferences and devices do not change.
 
     Fields that you leave out are cleared; with `PATCH` they do not change. Write a slash in the id as `%2F`.
+
+    A new `external_id` takes over the user who is stored by the address alone. That user keeps the `id`, but
+    loses earlier inbox messages, devices and destinations, because the address may be unconfirmed.
     """
     if data.external_id not in {None, external_id}:
         raise invalid_field("$.external_id", "The path contains another `external_id`. Remove this one")
@@ -139,9 +147,20 @@ async def list_users(
     operation_class=example_of(answer=examples.ADA),
     errors={404: UNKNOWN_USER},
 )
-async def read_user(user_id: FromPath[str], store: Store) -> User:
+async def read_user(user_id: UserInPath, store: Store) -> User:
     """Returns a user with preferences and devices. Of an erased user, only the id and the times remain."""
-    return await store.user(USER.id_of(user_id))
+    return await store.user(await store.named(user_id))
+
+
+@routes.get(
+    "/external/{external_id:str}",
+    summary="Read a user by your own id",
+    operation_class=example_of(answer=examples.ADA),
+    errors={404: UNKNOWN_USER},
+)
+async def read_user_by_external_id(external_id: ExternalIdInPath, store: Store) -> User:
+    """Returns the user with this `external_id`, even if it is also the `id` of another user."""
+    return await store.user(await store.named(external_id, only_external=True))
 
 
 @routes.patch(
@@ -151,7 +170,7 @@ async def read_user(user_id: FromPath[str], store: Store) -> User:
     errors={404: UNKNOWN_USER, 409: TAKEN, 410: ERASED_USER, 422: INVALID},
 )
 async def change_user(
-    user_id: FromPath[str],
+    user_id: UserInPath,
     data: JSONBody[UserPatch],
     store: Store,
     phone_numbers: Phones,
@@ -163,18 +182,40 @@ async def change_user(
     `users:read`, the response only contains what you sent.
     """
     changes = checked_user(data, phone_numbers)
-    user = await store.change_user(USER.id_of(user_id), changes, actor=request.user.owner)
+    user = await store.change_user(await store.named(user_id), changes, actor=request.user.owner)
     return shown_to(request.user, user, data)
 
 
-@routes.delete("/{user_id:str}", summary="Erase a user", errors={404: UNKNOWN_USER})
-async def erase_user(user_id: FromPath[str], store: Store, request: AuthenticatedRequest) -> None:
+@routes.delete(
+    "/{user_id:str}", summary="Erase a user", operation_class=WithoutBody, errors={404: UNKNOWN_USER}
+)
+async def erase_user(
+    user_id: UserInPath, store: Store, request: AuthenticatedRequest, *, include_paired: IncludePaired = False
+) -> Response[None]:
     """Erases all personal data immediately.
 
     The id remains, so that past notifications can still be read. The `external_id` can be used again. The
-    suppression list does not change.
+    suppression list does not change. The header `Link` names paired users who remain.
     """
-    await store.erase_user(USER.id_of(user_id), actor=request.user.owner)
+    return await _erase(await store.named(user_id), store, request, include_paired=include_paired)
+
+
+@routes.delete(
+    "/external/{external_id:str}",
+    summary="Erase a user by your own id",
+    operation_class=WithoutBody,
+    errors={404: UNKNOWN_USER},
+)
+async def erase_user_by_external_id(
+    external_id: ExternalIdInPath,
+    store: Store,
+    request: AuthenticatedRequest,
+    *,
+    include_paired: IncludePaired = False,
+) -> Response[None]:
+    """Erases the user with this `external_id`, like `DELETE /v1/users/{user_id}`. The id is then unknown."""
+    user_id = await store.named(external_id, only_external=True)
+    return await _erase(user_id, store, request, include_paired=include_paired)
 
 
 @routes.get(
@@ -183,12 +224,26 @@ async def erase_user(user_id: FromPath[str], store: Store, request: Authenticate
     operation_class=example_of(answer=examples.EVERYTHING),
     errors={404: UNKNOWN_USER},
 )
-async def export_user(user_id: FromPath[str], store: Store, request: AuthenticatedRequest) -> UserExport:
+async def export_user(
+    user_id: UserInPath, store: Store, request: AuthenticatedRequest, *, include_paired: IncludePaired = False
+) -> UserExport:
     """Returns all data about a user: profile, removed devices, suppressions, topics and notifications.
 
     The notifications also need the scope `notifications:read`; without it, they are left out.
     """
-    return await store.export_user(USER.id_of(user_id), with_replies=not request.user.sandbox)
+    export_of = partial(store.export_user, with_replies=not request.user.sandbox)
+    export = await export_of(await store.named(user_id))
+    if not include_paired:
+        return export
+    return msgspec.structs.replace(export, paired=[await export_of(one) for one in export.user.paired_with])
+
+
+async def _erase(
+    user_id: UUID, store: UserStore, request: AuthenticatedRequest, *, include_paired: bool
+) -> Response[None]:
+    left = await store.erase_user(user_id, actor=request.user.owner, include_paired=include_paired)
+    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left)
+    return Response(None, headers={"Link": links} if links else {})
 
 
 def _cursor_after(last: User) -> str:

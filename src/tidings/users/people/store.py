@@ -1,14 +1,16 @@
 """SQL for users. The service's database role can only access the schema `users`."""
 
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from hashlib import sha256
+from typing import Any
 from uuid import UUID, uuid4
 
 import asyncpg
 import msgspec
-from msgspec.structs import astuple
+from msgspec.structs import asdict, astuple
 
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
@@ -25,9 +27,13 @@ from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.erasures import add_erasure
+from tidings.users.people.identities import LOCK, attach_ids, taken_ids
 from tidings.users.people.names import find_users
-from tidings.users.people.placeholders import end_placeholders
+from tidings.users.people.pairs import PAIRED, paired_with
+from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import merged
+from tidings.users.people.set_times import details_in, note_set_times
+from tidings.users.people.takeovers import Takeovers
 from tidings.users.people.topics import MUTES_AS_JSON, topics_of
 from tidings.users.plans import by_key
 from tidings.users.replies.store import replies_of
@@ -49,6 +55,7 @@ _USER = f"""
         (select json_agg({DEVICE_AS_JSON} order by id) from push_tokens where user_id = users.id), '[]'
     ) as tokens,
     {DESTINATIONS_AS_JSON} as destinations,
+    {PAIRED} as paired_with,
     {REFUSED % "$2"} as refused
 """
 
@@ -59,13 +66,10 @@ ADD_USER = f"insert into users (id, {FIELD_COLUMNS}) values ($1, {_VALUES})"
 
 # A violated constraint would write the value, which may be an address, to PostgreSQL's log.
 ADD_NEW_USER = f"{ADD_USER} on conflict (external_id) do nothing returning id"
-RESERVE = (
-    "insert into users (id, external_id) values ($1, $2) on conflict (external_id) do nothing returning id"
-)
-GIVE_BACK = "delete from users where id = $1"
 
 PUT_USER = f"{ADD_USER} on conflict (external_id) do update set {_SET_FIELDS} returning id"
 KNOWN_AS = "select id from users where external_id = $1"
+_NAMED = f"select coalesce((select id from users where id = $2), ({KNOWN_AS}))"
 
 SELECT_USER = f"select {_USER} from users where id = $1"
 
@@ -137,19 +141,23 @@ class UserStore:
     between the two leaves no outdated contact in a cache.
     """
 
-    def __init__(self, database: Database, forget: Forget, opt_outs: OptOuts) -> None:
+    def __init__(self, database: Database, forget: Forget, opt_outs: OptOuts, takeovers: Takeovers) -> None:
         self._database = database
         self._forget = forget
         self._opt_outs = opt_outs
+        self._takeovers = takeovers
 
     async def add_user(self, new: NewUser, *, actor: str) -> User:
-        """Store a user with these fields, which were checked before.
+        """Store a user with these checked fields. A user who is taken over keeps the other fields.
 
         Raises:
             Conflict: another user has this external id.
         """
         user_id = new_id()
-        async with self._database.transaction() as connection:
+        async with self._storing(new) as (connection, taken_over):
+            if taken_over is not None:
+                given = {name: value for name, value in asdict(new).items() if value is not None}
+                return await self._change(connection, taken_over, given, actor=actor, also=["external_id"])
             if await connection.fetchval(ADD_NEW_USER, user_id, *astuple(new)) is None:
                 raise _taken(new.external_id)
             await record(connection, actor, "user.created", str(user_id), {"fields": fields_given(new)})
@@ -161,17 +169,38 @@ class UserStore:
         Preferences and devices do not change.
         """
         proposed = new_id()
-        async with self._database.transaction() as connection:
+        async with self._storing(new) as (connection, taken_over):
             known = await connection.fetchval(KNOWN_AS, new.external_id)
             if known is not None:
                 await self._opt_outs.take_over(connection, [known])
             stored: UUID = await connection.fetchval(PUT_USER, proposed, *astuple(new))
             if stored != proposed:
+                await note_set_times(connection, {stored: dict.fromkeys(details_in(asdict(new)), now())})
                 await self._opt_outs.spread(connection, [stored])
                 await self._forget([stored])
             action = "user.created" if stored == proposed else "user.replaced"
             await record(connection, actor, action, str(stored), {"fields": fields_given(new)})
-            return await self._read(connection, stored), stored == proposed
+            return await self._read(connection, stored), stored in {proposed, taken_over}
+
+    @asynccontextmanager
+    async def _storing(self, new: NewUser) -> AsyncIterator[tuple[Connection, UUID | None]]:
+        """A transaction that stores a user with unconfirmed addresses, and the user whom the id took over."""
+        if new.external_id and new.addresses:
+            async with self._database.connection() as connection:
+                await settle_placeholders(connection, [new])
+        async with self._database.transaction() as connection:
+            attached = await attach_ids(connection, [new], prepare=self._takeovers.prepare)
+            yield connection, next(iter(attached), None)
+
+    async def named(self, name: str, *, only_external: bool = False) -> UUID:
+        """The id of the user with this `id`, even if the user is erased, otherwise with this `external_id`.
+
+        Raises:
+            NotFound: there is no such user.
+        """
+        user_id = None if only_external else uuid_of(name)
+        found: UUID | None = None if "\0" in name else await self._database.fetchval(_NAMED, name, user_id)
+        return USER.found(found, name)
 
     async def user(self, user_id: UUID) -> User:
         """A user with preferences and devices. For an erased user, the remaining fields.
@@ -234,45 +263,58 @@ class UserStore:
         given = {name: getattr(patch, name) for name in patch.__struct_fields__}
         given = {name: value for name, value in given.items() if value is not msgspec.UNSET}
         async with self._database.transaction() as connection:
-            row = await lock_user(connection, user_id)
-            given["attributes"] = merged(row["attributes"], given.get("attributes", {}))
-            fields = NewUser(**{name: given.get(name, row[name]) for name in FIELDS})
-            changed = [name for name in given if given[name] != row[name]]
-            if "external_id" in changed and fields.external_id is not None:
-                await _reserve(connection, fields.external_id)
-            is_moving = any(name in changed for name in SINGLE_FIELDS)
-            if is_moving:
-                await self._opt_outs.take_over(connection, [user_id])
-            await connection.execute(UPDATE_USER, user_id, *astuple(fields))
-            if is_moving:
-                await self._opt_outs.spread(connection, [user_id])
-            if changed:
-                await record(connection, actor, "user.changed", str(user_id), {"fields": changed})
-            await self._forget([user_id])
-            return await self._read(connection, user_id)
+            return await self._change(connection, user_id, given, actor=actor)
 
-    async def erase_user(self, user_id: UUID, *, actor: str) -> None:
-        """Erase all personal data, and keep the id with `erased_at`. Repeating it is harmless.
+    async def _change(
+        self,
+        connection: Connection,
+        user_id: UUID,
+        given: dict[str, Any],
+        *,
+        actor: str,
+        also: Sequence[str] = (),
+    ) -> User:
+        """Apply a patch. `also` names the fields that this transaction has changed before."""
+        row = await lock_user(connection, user_id)
+        times = dict.fromkeys(details_in(given), now())
+        given["attributes"] = merged(row["attributes"], given.get("attributes", {}))
+        fields = NewUser(**{name: given.get(name, row[name]) for name in FIELDS})
+        changed = [name for name in given if given[name] != row[name]]
+        if "external_id" in changed and await taken_ids(connection, [fields.external_id]):
+            raise _taken(fields.external_id)
+        is_moving = any(name in changed for name in SINGLE_FIELDS)
+        if is_moving:
+            await self._opt_outs.take_over(connection, [user_id])
+        await connection.execute(UPDATE_USER, user_id, *astuple(fields))
+        await note_set_times(connection, {user_id: times})
+        if is_moving:
+            await self._opt_outs.spread(connection, [user_id])
+        if changed or also:
+            await record(connection, actor, "user.changed", str(user_id), {"fields": [*also, *changed]})
+        await self._forget([user_id])
+        return await self._read(connection, user_id)
 
-        The suppression list keeps the address, and opt-outs keep its digest, so that nothing is sent to the
-        address if it is imported again.
+    async def erase_user(self, user_id: UUID, *, actor: str, include_paired: bool = False) -> list[UUID]:
+        """Erase all personal data, and keep the id with `erased_at`; returns the paired users who remain.
 
-        Raises:
-            NotFound: there was never such a user.
+        Repeating it is harmless. The suppression list keeps the address, and opt-outs keep its digest, so
+        that nothing is sent to the address if it is imported again.
         """
         async with self._database.transaction() as connection:
-            try:
-                await lock_user(connection, user_id)
-            except Gone:
-                return
-            await self._opt_outs.outlive(connection, user_id)
-            await _remove_from_filters(connection, user_id)
-            await end_placeholders(connection, [user_id])
-            for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
-                await connection.execute(statement, user_id)
-            await record(connection, actor, "user.erased", str(user_id))
-            await self._forget([user_id])
-            await add_erasure(connection, user_id)
+            paired = await paired_with(connection, user_id)
+            rows = await connection.fetch(LOCK, [user_id, *paired] if include_paired else [user_id])
+            erased = [row["id"] for row in rows]
+            for one in erased:
+                await self._opt_outs.outlive(connection, one)
+                await _remove_from_filters(connection, one)
+                await end_placeholders(connection, [one])
+                for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
+                    await connection.execute(statement, one)
+                await record(connection, actor, "user.erased", str(one))
+            await self._forget([*erased, *paired])
+            for one in erased:
+                await add_erasure(connection, one)
+        return [] if include_paired else paired
 
     async def export_user(self, user_id: UUID, *, with_replies: bool = True) -> UserExport:
         """All data about a user.
@@ -348,18 +390,6 @@ def fields_given(new: NewUser) -> list[str]:
     The audit log must not contain values, because it outlives the user.
     """
     return [name for name, value in msgspec.structs.asdict(new).items() if value]
-
-
-async def _reserve(connection: Connection, external_id: str) -> None:
-    """Reserve an external id until this transaction ends.
-
-    Raises:
-        Conflict: another user has it.
-    """
-    reserved = await connection.fetchval(RESERVE, new_id(), external_id)
-    if reserved is None:
-        raise _taken(external_id)
-    await connection.execute(GIVE_BACK, reserved)
 
 
 def _taken(external_id: str | None) -> Conflict:

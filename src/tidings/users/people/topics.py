@@ -5,24 +5,28 @@ from uuid import UUID
 from tidings.contracts.followers import FollowedTopic
 from tidings.contracts.topics import is_prefix, prefixes_of
 from tidings.kit.database import Connection
+from tidings.users.people.pairs import PAIRED
 
 _LAST_TOPIC = "\U0010ffff" * 200
 
-MUTES_AS_JSON = """
+MUTES = f"mutes where mutes.user_id = any(users.id || {PAIRED})"
+"""The mutes that count for the user in a row of `users`, for a `from` clause. Pairs share their mutes."""
+
+MUTES_AS_JSON = f"""
     array_to_json(array(
         select json_build_object(
             'topic', topic, 'category', nullif(category, ''), 'channel', nullif(channel, '')
         )
-        from mutes where user_id = users.id order by topic, category, channel
+        from {MUTES} group by topic, category, channel order by topic, category, channel
     ))
-"""
+"""  # noqa: S608 - a constant of ours
 
 ALTOGETHER = "category = '' and channel = ''"
 _TOPICS = """
     select topic, since from followers where user_id = $1 and topic between $2 and $3 and topic > $4
     order by topic limit $5
 """
-_MUTED = f"select array(select topic from mutes where user_id = $1 and {ALTOGETHER})"  # noqa: S608 - a constant of ours
+_MUTED = f"select array(select topic from {MUTES} and {ALTOGETHER}) from users where id = $1"  # noqa: S608 - a constant of ours
 
 
 async def topics_of(
@@ -34,7 +38,7 @@ async def topics_of(
     limit: int | None = None,
 ) -> list[FollowedTopic]:
     """A user's topics by name, from the one that follows `after`. A `name` must cover them."""
-    muted = set(await connection.fetchval(_MUTED, user_id))
+    muted = set(await connection.fetchval(_MUTED, user_id) or ())
     rows = await connection.fetch(_TOPICS, user_id, *range_of(name), after, limit)
     return [
         FollowedTopic(topic=topic, since=since, muted=not muted.isdisjoint([topic, *prefixes_of(topic)]))

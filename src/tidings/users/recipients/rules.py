@@ -2,7 +2,8 @@
 
 import re
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
 from typing import Any
 from uuid import UUID
 
@@ -13,14 +14,17 @@ from tidings.contracts.email import EMAIL_ADDRESS
 from tidings.contracts.recipients import Recipient, WantedRecipient
 from tidings.contracts.users import NewUser
 from tidings.kit.errors import FieldFault, Unprocessable
+from tidings.kit.ids import now
 from tidings.users.addresses import FIELDS, TEXT_FIELDS
 from tidings.users.destinations.rules import CheckedDestination, checked_destination
 from tidings.users.devices.rules import Device, checked_device
+from tidings.users.people.set_times import details_in, last_set
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.validation import fit_user
 
 _WITH_NAME = re.compile(r"([^<>]*)<([^<>]*)>")
 _BLANKS = re.compile(r"[\s\x00-\x1f\x7f]+")
+_LAST = datetime.max.replace(tzinfo=UTC)
 
 Key = tuple[str, str]
 """Identifies a user in a request: `external_id`, the field of an address, or `device`, and its value."""
@@ -32,7 +36,8 @@ class Named:
     """A user as a request names them.
 
     `called` is the name beside an address. It is only stored if the user has no name yet. A new user without
-    an address or a device is only stored if `id_is_enough`.
+    an address or a device is only stored if `id_is_enough`. `times` says when each detail was written, if
+    that was before the request arrived.
     """
 
     person: NewUser
@@ -42,6 +47,7 @@ class Named:
     id_is_enough: bool = False
     for_token: bool = False
     destinations: tuple[CheckedDestination, ...] = ()
+    times: Mapping[str, datetime] = field(default_factory=dict)
 
     @property
     def key(self) -> Key:
@@ -82,35 +88,53 @@ def read_recipient(wanted: WantedRecipient, phones: PhoneNumbers) -> tuple[Named
     named = Named(
         fitted, called or None, device, wanted.actor, wanted.id_is_enough, destinations=destinations
     )
+    if wanted.written_at is not None:
+        # A time in the future would block all changes until then.
+        written_at = min(wanted.written_at, now())
+        named = replace(named, times=dict.fromkeys(details_in(_given(fitted)), written_at))
     return named, faults + wrong + invalid
 
 
 def each_once(named: Iterable[Named]) -> dict[Key, Named]:
-    """Merge recipients with the same key. Later details replace earlier ones."""
+    """Merge recipients with the same key. Details that were written later replace earlier ones."""
     known: dict[Key, Named] = {}
-    for one in named:
+    for one in sorted(named, key=lambda one: max(one.times.values(), default=_LAST)):
         earlier = known.get(one.key)
         known[one.key] = one if earlier is None else _merged(earlier, one)
     return known
 
 
-def changes(stored: Mapping[str, Any], named: Named) -> dict[str, Any]:
-    """The fields of a stored user that a request changes.
+def takes_over(stored: Mapping[str, Any], named: Named) -> bool:
+    """Whether a request has a new external id for a user who is stored without one."""
+    return named.person.external_id is not None and stored["external_id"] is None
 
-    If a user has an external id, only requests with that id change the user. Other requests to the address
-    may be about another person who shares it.
-    """
-    person = named.person
-    if person.external_id is None and stored["external_id"] is not None:
+
+def is_up_to_date(stored: Mapping[str, Any], named: Named) -> bool:
+    """Whether nothing has to be stored for a request."""
+    is_newer = any(moment != last_set(stored, name) for name, moment in newer_times(stored, named).items())
+    return not (is_newer or takes_over(stored, named) or changes(stored, named))
+
+
+def newer_times(stored: Mapping[str, Any], named: Named) -> dict[str, datetime]:
+    """The `times` of those details that the stored user has not got later."""
+    times = named.times if _may_change(stored, named) else {}
+    return {name: moment for name, moment in times.items() if moment >= (last_set(stored, name) or moment)}
+
+
+def changes(stored: Mapping[str, Any], named: Named) -> dict[str, Any]:
+    """The details of a stored user that a request changes."""
+    if not _may_change(stored, named):
         return {}
-    given = {name: getattr(person, name) for name in TEXT_FIELDS}
+    person, older = named.person, named.times.keys() - newer_times(stored, named).keys()
+    given = {name: getattr(person, name) for name in TEXT_FIELDS if name not in {"external_id", *older}}
     changed = {name: value for name, value in given.items() if value is not None and value != stored[name]}
     for kind, address in person.addresses.items():
         if kind.key(address) == kind.key(stored[kind.name] or ""):
             changed.pop(kind.name, None)
     if named.called and not (stored["name"] or person.name):
         changed["name"] = named.called
-    attributes = {**stored["attributes"], **person.attributes}
+    newer = {name: value for name, value in person.attributes.items() if f"attributes.{name}" not in older}
+    attributes = stored["attributes"] | newer
     return changed if attributes == stored["attributes"] else changed | {"attributes": attributes}
 
 
@@ -129,8 +153,17 @@ def key_of(person: NewUser) -> Key | None:
 
 def updated(earlier: NewUser, later: NewUser) -> NewUser:
     """A user with the fields that `later` sets, and with the attributes of both."""
-    given = {name: value for name, value in msgspec.structs.asdict(later).items() if value is not None}
-    return msgspec.structs.replace(earlier, **given | {"attributes": earlier.attributes | later.attributes})
+    attributes = earlier.attributes | later.attributes
+    return msgspec.structs.replace(earlier, **_given(later) | {"attributes": attributes})
+
+
+def _given(person: NewUser) -> dict[str, Any]:
+    return {name: value for name, value in msgspec.structs.asdict(person).items() if value is not None}
+
+
+def _may_change(stored: Mapping[str, Any], named: Named) -> bool:
+    """Whether a request is about this user. Without the external id, it may mean another person."""
+    return named.person.external_id is not None or stored["external_id"] is None
 
 
 def _alone(to: str) -> Recipient:
@@ -166,8 +199,10 @@ def _below(path: str, error: Unprocessable) -> list[FieldFault]:
 
 
 def _merged(earlier: Named, later: Named) -> Named:
+    replaced = details_in(_given(later.person))
     return replace(
         later,
+        times={**{name: at for name, at in earlier.times.items() if name not in replaced}, **later.times},
         person=updated(earlier.person, later.person),
         called=later.called or earlier.called,
         destinations=later.destinations or earlier.destinations,
@@ -190,6 +225,6 @@ def _hinted(to: str, message: str) -> str:
     if kind_of(to):
         return message
     return (
-        "This is neither an email address nor a phone number with its country code, such as +447900900123. "
-        'To use your own id, write {"external_id": "customer-4711"}'
+        "No user has this id, and it is neither an email address nor a phone number with its country code, "
+        'such as +447900900123. To create a user, write {"external_id": "customer-4711", "email": …}'
     )

@@ -2,14 +2,14 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
-from hashlib import sha256
+from itertools import chain
 from typing import Any
 from uuid import UUID
 
 from msgspec.structs import astuple
 
-from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
-from tidings.contracts.users import Contact, NewUser
+from tidings.contracts.channels import SINGLE_FIELDS
+from tidings.contracts.users import Contact
 from tidings.kit.audit.entries import AuditedAction
 from tidings.kit.audit.store import record_all
 from tidings.kit.database import Connection, Database
@@ -19,57 +19,28 @@ from tidings.users.addresses import (
     FIELDS,
     NAMING_TYPES,
     USER_TYPES,
-    address_columns,
     given_rows,
-    is_meant,
-    naming_columns,
 )
 from tidings.users.contacts.store import ContactStore
 from tidings.users.destinations.store import DestinationStore
-from tidings.users.devices.rules import Device
 from tidings.users.devices.store import DeviceStore
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.people.identities import LOCK, attach_ids, find_rows, take_turns
 from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
+from tidings.users.people.set_times import note_set_times
 from tidings.users.people.store import Forget, fields_given
 from tidings.users.recipients.destinations import Refused, add_destinations
-from tidings.users.recipients.rules import Found, Key, Named, as_new, changes, each_once
-
-_BY_ADDRESS = ", ".join(
-    f"""
-    case when given.{kind.name} is not null then (
-        select id from users where {is_meant(kind, "given")} order by created_at, id limit 1
-    ) end
-    """
-    for kind in SINGLE_KINDS
+from tidings.users.recipients.rules import (
+    Found,
+    Key,
+    Named,
+    as_new,
+    changes,
+    each_once,
+    is_up_to_date,
+    newer_times,
+    takes_over,
 )
-# Find the user with the external id, otherwise the first one stored with one of the addresses, otherwise the
-# one with the device.
-# The last `limit` makes PostgreSQL read each user by id. For a plain join, it may read the whole table.
-_MEANT = f"""
-    select given.place, {{}}
-    from {given_rows(NAMING_TYPES | {"provider": "text", "token_sha256": "bytea"})}
-    cross join lateral (select * from users where id = coalesce(
-        (select id from users where external_id = given.external_id),
-        {_BY_ADDRESS},
-        (
-            select owner.id from push_tokens join users owner on owner.id = user_id
-            where provider = given.provider and token_sha256 = given.token_sha256 and (
-                coalesce(given.external_id, {address_columns("given")}) is null
-                or coalesce(owner.external_id, {address_columns("owner")}) is null
-            )
-        )
-    ) limit 1) as users
-"""
-FIND = _MEANT.format("users.*")
-FIND_IDS = _MEANT.format("users.id, users.external_id")
-LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
-
-# Users may share an address, so no unique index prevents two requests from storing the same user twice. These
-# locks do, and all requests take them in the same order.
-TAKE_TURNS = """
-    select pg_advisory_xact_lock(hashtext(current_schema || '.recipients'), turn)
-    from unnest($1::int[]) as turn
-"""
 
 ADD = f"""
     insert into users (id, {FIELD_COLUMNS}) select id, {FIELD_COLUMNS} from {given_rows(USER_TYPES)}
@@ -79,11 +50,6 @@ CHANGE = f"""
     update users set {", ".join(f"{name} = given.{name}" for name in FIELDS)}, updated_at = now()
     from {given_rows(USER_TYPES)} where users.id = given.id
 """
-RESERVE = """
-    insert into users (id, external_id) select * from unnest($1::uuid[], $2::text[])
-    on conflict (external_id) do nothing returning id, external_id
-"""
-GIVE_BACK = "delete from users where id = any($1)"
 # The devices of a user with an external id only change in requests with that id, like all other details.
 FIND_MISSING = """
     select given.place
@@ -170,8 +136,8 @@ class RecipientStore:
 
     async def _store(self, connection: Connection, named: Sequence[Named]) -> Found:
         wanted = each_once(named)
-        turns = {turn for one in wanted.values() for turn in _turns(one)}
-        await connection.execute(TAKE_TURNS, sorted(turns))
+        names = [one.person.addresses.values() or [" ".join(one.key)] for one in wanted.values()]
+        await take_turns(connection, chain.from_iterable(names))
         found: Found = {}
         # Users with an external id first, because they may match a user who was stored with an address alone.
         for kind in (*NAMING_TYPES, "device"):
@@ -185,6 +151,17 @@ class RecipientStore:
 
     async def _settle(self, connection: Connection, wanted: Mapping[Key, Named]) -> Found:
         known = await _look(connection, wanted)
+        if taking := [one for key, one in wanted.items() if key in known and takes_over(known[key], one)]:
+            people, devices = [one.person for one in taking], [one.device for one in taking]
+            attached = await attach_ids(connection, people, devices)
+            actors = {one.person.external_id: one.actor for one in taking}
+            actions = [
+                (actors[one.external_id], _audited("user.changed", user_id, ["external_id"]))
+                for user_id, one in attached.items()
+            ]
+            await _record(connection, actions)
+            await self._forget(attached)
+            return {}
         ids = {row["id"] for row in known.values()}
         rows = {row["id"]: dict(row) for row in await connection.fetch(LOCK, ids)} if ids else {}
         found = _settled({key: rows[row["id"]] for key, row in known.items() if row["id"] in rows}, wanted)
@@ -193,15 +170,17 @@ class RecipientStore:
         for key, row in known.items():
             if key not in found and row["id"] in rows:
                 changed.setdefault(row["id"], key)
-        return (
-            found
-            | await self._add(connection, new, wanted)
-            | await self._change(connection, changed, rows, wanted)
+        added = await self._add(connection, new, wanted)
+        await self._change(connection, changed, rows, wanted)
+        times = {user_id: newer_times(rows[user_id], wanted[key]) for user_id, key in changed.items()}
+        await note_set_times(
+            connection, times | {user_id: wanted[key].times for key, user_id in added.items()}
         )
+        return found | added | {key: user_id for user_id, key in changed.items()}
 
     async def _add(
         self, connection: Connection, new: Mapping[UUID, Key], wanted: Mapping[Key, Named]
-    ) -> Found:
+    ) -> dict[Key, UUID]:
         if not new:
             return {}
         # In the same order as imports, so that the two cannot deadlock.
@@ -224,14 +203,12 @@ class RecipientStore:
         changed: Mapping[UUID, Key],
         rows: Mapping[UUID, Row],
         wanted: Mapping[Key, Named],
-    ) -> Found:
-        differences = {user_id: changes(rows[user_id], wanted[key]) for user_id, key in changed.items()}
-        taken = await taken_ids(connection, [one.get("external_id") for one in differences.values()])
+    ) -> None:
         differences = {
-            user_id: one for user_id, one in differences.items() if one.get("external_id") not in taken
+            user_id: one for user_id, key in changed.items() if (one := changes(rows[user_id], wanted[key]))
         }
         if not differences:
-            return {}
+            return
         moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
         if moving:
             await self._opt_outs.take_over(connection, moving)
@@ -245,7 +222,6 @@ class RecipientStore:
         ]
         await _record(connection, actions)
         await self._forget(differences)
-        return {changed[user_id]: user_id for user_id in differences}
 
 
 async def _known(connection: Connection, named: Sequence[Named]) -> tuple[Found, list[Named]]:
@@ -259,26 +235,8 @@ async def _known(connection: Connection, named: Sequence[Named]) -> tuple[Found,
 
 async def _look(connection: Connection, wanted: Mapping[Key, Named]) -> dict[Key, Row]:
     people, devices = ([getattr(one, name) for one in wanted.values()] for name in ("person", "device"))
-    rows = await connection.fetch(FIND, *_identifiers(people, devices))
     keys = list(wanted)
-    return {keys[row["place"] - 1]: dict(row) for row in rows}
-
-
-async def find_ids(connection: Connection, people: Sequence[NewUser]) -> dict[int, tuple[UUID, str | None]]:
-    """The id and the external id of each recipient who is stored, by the recipient's place in the list."""
-    if not people:
-        return {}
-    rows = await connection.fetch(FIND_IDS, *_identifiers(people, [None] * len(people)))
-    return {row["place"] - 1: (row["id"], row["external_id"]) for row in rows}
-
-
-def _identifiers(people: Sequence[NewUser], devices: Sequence[Device | None]) -> list[list[object]]:
-    """The columns by which users are found."""
-    return [
-        *naming_columns(people),
-        [one and one.provider for one in devices],
-        [one and one.digest for one in devices],
-    ]
+    return {keys[place]: row for place, row in (await find_rows(connection, people, devices)).items()}
 
 
 def _settled(known: Mapping[Key, Row], wanted: Mapping[Key, Named]) -> Found:
@@ -288,17 +246,7 @@ def _settled(known: Mapping[Key, Row], wanted: Mapping[Key, Named]) -> Found:
         for key, one in wanted.items()
         if key not in known and not one.has_address and not one.id_is_enough
     }
-    return unknown | {key: row["id"] for key, row in known.items() if not changes(row, wanted[key])}
-
-
-async def taken_ids(connection: Connection, external_ids: Iterable[str | None]) -> set[str]:
-    """The external ids that are taken. The others are reserved until this transaction ends."""
-    asked = sorted({one for one in external_ids if one is not None})
-    if not asked:
-        return set()
-    reserved = await connection.fetch(RESERVE, [new_id() for _ in asked], asked)
-    await connection.execute(GIVE_BACK, [row["id"] for row in reserved])
-    return set(asked).difference(row["external_id"] for row in reserved)
+    return unknown | {key: row["id"] for key, row in known.items() if is_up_to_date(row, wanted[key])}
 
 
 async def _record(connection: Connection, actions: Sequence[tuple[str, AuditedAction]]) -> None:
@@ -308,15 +256,6 @@ async def _record(connection: Connection, actions: Sequence[tuple[str, AuditedAc
 
 def _audited(action: str, user_id: UUID, fields: Collection[str]) -> AuditedAction:
     return AuditedAction(action=action, subject=str(user_id), detail={"fields": fields})
-
-
-def turn_of(address: str) -> int:
-    """One of 256 locks, so that a transaction has at most that many."""
-    return sha256(address.lower().encode()).digest()[0]
-
-
-def _turns(named: Named) -> list[int]:
-    return [*map(turn_of, named.person.addresses.values() or [" ".join(named.key)])]
 
 
 def _row(fields: Mapping[str, Any]) -> tuple[object, ...]:

@@ -20,7 +20,7 @@ from tidings.kit.errors import Conflict
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.names import find_users, ids_of
 from tidings.users.people.placeholders import end_placeholders
-from tidings.users.people.topics import ALTOGETHER, range_of, topics_of
+from tidings.users.people.topics import ALTOGETHER, MUTES, range_of, topics_of
 from tidings.users.plans import by_key
 
 # Changes of one topic take turns, so that each counts what the one before has added.
@@ -44,18 +44,18 @@ _REMOVE_USERS = _REMOVE.format("topic = $1 and user_id = any($2::uuid[])")
 _REMOVE_TOPICS = _REMOVE.format("user_id = $1 and topic between $2 and $3")
 _FOLLOWERS = f"""
     select user_id, external_id, name, since,
-        exists (select from mutes where user_id = users.id and topic = any($2) and {ALTOGETHER}) as muted
+        exists (select from {MUTES} and topic = any($2) and {ALTOGETHER}) as muted
     from (
         select user_id, since from followers where topic = $1 and user_id > $3 order by user_id limit $4
     ) as page join users on id = user_id
     order by user_id
 """  # noqa: S608 - a constant of ours
-_ALL = """
+_ALL = f"""
     select array(select user_id from followers where topic = $1 order by user_id), array(
-        select user_id from followers f
-        where topic = $1 and (select true from mutes where user_id = f.user_id and topic = any($2) limit 1)
+        select id from followers join users on id = user_id
+        where topic = $1 and (select true from {MUTES} and topic = any($2) limit 1)
     )
-"""
+"""  # noqa: S608 - the same
 
 
 class FollowerStore:

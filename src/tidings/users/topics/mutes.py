@@ -8,12 +8,17 @@ from tidings.contracts.topics import Mute
 from tidings.kit.audit.store import record
 from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
+from tidings.users.people.pairs import paired_with
 from tidings.users.people.store import Forget, lock_user
 from tidings.users.plans import by_key
 
-_GIVEN = "select $1::uuid, * from unnest($2::text[], $3::text[], $4::text[])"
-_ADD = f"insert into mutes {_GIVEN} on conflict do nothing returning true"
-_REMOVE = f"delete from mutes where (user_id, topic, category, channel) in ({_GIVEN}) returning true"  # noqa: S608 - a constant of ours
+_GIVEN = "unnest($2::text[], $3::text[], $4::text[])"
+_ADD = f"insert into mutes select $1::uuid, * from {_GIVEN} on conflict do nothing returning true"  # noqa: S608 - a constant of ours
+_REMOVE = f"""
+    delete from mutes
+    where (user_id, topic, category, channel) in (select * from unnest($1::uuid[]) as ids, {_GIVEN})
+    returning topic, category, channel
+"""  # noqa: S608 - the same
 _COUNT = "select count(*) from mutes where user_id = $1"
 # This makes a placeholder an ordinary user, so it is not deleted with its mutes.
 _TOUCH = "update users set updated_at = now() where id = $1"
@@ -29,6 +34,8 @@ class MuteStore:
     async def change(self, user_id: UUID, changes: MuteChanges, *, actor: str) -> ChangedMutes:
         """Add mutes, and then remove others. Removing a mute does not remove narrower or wider ones.
 
+        A mute is also removed from paired users, because theirs count for this user.
+
         Raises:
             NotFound: there is no such user.
             Gone: the user is erased.
@@ -36,8 +43,9 @@ class MuteStore:
         """
         async with by_key(self._database) as connection:
             await lock_user(connection, user_id)
+            pair = [user_id, *await paired_with(connection, user_id)]
             added = len(await connection.fetch(_ADD, user_id, *_columns(changes.add)))
-            removed = len(await connection.fetch(_REMOVE, user_id, *_columns(changes.remove)))
+            removed = len(set(await connection.fetch(_REMOVE, pair, *_columns(changes.remove))))
             if added and await connection.fetchval(_COUNT, user_id) > MOST_MUTES:
                 message = (
                     f"A user can have up to {MOST_MUTES:,} mutes, so nothing was changed. Remove some, or "
@@ -49,7 +57,7 @@ class MuteStore:
                 # No topics, because the audit log outlives the user.
                 detail = {"added": added, "removed": removed}
                 await record(connection, actor, "mutes.changed", str(user_id), detail)
-                await self._forget([user_id])
+                await self._forget(pair)
         return ChangedMutes(added=added, removed=removed)
 
 

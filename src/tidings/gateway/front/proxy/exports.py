@@ -31,7 +31,12 @@ from tidings.kit.errors import Unavailable
 PAGE = 200
 CONTENTS_AT_ONCE = 20
 """Each can have 2 MiB."""
-_EXPORT = re.compile(r"/v1/users/([0-9A-Fa-f-]+)/export")
+_EXPORT = re.compile(r"/v1/users/.+/export/*", re.DOTALL)
+_Fields = dict[str, msgspec.Raw]
+
+
+class _User(msgspec.Struct):
+    id: UUID
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,25 +54,37 @@ class UserExports:
         Responses other than an export do not change. The notifications are read while they are sent, page by
         page.
         """
-        asked = _EXPORT.fullmatch(request.url.path)
-        is_export = asked and request.method == "GET" and answer.status_code == HTTPStatus.OK
-        if not asked or not is_export or not request.user.may("notifications:read"):
+        is_export = request.method == "GET" and _EXPORT.fullmatch(request.url.path)
+        if not is_export or answer.status_code != HTTPStatus.OK or not request.user.may("notifications:read"):
             return answer
-        user_id, only_tests = UUID(asked[1]), request.user.sandbox
+        export = msgspec.json.decode(answer.body, type=_Fields)
+        if "exported_at" not in export:  # the user whose external id is "export"
+            return answer
+        return ASGIStreamingResponse(
+            iterator=await self._completed(export, planner, only_tests=request.user.sandbox),
+            media_type="application/json",
+            headers={"Cache-Control": "no-store"},
+        )
+
+    async def _completed(
+        self, export: _Fields, planner: Planner, *, only_tests: bool
+    ) -> AsyncIterator[bytes]:
+        user_id = msgspec.json.decode(export["user"], type=_User).id
         pages = _pages(SearchStore(self.database), str(user_id), only_tests=only_tests)
         first = await anext(pages)  # a database that is down is a 503, and not half an export
         schedules = await ScheduleStore(self.database).of_user(user_id, only_tests=only_tests)
+        paired = None
+        if "paired" in export:
+            others = msgspec.json.decode(export.pop("paired"), type=list[_Fields])
+            paired = [await self._completed(one, planner, only_tests=only_tests) for one in others]
         parts: dict[str, object] = {
+            **export,
             "schedules": [await planner.without_secrets(one) for one in schedules],
             "broadcasts": await _waiting_broadcasts(self.database, user_id, only_tests=only_tests),
         }
         if self.inboxes is not None:
             parts["inbox_messages"] = await _messages(self.inboxes, user_id, only_tests=only_tests)
-        return ASGIStreamingResponse(
-            iterator=_extended(self.database, answer.body, parts, first, pages),
-            media_type="application/json",
-            headers={"Cache-Control": "no-store"},
-        )
+        return _extended(self.database, parts, paired, first, pages)
 
 
 async def _messages(inboxes: InboxesClient, user_id: UUID, *, only_tests: bool) -> list[InboxItem]:
@@ -96,14 +113,21 @@ async def _pages(
 
 async def _extended(
     database: Database,
-    export: bytes,
     parts: dict[str, object],
+    paired: Sequence[AsyncIterator[bytes]] | None,
     page: list[Notification],
     pages: AsyncIterator[list[Notification]],
 ) -> AsyncIterator[bytes]:
-    """The exported object with the fields in `parts`, and with `notifications` and `contents`."""
-    yield export.rstrip().removesuffix(b"}")
-    yield b"," + msgspec.json.encode(parts)[1:-1]
+    """The exported object with the fields in `parts`, and with `paired`, `notifications` and `contents`."""
+    yield msgspec.json.encode(parts)[:-1]
+    if paired is not None:
+        yield b',"paired":['
+        for place, other in enumerate(paired):
+            if place:
+                yield b","
+            async for chunk in other:
+                yield chunk
+        yield b"]"
     yield b',"notifications":['
     ids: list[UUID] = []
     while page:

@@ -39,6 +39,7 @@ _ENDINGS: dict[Reason, tuple[Status, str | None]] = {
     Reason.DIGESTED: (Status.SUPPRESSED, None),
     Reason.USER_ERASED: (Status.CANCELLED, "The user was erased, or has never existed"),
     Reason.NOT_NEEDED: (Status.CANCELLED, "The user has seen it on another channel"),
+    Reason.USER_TAKEN_OVER: (Status.SUPPRESSED, "An external id has taken over the user"),
     Reason.TOPIC_MUTED: (Status.SUPPRESSED, "The user has muted the topic"),
 }
 
@@ -64,6 +65,8 @@ class _Plan:
         for event in events:
             if contact is None:
                 self.left_out[event] = Reason.USER_ERASED
+            elif contact.was_taken_over_after(event.id, channel):
+                self.left_out[event] = Reason.USER_TAKEN_OVER
             elif event.id in read:
                 self.left_out[event] = Reason.NOT_NEEDED
             elif category and contact.has_muted(event.topic, category, channel):

@@ -1,0 +1,140 @@
+"""Decides which stored user an external id, an address or a device means, for every way to store users."""
+
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from hashlib import sha256
+from typing import Any
+from uuid import UUID
+
+from tidings.contracts.channels import SINGLE_KINDS
+from tidings.contracts.users import NewUser
+from tidings.kit.database import Connection
+from tidings.kit.ids import new_id
+from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
+from tidings.users.devices.rules import Device
+
+_BY_ADDRESS = ", ".join(
+    f"""
+    case when given.{kind.name} is not null then (
+        select id from users where {is_meant(kind, "given")} order by created_at, id limit 1
+    ) end
+    """  # noqa: S608 - constants of ours
+    for kind in SINGLE_KINDS
+)
+# Find the user with the external id, otherwise the first one stored with one of the addresses, otherwise the
+# one with the device.
+# The last `limit` makes PostgreSQL read each user by id. For a plain join, it may read the whole table.
+_MEANT = f"""
+    select given.place, {{}}
+    from {given_rows(NAMING_TYPES | {"provider": "text", "token_sha256": "bytea"})}
+    cross join lateral (select * from users where id = coalesce(
+        (select id from users where external_id = given.external_id),
+        {_BY_ADDRESS},
+        (
+            select owner.id from push_tokens join users owner on owner.id = user_id
+            where provider = given.provider and token_sha256 = given.token_sha256 and (
+                coalesce(given.external_id, {address_columns("given")}) is null
+                or coalesce(owner.external_id, {address_columns("owner")}) is null
+            )
+        )
+    ) limit 1) as users
+"""  # noqa: S608 - the same
+_FIND = _MEANT.format("users.*")
+_FIND_IDS = _MEANT.format("users.id, users.external_id")
+LOCK = "select * from users where id = any($1) and erased_at is null order by id for no key update"
+
+# Users may share an address, so no unique index prevents two requests from storing the same user twice. These
+# locks do, and all requests take them in the same order.
+_TAKE_TURNS = """
+    select pg_advisory_xact_lock(hashtext(current_schema || '.recipients'), turn)
+    from unnest($1::int[]) as turn
+"""
+
+_RESERVE = """
+    insert into users (id, external_id) select * from unnest($1::uuid[], $2::text[])
+    on conflict (external_id) do nothing returning id, external_id
+"""
+_GIVE_BACK = "delete from users where id = any($1)"
+_ATTACH = """
+    update users set external_id = given.external_id, updated_at = now()
+    from unnest($1::uuid[], $2::text[]) as given (id, external_id) where users.id = given.id
+"""
+
+Devices = Sequence[Device | None]
+
+
+async def find_rows(
+    connection: Connection, people: Sequence[NewUser], devices: Devices
+) -> dict[int, dict[str, Any]]:
+    """The row of each user who is stored, by the user's place in the list."""
+    rows = await connection.fetch(_FIND, *_identifiers(people, devices))
+    return {row["place"] - 1: dict(row) for row in rows}
+
+
+async def find_ids(
+    connection: Connection, people: Sequence[NewUser], devices: Devices = ()
+) -> dict[int, tuple[UUID, str | None]]:
+    """The id and the external id of each user who is stored, by the user's place in the list."""
+    rows = await connection.fetch(_FIND_IDS, *_identifiers(people, devices)) if people else []
+    return {row["place"] - 1: (row["id"], row["external_id"]) for row in rows}
+
+
+async def attach_ids(
+    connection: Connection,
+    people: Sequence[NewUser],
+    devices: Devices = (),
+    *,
+    prepare: Callable[[Connection, UUID], Awaitable[bool]] | None = None,
+) -> dict[UUID, NewUser]:
+    """Give new external ids to users who are stored by their address or device alone; returns these users.
+
+    Call this before you lock or store users. Until the transaction ends, no other request can store a user
+    by the addresses of `people` who may be new. If `prepare` returns False, that user gets no id.
+    """
+    found = await find_ids(connection, people, devices) if any(one.external_id for one in people) else {}
+    known = {place for place, (_, name) in found.items() if name and name == people[place].external_id}
+    others = [one for place, one in enumerate(people) if place not in known]
+    await take_turns(connection, [address for one in others for address in one.addresses.values()])
+    if not any(one.external_id for one in others):
+        return {}
+    found = await find_ids(connection, people, devices)
+    wanted = {
+        user_id: people[place]
+        for place, (user_id, name) in sorted(found.items(), reverse=True)
+        if name is None and people[place].external_id
+    }
+    if not wanted:
+        return {}
+    free = [row["id"] for row in await connection.fetch(LOCK, list(wanted)) if row["external_id"] is None]
+    taken = await taken_ids(connection, [wanted[user_id].external_id for user_id in free])
+    attached = {
+        user_id: wanted[user_id]
+        for user_id in free
+        if wanted[user_id].external_id not in taken and (not prepare or await prepare(connection, user_id))
+    }
+    await connection.execute(_ATTACH, list(attached), [one.external_id for one in attached.values()])
+    return attached
+
+
+async def take_turns(connection: Connection, names: Iterable[str]) -> None:
+    """Lock addresses or other names until the transaction ends. There are only 256 different locks."""
+    if turns := {sha256(name.lower().encode()).digest()[0] for name in names}:
+        await connection.execute(_TAKE_TURNS, sorted(turns))
+
+
+async def taken_ids(connection: Connection, external_ids: Iterable[str | None]) -> set[str]:
+    """The external ids that are taken. The others are reserved until this transaction ends."""
+    asked = sorted({one for one in external_ids if one is not None})
+    if not asked:
+        return set()
+    reserved = await connection.fetch(_RESERVE, [new_id() for _ in asked], asked)
+    await connection.execute(_GIVE_BACK, [row["id"] for row in reserved])
+    return set(asked).difference(row["external_id"] for row in reserved)
+
+
+def _identifiers(people: Sequence[NewUser], devices: Devices) -> list[list[object]]:
+    """The columns by which users are found. PostgreSQL fills shorter ones with nulls."""
+    return [
+        *naming_columns(people),
+        [one and one.provider for one in devices],
+        [one and one.digest for one in devices],
+    ]

@@ -1,0 +1,27 @@
+"""SQL for pairs: a user with an external id, and one who is stored by the same address alone."""
+
+from typing import Final
+from uuid import UUID
+
+from tidings.contracts.channels import SINGLE_KINDS
+from tidings.kit.database import Connection
+from tidings.users.addresses import is_address, is_meant
+
+# The limit keeps look-ups fast if thousands of users share an address.
+_OTHERS = " union ".join(
+    f"""
+    select id from (
+        select * from users other where {is_address(kind, f"users.{kind.name}")} and erased_at is null
+        order by created_at, id limit 100
+    ) as other
+    where {is_meant(kind, "users")} and (external_id is null) <> (users.external_id is null)
+    """  # noqa: S608 - constants of ours
+    for kind in SINGLE_KINDS
+)
+PAIRED: Final = f"array({_OTHERS} order by id)"
+"""The ids of the users who form a pair with the user in a row of `users`."""
+
+
+async def paired_with(connection: Connection, user_id: UUID) -> list[UUID]:
+    """The users who form a pair with this one."""
+    return await connection.fetchval(f"select {PAIRED} from users where id = $1", user_id) or []  # noqa: S608 - the same
