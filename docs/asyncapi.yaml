@@ -1652,6 +1652,7 @@ components:
       - unknown_template
       - unknown_user
       - user_erased
+      - user_taken_over
     Decision:
       title: Decision
       description: One decision of a worker about a notification. Decisions are listed in order.

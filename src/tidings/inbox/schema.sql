@@ -39,6 +39,7 @@ CREATE TABLE inboxes (
     user_id uuid NOT NULL,
     sandbox boolean NOT NULL,
     revision bigint NOT NULL,
+    closed_before uuid,
     CONSTRAINT inboxes_pkey PRIMARY KEY (user_id, sandbox)
 );
 
@@ -69,6 +70,7 @@ CREATE INDEX items_unread ON items (user_id, sandbox, arrived)
     WHERE ((read_at IS NULL) AND (archived_at IS NULL) AND (NOT hidden));
 CREATE INDEX items_unseen ON items (user_id, sandbox)
     WHERE ((seen_at IS NULL) AND (archived_at IS NULL) AND (NOT hidden));
+CREATE TRIGGER hide_if_closed BEFORE INSERT ON items FOR EACH ROW EXECUTE FUNCTION hide_if_closed();
 
 
 CREATE TABLE migrations (
@@ -97,6 +99,20 @@ CREATE TABLE reports (
     CONSTRAINT reports_pkey PRIMARY KEY (number)
 );
 ALTER TABLE reports ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
+
+
+CREATE FUNCTION hide_if_closed() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'inbox'
+    AS $$
+begin
+    if new.id < (select closed_before from inboxes where user_id = new.user_id and sandbox = new.sandbox) then
+        new.hidden := true;
+        new.content := '';
+    end if;
+    return new;
+end
+$$;
 
 
 CREATE FUNCTION refuse_change_of_audit_log() RETURNS trigger

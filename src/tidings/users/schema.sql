@@ -332,6 +332,8 @@ CREATE TABLE users (
     erased_at timestamptz,
     phone text,
     readings jsonb DEFAULT '{}'::jsonb NOT NULL,
+    taken_over_at timestamptz,
+    set_at jsonb,
     CONSTRAINT users_external_id_key UNIQUE (external_id),
     CONSTRAINT users_pkey PRIMARY KEY (id)
 );
@@ -386,6 +388,7 @@ CREATE CONSTRAINT TRIGGER note_move AFTER UPDATE OF time_zone ON users DEFERRABL
     FOR EACH ROW
     WHEN ((old.time_zone IS DISTINCT FROM new.time_zone))
     EXECUTE FUNCTION note_move();
+CREATE TRIGGER note_set_at BEFORE UPDATE ON users FOR EACH ROW EXECUTE FUNCTION note_set_at();
 
 
 CREATE FUNCTION boolean_in(value jsonb, reading jsonb) RETURNS boolean
@@ -395,6 +398,15 @@ CREATE FUNCTION boolean_in(value jsonb, reading jsonb) RETURNS boolean
         when reading ? 'cell' then (reading -> 'boolean')::boolean
         when lower(value #>> '{}') in ('true', 'false') then lower(value #>> '{}') = 'true'
     end
+$$;
+
+
+CREATE FUNCTION details_in(stored users) RETURNS SETOF record
+    LANGUAGE sql STABLE
+    AS $$
+    select key, value from jsonb_each(to_jsonb(stored) - '{attributes,preferences,readings,set_at,updated_at}'::text[])
+    union all
+    select 'attributes.' || key, value from jsonb_each(stored.attributes)
 $$;
 
 
@@ -630,6 +642,24 @@ begin
     on conflict do nothing;
     insert into opt_outs_to_spread values (new.subject::uuid) on conflict do nothing;
     return null;
+end
+$$;
+
+
+CREATE FUNCTION note_set_at() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    new.set_at := case when new.erased_at is null then
+        coalesce(old.set_at, jsonb_build_object('', old.updated_at)) || (
+            select coalesce(jsonb_object_agg(key, clock_timestamp()), '{}')
+            from details_in(old) as was (key text, value jsonb)
+                full join details_in(new) as has (key text, value jsonb) using (key)
+            where was.value is distinct from has.value
+        ) || coalesce(nullif(new.set_at, old.set_at), '{}')
+    end;
+    return new;
 end
 $$;
 
