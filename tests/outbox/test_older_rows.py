@@ -1,5 +1,6 @@
 """A row that has waited never undoes a newer change of its user."""
 
+import secrets
 from datetime import UTC, datetime, timedelta
 from email.utils import format_datetime
 from time import time
@@ -9,6 +10,8 @@ from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
 from outbox.conftest import welcome
+from outbox.test_faults import is_sent_once
+from support.world import fresh_address
 from tidings.client.http import open_session
 from tidings.kit.ids import now
 from tidings.outbox import rules
@@ -17,6 +20,20 @@ from tidings.outbox.client import RelayClient
 OWN = "2020-01-31T09:00:00+01:00"
 OLDER_GATEWAY = (b"written_at", b"written_on")
 """The gateway does not know this name, so it responds as a release without the field does."""
+
+
+@pytest.mark.parametrize("created_at", ["now()", "now() + '5h'", "'infinity'", "'-infinity'"])
+async def test_newer_address_stays(outbox, installation, created_at):
+    """A row that was written before a change leaves the new address, even if its `created_at` is wrong."""
+    own_id, old, new = secrets.token_hex(8), fresh_address(), fresh_address()
+    path = f"/v1/users/external/{own_id}"
+    user = (await installation.api.put(path, json={"email": old})).raise_for_status().json()
+    insert = "insert into {} (request, created_at) values ($1, TIME) returning id".replace("TIME", created_at)
+    row = await outbox.value(insert, welcome(to={"external_id": own_id, "email": old}))
+    (await installation.api.put(path, json={"email": new})).raise_for_status()
+    await outbox.run("send", api_key=(await installation.key("*"))["key"])
+    assert await is_sent_once(outbox, installation, row)
+    assert (await installation.api.get(f"/v1/users/{user['id']}")).json()["email"] == new
 
 
 async def test_age_of_rows(outbox, installation):
