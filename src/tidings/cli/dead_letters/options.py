@@ -9,7 +9,7 @@ import click
 import msgspec
 
 from tidings.cli.errors import CannotContinue
-from tidings.cli.notifications.options import parse_variables
+from tidings.cli.notifications.options import parse_object, parse_variables
 from tidings.cli.options import wanted_options
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch
@@ -78,11 +78,11 @@ def patch_of(
 ) -> DeadLetterPatch:
     """The changes in the options of `edit`."""
     changes: dict[str, Any] = {}
-    values = _object(merged, "--variables") | parse_variables(variables)
+    values = parse_variables(variables, merged)
     if values:
         changes["variables"] = values
     if content is not None:
-        changes["content"] = _object(content, "--content")
+        changes["content"] = parse_object(content, "--content")
     if template_version is not None:
         changes["template_version"] = None if template_version == "newest" else _whole(template_version)
     if locale is not None:
@@ -95,16 +95,6 @@ def patch_of(
         return msgspec.convert(changes, DeadLetterPatch)
     except msgspec.ValidationError as error:
         raise CannotContinue(f"Invalid change: {error}.") from None
-
-
-def _object(text: str | None, option: str) -> dict[str, Any]:
-    if text is None:
-        return {}
-    try:
-        return msgspec.json.decode(text, type=dict[str, Any])
-    except msgspec.DecodeError as error:
-        message = f'{option} must be a JSON object, for example \'{{"name": "Ada"}}\': {error}.'
-        raise CannotContinue(message) from None
 
 
 def _whole(text: str) -> int:
