@@ -29,7 +29,7 @@ from tidings.kit.errors import (
     Unavailable,
     Unprocessable,
 )
-from tidings.kit.ids import in_one_form, now
+from tidings.kit.ids import now
 from tidings.kit.wall_clock import moment_of, zone_named
 
 
@@ -100,10 +100,7 @@ def _planned(schedule: DueSchedule) -> Occurrence:
 
 def as_request(notification: RecurringNotification, *, request_id: str | None = None) -> NewNotification:
     """The request that an occurrence of a schedule sends."""
-    asked = msgspec.structs.asdict(notification)
-    if notification.user_id is not None:
-        asked["user_id"] = in_one_form(notification.user_id)
-    return NewNotification(request_id=request_id, **asked)
+    return NewNotification(request_id=request_id, **msgspec.structs.asdict(notification))
 
 
 def _problem(refusal: ProblemError) -> ScheduleProblem:
