@@ -8,11 +8,13 @@ import msgspec
 
 from tidings.client.http import RemoteProblem
 from tidings.client.internal.inboxes import InboxesClient
+from tidings.client.internal.users import UsersClient
 from tidings.gateway.access.app import AccessParts
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.front.diagnosis.app import diagnoses
 from tidings.gateway.front.diagnosis.gauges import FindingsGauge
 from tidings.gateway.front.inbox.feed import CountFeed
+from tidings.gateway.front.proxy.categories import TemplateCategories
 from tidings.gateway.front.proxy.changes import ForwardedChanges
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder
@@ -45,6 +47,7 @@ async def open_front(
                 ForwardedChanges(
                     connections.services(), KeyStore(database), broadcasts.needs, broadcasts.receivers
                 ),
+                TemplateCategories(UsersClient(connections.services()["users"])),
                 webhooks,
                 UserExports(database, inboxes),
                 counts,

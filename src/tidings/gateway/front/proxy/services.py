@@ -10,6 +10,7 @@ from litestar.di import NamedDependency
 from litestar.handlers import HTTPRouteHandler
 from litestar.response.base import ASGIResponse
 
+from tidings.gateway.front.proxy.categories import TemplateCategories
 from tidings.gateway.front.proxy.changes import MOST_READ_BYTES, ForwardedChanges
 from tidings.gateway.front.proxy.exports import UserExports
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
@@ -82,6 +83,7 @@ def _route(name: str) -> HTTPRouteHandler:
         planner: NamedDependency[Planner],
         canceller: NamedDependency[Canceller],
         removals: NamedDependency[Removals],
+        template_categories: NamedDependency[TemplateCategories],
     ) -> ASGIResponse:
         await _refuse_too_large(request)
         await forwarded_changes.check(name, request)
@@ -90,6 +92,7 @@ def _route(name: str) -> HTTPRouteHandler:
         if request.method == "DELETE":
             await cancel_fallback(unquote(path), response.status_code, request.user, search_store, canceller)
         response = await cancel_for_removed(request, response, removals)
+        response = await template_categories.warn(request, response)
         return await user_exports.complete(request, response, planner)
 
     return hand_on
