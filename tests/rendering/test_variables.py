@@ -41,18 +41,18 @@ WORDS = {"properties": {"v": {"items": {"type": "string"}}}}
 
 def test_faults_are_counted_to_an_end() -> None:
     """A list that is wrong throughout gives a bounded answer."""
-    assert len(check_variables(WORDS, {"v": [1] * 10_000})) == 50
+    assert len(check_variables(WORDS, {"v": [True] * 10_000})) == 50
 
 
 def test_a_fault_far_down_a_long_list_is_named() -> None:
     """Of thousands of values, the one at fault is found."""
-    variables = {"v": ["a"] * 20_000 + [1] + ["b"] * 7_000, "w": [2] * 30_000}
+    variables = {"v": ["a"] * 20_000 + [True] + ["b"] * 7_000, "w": [2] * 30_000}
     assert [fault.path for fault in check_variables(WORDS, variables)] == ["$.variables.v[20000]"]
 
 
 def test_a_fault_of_a_long_list_as_a_whole() -> None:
     """Faults of a whole list are not reported for a part of it."""
-    (fault,) = check_variables({"properties": {"v": {"minItems": 100_000}}}, {"v": [1] * 10_000})
+    (fault,) = check_variables({"properties": {"v": {"minItems": 100_000}}}, {"v": [True] * 10_000})
     assert fault.message == "they do not match the schema, but are too many to say where"
 
 

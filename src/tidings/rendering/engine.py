@@ -8,6 +8,7 @@ from typing import Any, Literal
 from minijinja import Environment, TemplateError
 
 from tidings.rendering.filters import FilterError, LocalFilters, text
+from tidings.rendering.meaning import ENGINE_TESTS, FILTERS, PREFIX, OperatorError
 from tidings.rendering.tags import NAME
 from tidings.rendering.values import DEFAULT, default_for_null
 
@@ -71,13 +72,16 @@ class Engine:
         self._filters = LocalFilters(lenient=undefined == "chainable")
         self._serial = count()
         self._partials: dict[str, str] = {}
+        self._with_meaning = set[str]()
+        self._fuel = MAX_STEPS
         self._environment = Environment(
             loader=self._partials.get,
             fuel=MAX_STEPS,
             undefined_behavior=undefined,
             keep_trailing_newline=True,
             finalizer=self._budget.spend,
-            filters={**self._filters.by_name(), DEFAULT: default_for_null, "text": text},
+            filters={**self._filters.by_name(), DEFAULT: default_for_null, "text": text, **FILTERS},
+            tests=ENGINE_TESTS,
             path_join_callback=_own_partial,
         )
         self._environment.remove_global("debug")  # it would print all variables
@@ -100,11 +104,14 @@ class Engine:
             raise EngineError("it contains half of a surrogate pair", kind="SyntaxError") from error
         for partial, piece in (partials or {}).items():  # compiled when they are first used
             self._partials[_own_partial(partial, name)] = piece
+        if any(PREFIX in piece for piece in (source, *(partials or {}).values())):
+            self._with_meaning.add(name)
         return name
 
     def forget(self, name: str) -> None:
         """Delete a compiled source and its partials."""
         self._environment.remove_template(name)
+        self._with_meaning.discard(name)
         for partial in [kept for kept in self._partials if _root(kept) == _root(name)]:
             del self._partials[partial]
             self._environment.remove_template(partial)
@@ -117,10 +124,15 @@ class Engine:
         """
         self._budget.left = MAX_OUTPUT
         self._filters.use(locale)
+        # The steps that `operators` adds do not count against the author.
+        if (fuel := MAX_STEPS * (2 if name in self._with_meaning else 1)) != self._fuel:
+            self._environment.fuel = self._fuel = fuel
         try:
             shown = self._environment.render_template(name, **variables)
         except _TooLong as error:
             raise EngineError(str(error), kind="TooLong") from error
+        except OperatorError as error:
+            raise EngineError(str(error), kind="BadValue", line=error.line) from error
         except FilterError as error:
             raise EngineError(str(error), kind="BadValue") from error
         except TemplateError as error:

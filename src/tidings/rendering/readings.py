@@ -13,6 +13,7 @@ import msgspec
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.readings import READINGS, Reading
+from tidings.rendering.meaning import as_number
 from tidings.rendering.tags import NAME, STRING, codes
 
 
@@ -87,6 +88,15 @@ def views_of(variables: Mapping[str, Any]) -> dict[str, Any]:
             del views[_View.GIVEN][name]
             views[_View.LIST][name] = []
     return {view.value: values for view, values in views.items()}
+
+
+def has_local_numbers(views: Mapping[str, Any]) -> bool:
+    """Whether a cell looks like another number than it means, as `1.250` does in a German file."""
+    return any(
+        (number := as_number(cell)) is not cell and number != views[_View.VALUE][name]
+        for name, cell in views.get(_View.GIVEN, {}).items()
+        if cell != views[_View.VALUE][name]
+    )
 
 
 def with_views(source: str) -> str:

@@ -1,10 +1,10 @@
 import re
 from collections import OrderedDict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
-from typing import Any, TypeVar, cast
+from typing import Any, NamedTuple, TypeVar, cast
 
 import msgspec
 
@@ -14,8 +14,17 @@ from tidings.contracts.contents import Form
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering.engine import Engine, EngineError
 from tidings.rendering.faults import Fault, RenderError
+from tidings.rendering.fitting import fitted
 from tidings.rendering.locales import format_locale, pick_locale
-from tidings.rendering.readings import views_of, with_views, without_readings, without_views
+from tidings.rendering.meaning import may_have_zeros
+from tidings.rendering.operators import with_meaning
+from tidings.rendering.readings import (
+    has_local_numbers,
+    views_of,
+    with_views,
+    without_readings,
+    without_views,
+)
 from tidings.rendering.source import PROVIDED, escaped, path_to, uses_partials
 from tidings.rendering.values import (
     METHODS,
@@ -72,7 +81,13 @@ class Renderer:
         missing = [name for name in template.variables.get(channel, ()) if name not in variables]
         if missing:
             raise RenderError([form.lacks(name, self._engine) for name in missing])
-        filled = self._fill(form, variables, locales, extra)
+        try:
+            filled = self._fill(form, variables, locales, extra)
+        except RenderError:
+            # A number passes the schema in either form, but the source may rely on the one in the schema.
+            if template.schema is None or (fitting := fitted(template.schema, variables)) == variables:
+                raise
+            filled = self._fill(form, fitting, locales, extra)
         try:
             return cast("M", template.forms[locale].on(channel).filled(filled))
         except UnfitText as error:
@@ -95,16 +110,18 @@ class Renderer:
         provided = {**_NOT_PROVIDED, **extra}
         for name in provided:
             own.pop(name, None)
-        filling = _Filling(
-            self._engine,
-            {**own, **views, **provided},
-            format_locale(form.locale, locales),
-            Nulls(own) if views else nulls_in(own),  # views have nulls for cells that mean nothing
-            has_views=bool(views),
+        encoded = msgspec.json.encode(own)
+        nulls = (
+            Nulls(own) if views else nulls_in(own, encoded)
+        )  # views have nulls for cells that mean nothing
+        variant = _Variant(
+            nulls is not None, bool(views), not (views and has_local_numbers(views)), may_have_zeros(encoded)
         )
+        values = {**own, **views, **provided}
+        filling = _Filling(self._engine, values, format_locale(form.locale, locales), nulls, variant)
         filled: dict[str, str] = {}
         faults: list[Fault] = []
-        for field_name in form.compiled:
+        for field_name in form.sources:
             try:
                 filled[field_name] = filling.fill(form, field_name)
             except EngineError as error:
@@ -126,9 +143,26 @@ class Renderer:
         return form
 
 
+class _Variant(NamedTuple):
+    """The changes that a source needs for a set of variables."""
+
+    nulls: bool
+    views: bool
+    numbers: bool
+    zeros: bool
+
+    def of(self, source: str) -> str:
+        source = with_views(source) if self.views else source
+        source = with_null_defaults(source) if self.nulls else source
+        return with_meaning(source, zeros=self.zeros) if self.numbers else source
+
+
+_UNCHANGED = _Variant(nulls=False, views=False, numbers=False, zeros=False)
+
+
 @dataclass(frozen=True, slots=True)
 class _Form:
-    """A template's content for one channel and locale; `compiled` maps fields to names in the engine."""
+    """A template's content for one channel and locale. `names` are those of its fields in the engine."""
 
     channel: Channel
     locale: str
@@ -137,30 +171,40 @@ class _Form:
     may_be_empty: frozenset[str]
     like_methods: frozenset[str] = frozenset()
     asks_for_members: bool = False
-    compiled: dict[str, str] = field(default_factory=dict)
-    for_nulls: dict[tuple[str, bool], tuple[str, Watched]] = field(default_factory=dict)
+    names: dict[tuple[str, _Variant], str] = field(default_factory=dict)
+    watched: dict[str, Watched] = field(default_factory=dict)
 
-    def compile(self, engine: Engine, field_name: str) -> None:
-        self.compiled[field_name] = self._compiled(engine, field_name, str)
+    def compiled(self, engine: Engine, field_name: str, variant: _Variant) -> str:
+        """The name of a field's variant in the engine."""
+        key = (field_name, variant)
+        if key not in self.names:
+            self.names[key] = self._compile(engine, field_name, variant)
+        return self.names[key]
 
-    def compiled_for_nulls(self, engine: Engine, field_name: str, *, has_views: bool) -> tuple[str, Watched]:
-        """The field with defaults for nulls, and the variables in which it expects none."""
-        key = (field_name, has_views)
-        if key not in self.for_nulls:
-            watched = watched_for_nulls([*self.partials.values(), self.sources[field_name]])
-            change = _with_views_and_null_defaults if has_views else with_null_defaults
-            self.for_nulls[key] = (self._compiled(engine, field_name, change), watched)
-        return self.for_nulls[key]
+    def watched_in(self, field_name: str) -> Watched:
+        """The variables in which a field expects no nulls."""
+        if field_name not in self.watched:
+            self.watched[field_name] = watched_for_nulls([*self.partials.values(), self.sources[field_name]])
+        return self.watched[field_name]
 
-    def _compiled(self, engine: Engine, field_name: str, change: Callable[[str], str]) -> str:
-        source = self.sources[field_name]
+    def _compile(self, engine: Engine, field_name: str, variant: _Variant) -> str:
+        written = self.sources[field_name]
         # Published sources already contain their included partials, but not the imported ones.
-        partials = self.partials if uses_partials(source) else {}
-        pieces = {name: change(piece) for name, piece in partials.items()}
-        return engine.compile(change(source), html=escaped(field_name), partials=pieces)
+        partials = self.partials if uses_partials(written) else {}
+        source = variant.of(written)
+        if variant != _UNCHANGED and source == written and not partials:
+            return self.names[field_name, _UNCHANGED]
+        pieces = {name: variant.of(piece) for name, piece in partials.items()}
+        try:
+            return engine.compile(source, html=escaped(field_name), partials=pieces)
+        except EngineError:
+            if not variant.numbers:
+                raise
+        # The added brackets can exceed the engine's limit on nesting.
+        return self._compile(engine, field_name, variant._replace(numbers=False))
 
     def forget(self, engine: Engine) -> None:
-        for name in (*self.compiled.values(), *(name for name, _ in self.for_nulls.values())):
+        for name in set(self.names.values()):
             engine.forget(name)
 
     def lacks(self, variable: str, engine: Engine) -> Fault:
@@ -193,7 +237,7 @@ class _Filling(msgspec.Struct, frozen=True):
     values: Mapping[str, Any]
     locale: str
     nulls: Nulls | None
-    has_views: bool
+    variant: _Variant
 
     def fill(self, form: _Form, field_name: str) -> str:
         """Render a field.
@@ -201,12 +245,12 @@ class _Filling(msgspec.Struct, frozen=True):
         Raises:
             EngineError: a value is missing, null or invalid, or a limit is exceeded.
         """
-        if self.nulls is None:
-            return self.engine.render(form.compiled[field_name], self.values, self.locale)
-        name, watched = form.compiled_for_nulls(self.engine, field_name, has_views=self.has_views)
+        name = form.compiled(self.engine, field_name, self.variant)
         text = self.engine.render(name, self.values, self.locale)
+        if self.nulls is None:
+            return text
         empty = self.nulls.shown_in(text)
-        if field_name not in form.may_be_empty and (marks := self.nulls.marked(watched)):
+        if field_name not in form.may_be_empty and (marks := self.nulls.marked(form.watched_in(field_name))):
             with suppress(EngineError):  # some filters reject marks, and this text is only searched for them
                 marked = {**self.values, **marks}
                 empty = self.nulls.shown_in(self.engine.render(name, marked, self.locale)) or empty
@@ -215,16 +259,12 @@ class _Filling(msgspec.Struct, frozen=True):
         return text
 
 
-def _with_views_and_null_defaults(source: str) -> str:
-    return with_null_defaults(with_views(source))
-
-
 def _compile(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _Form:
     chosen: Form = template.forms[locale].on(channel)
     form = _Form(channel, locale, chosen.fields(), template.partials, chosen.may_be_empty)
     for field_name in form.sources:
         try:
-            form.compile(engine, field_name)
+            form.compiled(engine, field_name, _UNCHANGED)
         except EngineError as error:
             form.forget(engine)
             raise RenderError([form.fault(field_name, error, engine)]) from error

@@ -5,6 +5,7 @@ from typing import Any, Final
 
 import msgspec
 
+from tidings.rendering.fitting import fitted
 from tidings.rendering.schemas import validator_of
 
 MOST_VALUES: Final = 1_000
@@ -47,7 +48,8 @@ def _marked(schema: Mapping[str, Any], encoded: bytes, variables: Mapping[str, A
     text = msgspec.json.encode(variables)
     if text.count(b",") + text.count(b":") > MOST_VALUES:
         return [[name] for name in variables if _may_be_marked(schema, name)]
-    evaluation = validator_of(encoded).checks.evaluate(variables)
+    checks = validator_of(encoded).checks
+    evaluation = checks.evaluate(variables if checks.is_valid(variables) else fitted(schema, variables))
     if not evaluation.valid:
         return [[]]
     return [

@@ -13,8 +13,6 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import quote
 
-import msgspec
-
 from tidings.rendering.tags import NAME, STRING, TAGS, codes
 
 DEFAULT = "default_for_null"
@@ -126,9 +124,9 @@ def _differ(marked: object, value: object, fields: set[str] | None) -> bool:
     return any(marked[field] is not value[field] for field in fields if field in value)
 
 
-def nulls_in(variables: Mapping[str, Any]) -> Nulls | None:
-    """The nulls in the variables; None if there are none, which is found out quickly."""
-    if b"null" not in msgspec.json.encode(variables):
+def nulls_in(variables: Mapping[str, Any], encoded: bytes) -> Nulls | None:
+    """The nulls in the variables; None if there are none, which their JSON shows quickly."""
+    if b"null" not in encoded:
         return None
     return Nulls(variables) or None
 

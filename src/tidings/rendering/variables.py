@@ -8,6 +8,7 @@ import jsonschema_rs
 import msgspec
 
 from tidings.rendering.faults import Fault
+from tidings.rendering.fitting import fitted
 from tidings.rendering.readings import without_readings
 from tidings.rendering.schemas import SchemaValidator, first_line, path_within, validator_of
 
@@ -33,7 +34,8 @@ _SOMEWHERE = Fault(path="$.variables", message="they do not match the schema, bu
 def check_variables(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> list[Fault]:
     """Find variables that do not match the schema, by their paths. Messages never repeat the values.
 
-    In long lists, only a part is searched for errors.
+    A number passes as a text, and a text that is a number as one. In long lists, only a part is searched
+    for errors.
 
     Raises:
         ValueError: the schema has errors; `check_schema` names them.
@@ -44,6 +46,9 @@ def check_variables(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> 
     if load > SIMPLE_LOAD and load * _extent(variables, MAX_CHECKS // load)[0] > MAX_CHECKS:
         return [Fault(path="$.variables", message="there are too many values for the checks in the schema")]
     try:
+        if validator.checks.is_valid(variables):
+            return []
+        variables = fitted(schema, variables)
         return [] if validator.checks.is_valid(variables) else _named_faults(validator, variables)
     except ValueError:  # what jsonschema-rs raises for values nested deeper than this
         return [_TOO_DEEP]

@@ -75,7 +75,7 @@ async def test_requests_that_a_draft_would_reject(gateway, world, new_body):
     """Rejected requests are counted by cause, with the variable that was probably meant."""
     name = f"tried-{uuid4().hex[:8]}"
     await world.add_template(name, {"email": {"subject": "Hi {{ name }}", "text": "{{ phone }}"}})
-    for phone in ("030 1", "030 2", 303):
+    for phone in ("030 1", "030 2", 30.3):
         body = new_body(template_id=name, variables={"name": "Ada", "phone": phone})
         assert (await gateway.post("/v1/notifications", json=body)).status_code == 202
     asked = {"template_id": name}

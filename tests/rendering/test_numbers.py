@@ -1,0 +1,242 @@
+"""Numbers that arrive as text compare and count as numbers, and other texts stay texts."""
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from tidings.contracts.email import RenderedEmail
+from tidings.contracts.readings import READINGS
+from tidings.rendering import Renderer, RenderError, check_variables
+from tidings.rendering.engine import Engine, EngineError
+from tidings.rendering.secrets import secret_paths
+
+VALUES = {
+    "five": "5",
+    "one": "1",
+    "price": "19.90",
+    "fee": "5.10",
+    "zero": "0.00",
+    "tiny": "1e-7",
+    "huge": "9007199254740993",
+    "code": "007",
+    "postcode": "10115",
+    "floor": "0",
+    "number": 17,
+    "word": "abc",
+    "lines": [{"price": "10.10"}, {"price": "9.20"}, {"price": 100}],
+}
+
+
+@pytest.fixture(scope="module")
+def render(make_email):
+    renderer = Renderer()
+
+    def render(source: str, values: dict = VALUES, **more: object) -> str:
+        return renderer.render(RenderedEmail, make_email(text=source, **more), values).text
+
+    return render
+
+
+@pytest.mark.parametrize(
+    ("expression", "shown"),
+    [
+        ("five > 100", "False"),
+        ("price >= 50", "False"),
+        ("fee < price", "True"),
+        ("price < '100'", "True"),
+        ("0 < tiny < 1", "True"),
+        ("huge > 9007199254740992", "True"),
+        ("'item' if one == 1 else 'items'", "item"),
+        ("price != 19.9", "False"),
+        ("number == '17'", "True"),
+        ("five in [4, 5]", "True"),
+        ("number not in ['17']", "False"),
+        ("price * 3", "59.7"),
+        ("2 * five", "10"),
+        ("price + fee", "25"),
+        ("five + 1", "6"),
+        ("huge + 2", "9007199254740995"),
+        ("price - fee * 2", "9.7"),
+        ("five / 2 ~ ''", "2.5"),
+        ("five // 2 + five % 2", "3"),
+        ("-price", "-19.9"),
+        ("(five + one + one)|currency('EUR')", "€7.00"),
+        ("five + one > 10", "False"),
+        ("(price * five)|currency('EUR')", "€99.50"),
+        ("price|round", "20"),
+        ("five is odd", "True"),
+        ("five is gt 100", "False"),
+        ("five is not lt(10)", "False"),
+        ("lines|sum(attribute='price')", "119.3"),
+        ("lines|map(attribute='price')|sort(reverse=true)|join(' ')", "100 10.10 9.20"),
+        ("[price, fee]|max", "19.90"),
+        ("lines|selectattr('price', '>', 10)|list|length", "2"),
+        ("'★' * five", "★★★★★"),
+        ("'paid' if not zero else 'open'", "paid"),
+        ("zero or 'free'", "free"),
+        ("'yes' if price and zero else 'no'", "no"),
+    ],
+)
+def test_text_counts_as_its_number(render, expression: str, shown: str) -> None:
+    """Ordering, equality with a number, arithmetic and conditions use the number."""
+    assert render(f"{{{{ {expression} }}}}") == shown
+
+
+@pytest.mark.parametrize(
+    ("expression", "shown"),
+    [
+        ("price ~ ' ' ~ zero", "19.90 0.00"),
+        ("price or 'free'", "19.90"),
+        ("price[:2]", "19"),
+        ("code == 7", "False"),
+        ("code == '7'", "False"),
+        ("price == '19.9'", "False"),
+        ("postcode < '2'", "True"),
+        ("word > five", "True"),
+        ("five + postcode", "510115"),
+        ("code + word", "007abc"),
+        ("'0' + five", "05"),
+        ("'#' + number + word", "#17abc"),
+        ("'-' * 3", "---"),
+        ("'0' * (3 - five|length) ~ five", "005"),
+        ("word * 2", "abcabc"),
+        ("floor or 'none'", "0"),
+        ("[code, postcode, five]|sort|join(' ')", "007 10115 5"),
+    ],
+)
+def test_texts_keep_their_output(render, expression: str, shown: str) -> None:
+    """Decimals print with their digits. Codes, postcodes, joined and repeated texts are not calculated."""
+    assert render(f"{{{{ {expression} }}}}") == shown
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        "{% if five > 100 %}{% elif zero %}{% else %}right{% endif %}",
+        "{%- set n = five -%} {{- 'right' if n < 10 -}}",
+        "{% with n = five * 2 %}{{ 'right' if n == 10 }}{% endwith %}",
+        "{% for line in lines if line.get('price') < 10 %}right{% endfor %}",
+        "{% macro small(n, limit=10) %}{{ 'right' if n < limit }}{% endmacro %}{{ small(five) }}",
+        "{% from 'parts' import small %}{{ small(five) }}",
+        "{{ 'right' if nothing|default(five) < 10 }}",
+    ],
+)
+def test_number_counts_wherever_it_is_reached(render, source: str) -> None:
+    """Statements, macros, partials and defaults keep the meaning."""
+    partials = {"parts": "{% macro small(n) %}{{ 'right' if n < 10 }}{% endmacro %}"}
+    assert render(source, VALUES | {"nothing": None}, partials=partials) == "right"
+
+
+@pytest.mark.parametrize("expression", ["order.total > 1", "1 == order.total", "order.total or 1"])
+def test_missing_value_is_named(render, expression: str) -> None:
+    """The error has the variable and the line."""
+    with pytest.raises(RenderError, match=r"line 3: `order\.total` is undefined") as caught:
+        render(f"{{{{ five\n> 1 }}}}\n{{{{ {expression} }}}}", VALUES | {"order": {}})
+    assert caught.value.faults[0].variable == "order.total"
+
+
+@pytest.mark.parametrize("expression", ["word - 1", "word + 1", "five / zero", "code - 1"])
+def test_calculation_without_a_result_is_an_error(render, expression: str) -> None:
+    """A text that is not a number never counts as one."""
+    with pytest.raises(RenderError, match="line 1"):
+        render(f"{{{{ {expression} }}}}")
+
+
+def test_imported_cell_is_not_read_as_another_number(render) -> None:
+    """In a German file, `1.250` is not one and a quarter."""
+    person = {"total": "1.250", READINGS: {"total": {"number": 1250}}}
+    with pytest.raises(RenderError):
+        render("{{ person.total + fee }}", {"person": person, "fee": 5})
+
+
+def test_long_loop_keeps_its_steps(render) -> None:
+    """The steps that give numbers their meaning do not count against the limit."""
+    source = "{% for n in numbers %}{% if n > limit %}x{% endif %}{% endfor %}"
+    assert render(source, {"numbers": [1] * 14_000, "limit": 2}) == ""
+
+
+PLAIN = {"n": 7, "f": -2.5, "s": "ab", "t": "007", "b": True, "l": [3, 1], "o": {"k": 2}, "unused": "0.00"}
+LEAVES = [
+    "n",
+    "f",
+    "s",
+    "t",
+    "b",
+    "l",
+    "o",
+    "o.k",
+    "o.no",
+    "l[0]",
+    "l.1",
+    "0",
+    "2",
+    "1.5",
+    "'a'",
+    "none",
+    "[n, s]",
+]
+SIGNS = ["+", "-", "*", "/", "//", "%", "~", "==", "!=", "<", ">=", "in", "not in", "and", "or"]
+FORMS = ["({})", "not {}", "-{}", "{}|abs", "{}|length", "{}|sort", "{}|sum", "{}|default(1)", "{} is odd"]
+FORMS += ["{} is gt 1", "{} is not defined", "l[{}]", "(s if {})", "n if {} else f", "l|select('>', {})|list"]
+EXPRESSIONS = st.recursive(
+    st.sampled_from(LEAVES),
+    lambda inner: (
+        st.builds("{} {} {}".format, inner, st.sampled_from(SIGNS), inner)
+        | st.builds(str.format, st.sampled_from(FORMS), inner)
+    ),
+    max_leaves=6,
+)
+
+
+@settings(max_examples=300)
+@given(expression=EXPRESSIONS)
+def test_other_values_render_as_in_the_engine(render, expression: str) -> None:
+    """Without numbers as text, an expression that the engine can render keeps its result."""
+    engine, source = Engine(), f"{{{{ {expression} }}}}"
+    try:
+        expected = engine.render(engine.compile(source, html=False), PLAIN)
+    except EngineError:
+        return
+    assert render(source, PLAIN) == expected
+
+
+PRICE = {"type": "number", "minimum": 1}
+
+
+@pytest.mark.parametrize(
+    ("schema", "value", "passes"),
+    [
+        (PRICE, "19.90", True),
+        (PRICE, "0.50", False),
+        (PRICE, "007", False),
+        (PRICE, "many", False),
+        ({"type": "integer"}, "30", True),
+        ({"type": "integer"}, "30.5", False),
+        ({"type": "string", "pattern": "^[0-9]{2}$"}, 17, True),
+        ({"type": "string", "pattern": "^[0-9]{2}$"}, 5, False),
+        ({"type": "string"}, True, False),
+        ({"enum": ["5", "10"]}, 5, True),
+        ({"anyOf": [{"$ref": "#/$defs/price"}, {"type": "null"}]}, "19.90", True),
+        ({"items": {"additionalProperties": PRICE}}, [{"price": "19.90"}] * 2_000, True),
+        ({"prefixItems": [PRICE], "items": {"type": ["string", "null"]}}, ["5", 5, "5"], True),
+    ],
+    ids=lambda one: str(one)[:30],
+)
+def test_schema_accepts_either_form_of_a_number(schema: dict, value: object, *, passes: bool) -> None:
+    """A decimal passes as a number, and a whole number as a text. The other checks still apply."""
+    whole = {"properties": {"value": schema}, "$defs": {"price": PRICE}}
+    assert (not check_variables(whole, {"value": value})) == passes
+
+
+def test_source_can_rely_on_its_schema(make_email) -> None:
+    """A number can be sliced if the schema asks for a text, and a text formatted if it asks for a number."""
+    schema = {"properties": {"order": {"type": "string"}, "price": PRICE}}
+    template = replace(make_email(text="{{ order[-2:] }} {{ '%.2f'|format(price) }}"), schema=schema)
+    assert Renderer().render(RenderedEmail, template, {"order": 4711, "price": "19.90"}).text == "11 19.90"
+
+
+def test_only_marked_values_are_secret() -> None:
+    """A number in its other form does not make all variables secret."""
+    schema = {"properties": {"price": PRICE, "code": {"type": "string", "writeOnly": True}}}
+    assert secret_paths(schema, {"price": "19.90", "code": 417302}) == [["code"]]
