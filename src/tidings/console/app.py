@@ -6,7 +6,7 @@ from typing import Any
 
 from litestar import Litestar, Request, Router
 from litestar.di import Provide
-from litestar.exceptions import NotFoundException
+from litestar.exceptions import MethodNotAllowedException, NotFoundException
 
 import tidings
 from tidings.client.http import open_session
@@ -25,7 +25,7 @@ from tidings.console.dead_letters import replays
 from tidings.console.domains import api as domains
 from tidings.console.imports import api as imports
 from tidings.console.layout import api as layout
-from tidings.console.layout.faults import find_person, show_fault
+from tidings.console.layout.faults import find_person, name_the_gateway, show_fault
 from tidings.console.layout.form_bodies import read_form, same_origin
 from tidings.console.layout.pages import Pages
 from tidings.console.layout.request_context import RequestContexts, context_of
@@ -146,7 +146,7 @@ API = HttpApi(
     routes=[_pages()],
     max_body_bytes=MAX_BODY_BYTES,
     # Without a route, nothing else turns the error into a page.
-    exception_handlers={NotFoundException: show_fault},
+    exception_handlers={NotFoundException: show_fault, MethodNotAllowedException: name_the_gateway},
     after_exception=[find_person],
 )
 SERVICE = Service("console", ConsoleSettings, serving(open_app))

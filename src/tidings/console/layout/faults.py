@@ -21,7 +21,7 @@ from tidings.console.layout.request_context import (
 )
 from tidings.console.layout.rights import refusal
 from tidings.contracts.scopes import Scope
-from tidings.kit.errors import ContentTooLarge, Forbidden, Malformed
+from tidings.kit.errors import ContentTooLarge, Forbidden, Malformed, NotFound
 from tidings.kit.http.problems import render_problem
 
 AWAY = {
@@ -74,6 +74,16 @@ def show_fault(request: AnyRequest, error: Exception) -> Response[Any]:
     ours = (answer.status_code or 500) >= HTTPStatus.INTERNAL_SERVER_ERROR
     heading = "The console has an internal error." if ours else answer.content.detail
     return _page(request, pages, answer.status_code or 500, heading)
+
+
+def name_the_gateway(request: AnyRequest, error: Exception) -> Response[Any]:
+    """The response to a method that no page has. A call to the API has the wrong address."""
+    if request.url.path.startswith("/v1/"):
+        message = (
+            "This is the console, which has no API. Use the gateway's address, by default with port 8000"
+        )
+        error = NotFound(message, code="no_such_path")
+    return render_problem(request, error)
 
 
 def _refusal(request: AnyRequest, pages: Pages, error: NotPermitted | RemoteProblem) -> Response[Any]:

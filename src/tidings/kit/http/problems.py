@@ -34,6 +34,12 @@ UNSTORABLE = (asyncpg.CharacterNotInRepertoireError, asyncpg.UntranslatableChara
 
 _NAMED_FIELD = re.compile(r"Object (?:missing required|contains unknown) field `(.+)`")
 
+_ADVICE = {
+    ".email.sender": "Give the id of a sender, such as `shop`, not its address. GET /v1/senders lists them",
+    "$.content": 'Put the content under its language, as in `{"en": {"email": …}}`',
+}
+"""For fields that are easily misunderstood, by the end of their path: what to write if a pattern fails."""
+
 _CODE = re.compile(r"`(\w+)`")
 
 log = structlog.get_logger(__name__)
@@ -157,8 +163,12 @@ def _fault(item: Any, request: Request[Any, Any, Any]) -> FieldFault:  # noqa: A
 
 def field_fault(field: str, message: str, kind: object, path: str) -> FieldFault:
     """Msgspec's message about `field` as an error for callers. The value is at `path` in a `kind`."""
+    field = field.removeprefix("key` in `")  # msgspec's place for the name of a field
     named = _NAMED_FIELD.match(message)
     explained = with_choices(in_words(message), kind, path)
+    for ending, advice in _ADVICE.items():
+        if field.endswith(ending) and "matching regex" in message:
+            explained = f"{advice}. {explained}"
     return FieldFault(field=f"{field}.{named[1]}" if named else field, message=explained)
 
 
