@@ -288,6 +288,28 @@ async def test_cancel(stack: Stack) -> None:
     assert "(already_settled)" in shown
 
 
+async def test_cancel_names_what_still_waits(stack: Stack) -> None:
+    """If the request has other notifications, the command shows how to cancel them."""
+    both = await stack.accept(also=["push"], send_at=(now() + timedelta(hours=1)).isoformat())
+    _, shown = await run_command("cancel", "--home", str(stack.home), both)
+    assert f"tidings cancel --group {both}" in " ".join(shown.split())
+
+
+async def test_number_for_a_ready_made_template(stack: Stack) -> None:
+    """A template that asks for a number gets it from --var, and from --variables."""
+    rest = ("--to", "numbers@example.com", "--template", "password-reset", *VALUES, "--home", str(stack.home))
+    for minutes in (("--var", "valid_minutes=30"), ("--variables", '{"valid_minutes": 30}')):
+        code, shown = await run_command("send", *rest, *minutes, "--wait")
+        assert code == 0, shown
+
+
+async def test_address_of_the_console(stack: Stack) -> None:
+    """The console says that it is not the gateway."""
+    where = ("--url", stack.ready["console"]["url"], "--api-key", stack.ready["api_key"])
+    code, shown = await run_command("send", "--to", "ada@example.com", "--template", "welcome", *where)
+    assert (code, "This is the console" in shown) == (1, True), shown
+
+
 async def test_repeat(stack: Stack) -> None:
     """A notification is sent again, and the new id is printed."""
     sent = await stack.accept()

@@ -298,6 +298,8 @@ async def test_people_and_devices(ask: Both, remote: Remote) -> None:
         ("DELETE", f"/v1/users/{USER}/tokens/{USER}"),
         ("DELETE", f"/v1/users/{USER}"),
     ]
+    await ask("erase_user", 17, include_paired=True)
+    assert [asked.query for asked in remote.asked[-2:]] == [{}, {"include_paired": "true"}]
 
 
 async def test_destinations(ask: Both, remote: Remote) -> None:
@@ -310,6 +312,7 @@ async def test_destinations(ask: Both, remote: Remote) -> None:
     (listed,) = await ask("destinations", "team/7")
     await ask("remove_destination", "team/7", listed.id)
     assert (added.secret, listed.secret) == ("whsec_new", None)
+    assert remote.asked[0].headers["idempotency-key"], "a retry must get the generated secret too"
     path = "/v1/users/team%2F7/destinations"
     assert [(one.method, one.path) for one in remote.asked] == [
         ("POST", path),

@@ -65,6 +65,7 @@ def test_double_knows_the_fields_of_the_api() -> None:
         (answers.Accepted, notifications.Accepted),
         (answers.Notification, notifications.Notification),
         (answers.LeftOut, notifications.LeftOut),
+        (answers.CancelledNotification, cancels.CancelledNotification),
         (answers.Cancels, cancels.CancelAnswer),
         (answers.Cancel, cancels.CancelItem),
         (answers.ChangedFollowers, followers.ChangedFollowers),

@@ -116,6 +116,8 @@ def test_wrong_requests_are_rejected(fake: FakeTidings) -> None:
         ({"to": "", "topic": "issue:17"}, "$.to"),
         ({"to": {"followers": True}}, "$.to"),
         ({"to": {"followers": False}, "topic": "issue:17"}, "$.to"),
+        ({"priority": "high"}, "$.priority"),
+        ({"variables": {"name": "A\0da"}}, "$"),
         ({"template": None}, "$.template_id"),
         ({"subject": "Hello", "text": "Hello"}, "$.template_id"),
     ],

@@ -98,6 +98,13 @@ class Notification(msgspec.Struct, frozen=True, kw_only=True):
     timeline: list[Step] = []
 
 
+class CancelledNotification(Notification, frozen=True, kw_only=True):
+    """A notification that is cancelled. `left` counts the others of its request that are still waiting."""
+
+    left: int = 0
+    warnings: list[RequestWarning] = []
+
+
 class Notifications(msgspec.Struct, frozen=True, kw_only=True):
     """A page of notifications. `next_cursor` leads to the next page, if there is one."""
 

@@ -37,6 +37,7 @@ UserName = UUID | str | int | Recipient
 """A user's `id` in Tidings, or your own id of the user, alone or as `{"external_id": …}`."""
 Several = Sequence[UserName]
 """Up to 1,000 recipients."""
+Priority = Literal["critical", "normal", "bulk"]
 Frequency = Literal["now", "hour", "day", "week"]
 """How often a user gets the digest of a category."""
 
@@ -138,7 +139,7 @@ class Options(TypedDict, total=False):
     confidential: bool
     category: str
     locale: str
-    priority: Literal["critical", "normal", "bulk"]
+    priority: Priority
     expires_at: datetime
     metadata: Mapping[str, str]
     email: EmailOptions
@@ -149,6 +150,7 @@ class Options(TypedDict, total=False):
     dedupe_key: str
     dedupe_seconds: int
     request_id: str
+    written_at: datetime
 
 
 class NewNotification(Options, total=False):

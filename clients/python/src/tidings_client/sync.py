@@ -15,6 +15,7 @@ from tidings_client.answers import (
     Batch,
     Broadcast,
     CallbackEndpoint,
+    CancelledNotification,
     Cancels,
     ChangedFollowers,
     ChangedMembers,
@@ -141,10 +142,10 @@ class Tidings:
             self._connections.sleep(pause)
         raise AssertionError("pauses never end")  # pragma: no cover
 
-    def cancel(self, notification_id: UUID | str, *, reason: str | None = None) -> Notification:
+    def cancel(self, notification_id: UUID | str, *, reason: str | None = None) -> CancelledNotification:
         """Cancel a notification: when this returns, it is never sent. `already_sending` is a refusal."""
         path = f"/v1/notifications/{_in_path(notification_id)}/cancel"
-        return self._call(Notification, "POST", path, {"reason": reason})
+        return self._call(CancelledNotification, "POST", path, {"reason": reason})
 
     def cancel_many(self, **which: object) -> Cancels:
         """Cancel up to 1,000 notifications: by `request_ids`, by `group_id`, or by `filter={"topic": …}`.
@@ -269,9 +270,10 @@ class Tidings:
         found = self._call(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
         return next(iter(found.users), None)
 
-    def erase_user(self, user_id: UserName) -> None:
-        """Erase everything personal of somebody."""
-        self._call(type(None), "DELETE", self._path_of(user_id, by_id=True))
+    def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> None:
+        """Erase a user's personal data. `include_paired` also erases the users in `paired_with`."""
+        query = _query(include_paired="true" if include_paired else None)
+        self._call(type(None), "DELETE", self._path_of(user_id, by_id=True) + query)
 
     def add_device(
         self, user_id: UserName, provider: str, token: str | None = None, **details: object
@@ -296,10 +298,11 @@ class Tidings:
     ) -> Destination:
         """Add a chat destination: the URL of a webhook, or the id of a Telegram chat.
 
-        The provider `webhook` signs with `secret`. Without one, the first response contains a new one.
+        The provider `webhook` signs with `secret`. Without one, the response contains a new one.
         """
         fields = {"provider": provider, "address": address, "name": name, "secret": secret}
-        return self._call(Destination, "POST", f"{self._path_of(user)}/destinations", fields)
+        path = f"{self._path_of(user)}/destinations"
+        return self._call(Destination, "POST", path, fields, once=True)
 
     def destinations(self, user: UserName) -> list[Destination]:
         """A user's chat destinations, without their addresses."""

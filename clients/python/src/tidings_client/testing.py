@@ -5,7 +5,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from threading import Lock
-from typing import Any, TypeVar, get_origin
+from typing import Any, TypeVar, get_args, get_origin
 from unittest.mock import patch
 from urllib.parse import parse_qsl, unquote
 from uuid import UUID, uuid4
@@ -18,7 +18,7 @@ from tidings_client.calls import make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Fault, Problem, Refused, Unavailable
 from tidings_client.known_fields import unknown_fields
-from tidings_client.options import with_defaults
+from tidings_client.options import Channel, Priority, with_defaults
 from tidings_client.sync import Tidings
 
 T = TypeVar("T")
@@ -201,6 +201,19 @@ def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     """The reasons why the gateway rejects a notification, whatever it has stored: a field and a message."""
     for field in unknown_fields(request):
         yield field, "Unknown field"
+    for name, choices in (("channel", get_args(Channel)), ("priority", get_args(Priority))):
+        if name in request and request[name] not in choices:
+            yield f"$.{name}", f"{request[name]!r} is not one of {', '.join(choices)}"
+    if b"\\u0000" in msgspec.json.encode(request).replace(b"\\\\", b""):
+        yield "$", "The request contains the character U+0000, which cannot be stored"
+    yield from _faults_of_recipients(request)
+    if ("template_id" in request) == ("content" in request):
+        yield "$.template_id", "Give either `template_id` or `content`"
+    if "content" in request and request.get("variables"):
+        yield "$.variables", "Variables only work with a template"
+
+
+def _faults_of_recipients(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     to = request.get("to")
     if "to" in request and "user_id" in request:
         yield "$.to", "Give either `to` or `user_id`, not both"
@@ -210,10 +223,6 @@ def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
         names = [one.get(name) for name in _NAMING] if isinstance(one, dict) else [one]
         if not any(names) or (isinstance(one, dict) and "followers" in one):
             yield "$.to", "Name each recipient by an address, an id or a device"
-    if ("template_id" in request) == ("content" in request):
-        yield "$.template_id", "Give either `template_id` or `content`"
-    if "content" in request and request.get("variables"):
-        yield "$.variables", "Variables only work with a template"
 
 
 def _compared(request: dict[str, Any]) -> dict[str, Any]:

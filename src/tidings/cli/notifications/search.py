@@ -9,7 +9,7 @@ import click
 from tidings.cli.notifications import tables
 from tidings.cli.notifications.options import CHANNELS
 from tidings.cli.options import json_option, wanted_options
-from tidings.cli.output import answer, counted, exit_unless, out
+from tidings.cli.output import answer, counted, exit_unless, out, warn
 from tidings.cli.target import with_client
 from tidings.cli.users import find_user_id
 from tidings.client.sdk import Tidings
@@ -108,7 +108,13 @@ async def cancel(
     if notification_id is not None:
         if wanted or dry_run:
             raise click.UsageError("Use either an ID, or filters and --dry-run.")
-        tables.show_notification(await client.notifications.cancel(notification_id, reason=reason))
+        cancelled = await client.notifications.cancel(notification_id, reason=reason)
+        tables.show_notification(cancelled)
+        if cancelled.left:
+            warn(
+                f"Other notifications of the same request are still waiting: {cancelled.left:,}. "
+                f"To cancel them, run `tidings cancel --group {cancelled.group_id}`"
+            )
         return
     if not wanted.keys() & {"topic", "group_id", "request_id"}:
         raise click.UsageError("Add the ID of a notification, or --topic, --group or --request-id.")
