@@ -179,7 +179,10 @@ class Broadcast(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class User(msgspec.Struct, frozen=True, kw_only=True):
-    """A user. `send` takes the `id` as well."""
+    """A user. `send` takes the `id` as well.
+
+    `paired_with` lists other users with the same address, if either they or this user have no `external_id`.
+    """
 
     id: UUID
     external_id: str | None = None
@@ -188,6 +191,7 @@ class User(msgspec.Struct, frozen=True, kw_only=True):
     locale: str | None = None
     time_zone: str | None = None
     attributes: dict[str, Any] = {}
+    paired_with: list[UUID] = []
 
 
 class Users(msgspec.Struct, frozen=True, kw_only=True):
