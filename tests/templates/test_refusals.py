@@ -235,3 +235,10 @@ async def test_unicode_in_templates(
     ).json()
     assert rendered["email"]["subject"] == "عادل Bcc: all@example.com 🎉"
     assert rendered["email"]["text"] == f"שלום {who}"
+
+
+async def test_content_without_a_language(templates: httpx.AsyncClient) -> None:
+    """The error shows where the language goes."""
+    answer = await templates.post("/templates", json={"id": "plain", "content": {"email": {"subject": "Hi"}}})
+    assert refusal(answer) == (422, "invalid_request", ["$.content"])
+    assert "under its language" in answer.json()["detail"]
