@@ -23,6 +23,8 @@ async def test_express_followers_are_the_request_without_to(gateway, world):
     for batch in (
         {"notifications": [body | to]},
         {"notifications": [body], "defaults": to},
+        {"notifications": [body], "defaults": to | {"user_id": None}},
+        {"notifications": [body | to | {"user_id": None}]},
         {"notifications": [body | to], "defaults": {"user_id": crowd.ids[0]}},
     ):
         for together in (False, True):

@@ -113,6 +113,16 @@ async def test_half_an_emoji_is_replaced(gateway, tidings):
     assert (await tidings.notifications.read(again.id)).metadata == {"note": "Well done \ufffd"}
 
 
+async def test_half_an_emoji_is_replaced_in_keys(gateway):
+    """Two keys that differ only in half an emoji are the same key."""
+    body, key = item() | WELCOME, fresh_address()
+    first, second = [
+        (await gateway.post(PATH, content=json.dumps(body | {"request_id": key + half}))).json()["id"]
+        for half in ("\ud83d", "\ud83e")
+    ]
+    assert first == second
+
+
 @both_modes
 async def test_client_sends_what_an_item_was_given(tidings, admin, together):
     """A value that equals the field's own default still overrides the batch's default."""

@@ -59,3 +59,28 @@ async def test_user_keeps_the_last_address_of_a_batch(
     results = await batch_of(gateway, items, all_or_nothing=together)
     user_id = (await gateway.get(f"/v1/notifications/{results[0]['id']}")).json()["user_id"]
     assert (await gateway.get(f"/v1/users/{user_id}")).json()["email"] == new["email"]
+
+
+@pytest.mark.parametrize("together", [False, True])
+@pytest.mark.parametrize("stored_in_list", [False, True])
+@pytest.mark.parametrize("form", ["list", "objects", "to", "number", "user_id", "actor"])
+async def test_own_id_finds_the_user_of_an_earlier_item(
+    gateway, world, new_body, *, form, stored_in_list, together
+):
+    """Every form of the own id finds the user, even if the item that stores them is slower and far ahead."""
+    number, address = new_id().int % 10**15, fresh_address()
+    name = str(number)
+    user = {"external_id": name, "email": address}
+    named = {
+        "list": {"to": [name]},
+        "objects": {"to": [{"external_id": name}]},
+        "to": {"to": name},
+        "number": {"to": [number]},
+        "user_id": {"user_id": name},
+        "actor": {"to": [address, fresh_address()], "actor": name},
+    }[form]
+    first = new_body(user_id=None, to=[user] if stored_in_list else user, **await uncached_template(world))
+    items = [first, *(new_body() for _ in range(25)), new_body(**{"user_id": None} | named)]
+    last = (await batch_of(gateway, items, all_or_nothing=together))[-1]
+    assert last.get("status") == "accepted", last
+    assert [one["reason"] for one in last.get("left_out", [])] == ["actor"] * (form == "actor")

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Container, Iterable, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from typing import NamedTuple, TypeVar
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -300,21 +300,36 @@ def _faults(found: FoundRecipient, place: str) -> list[FieldFault]:
 
 
 class UserTurns:
-    """Orders concurrent requests with different details of one user, so that the last details stay."""
+    """Orders concurrent requests that name one user differently: each sees what the earlier ones stored."""
 
     def __init__(self, requests: Iterable[NewNotification]) -> None:
-        first: dict[str, Recipient] = {}
-        self._locks = {
-            to.external_id: asyncio.Lock()
-            for to in (request.to for request in requests)
-            if isinstance(to, Recipient) and to.external_id and first.setdefault(to.external_id, to) != to
+        first: dict[str, To] = {}
+        self._ordered = {
+            name for request in requests for name, to in _own_ids(request) if first.setdefault(name, to) != to
         }
+        self._last: dict[str, asyncio.Event] = {}
 
     async def run(self, request: NewNotification, work: Awaitable[T]) -> T:
-        """Do the work for a request after that for earlier requests to its user."""
-        external_id = request.to.external_id if isinstance(request.to, Recipient) else None
-        async with self._locks.get(external_id or "") or nullcontext():
+        """Do the work for a request after that for earlier requests with one of its users."""
+        names = {name for name, _ in _own_ids(request)} & self._ordered if self._ordered else ()
+        if not names:
             return await work
+        earlier, done = [self._last[name] for name in names if name in self._last], asyncio.Event()
+        self._last |= dict.fromkeys(names, done)
+        try:
+            for one in earlier:
+                await one.wait()
+            return await work
+        finally:
+            done.set()
+
+
+def _own_ids(request: NewNotification) -> list[tuple[str, To]]:
+    """Each text that may be the `external_id` of a user, with the value that contains it."""
+    named = [*(request.to if isinstance(request.to, list) else [request.to]), request.user_id, request.actor]
+    return [
+        (name, to) for to in named if to and (name := to.external_id if isinstance(to, Recipient) else to)
+    ]
 
 
 def _found(contact: Contact | None, user_id: str) -> Contact:

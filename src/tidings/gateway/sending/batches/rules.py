@@ -3,6 +3,7 @@
 Notifications are read one by one, so that a malformed one does not reject the others.
 """
 
+from collections import Counter
 from dataclasses import dataclass
 from typing import Any
 
@@ -60,15 +61,18 @@ class Batch:
 
     @property
     def order_matters(self) -> bool:
-        """Whether two items have a common key or `external_id`."""
-        names = []
+        """Whether two items have a common key, or name a user whom one of them may store."""
+        names: Counter[tuple[str, str]] = Counter()
+        stored = set()
         for item in self.items:
             if isinstance(item, dict):
-                to = item.get("to", self.defaults.get("to"))
-                external_id = to.get("external_id") if isinstance(to, dict) else None
-                own = enumerate((item.get("request_id"), item.get("dedupe_key"), external_id))
-                names += [(kind, str(name)) for kind, name in own if isinstance(name, str | int)]
-        return len(set(names)) < len(names)
+                to, *users = (item.get(name, self.defaults.get(name)) for name in ("to", "user_id", "actor"))
+                users += to if isinstance(to, list) else [to]
+                stored |= {str(one.get("external_id")) for one in users if isinstance(one, dict)}
+                own = [("user", one.get("external_id") if isinstance(one, dict) else one) for one in users]
+                own += [(kind, item.get(kind)) for kind in ("request_id", "dedupe_key")]
+                names.update({(kind, str(name)) for kind, name in own if isinstance(name, str | int)})
+        return any(count > 1 and (kind != "user" or name in stored) for (kind, name), count in names.items())
 
     def _repeats_key(self, index: int) -> bool:
         *earlier, own = _keys(self.items[: index + 1], self.idempotency_key)
