@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from structlog.testing import capture_logs
 
 from outbox.conftest import ROLE, connect, welcome
 from outbox.test_faults import is_sent_once
@@ -113,7 +114,7 @@ async def test_constraint_on_the_request(outbox, installation, constraint):
     other = await outbox.add()
     async with outbox.relay() as relay:
         await relay.run("send")
-        assert "with the constraint outbox_" in await problems(relay)
+        assert "of the constraint outbox_" in await problems(relay)
     assert all([await is_sent_once(outbox, installation, row) for row in (*rows, other)])
     assert "variables" not in (await outbox.row(other))["request"]
 
@@ -141,12 +142,77 @@ async def test_row_that_refuses_changes(outbox, installation, refused):
     assert await is_sent_once(outbox, installation, odd)
 
 
-async def test_backlog_that_cannot_be_sorted(outbox):
-    """If a constraint does not allow the ranks in `check_at`, all rows are still sent."""
-    await outbox.value("alter table {} add check (check_at >= created_at)")
-    await outbox.value("insert into {} (request) select '1' from generate_series(1, 600)")
+@pytest.mark.parametrize(
+    ("code", "status"), [("P0001", "accepted"), ("22000", "sending"), ("42000", "sending")]
+)
+async def test_message_of_a_trigger_is_not_shown(outbox, code, status):
+    """The log and the errors have the code of a trigger's error, but not the request in its message."""
+    await outbox.add(welcome(variables={"name": "sesame"}))
+    await change(
+        outbox,
+        "create function {}_no() returns trigger language plpgsql as $$ begin "
+        f"raise 'cannot change %', old.request using errcode = '{code}'; end $$; "
+        f"create trigger no before update on {{}} for each row when (new.status = '{status}') "
+        "execute function {}_no()",
+    )
+    with capture_logs() as lines:
+        try:
+            await outbox.run("send")
+        except TableUnusable as error:
+            lines.append({"error": str(error)})
+    assert f"the error {code}" in str(lines)
+    assert "sesame" not in str(lines)
+
+
+async def test_refused_response_is_an_error(outbox):
+    """A row that stays `sending` would be sent again one day, so the doctor does not only warn."""
+    await change(outbox, "alter table {} add check (status <> 'accepted')")
+    await outbox.add()
+    async with outbox.relay() as relay:
+        await relay.run("send")
+        findings = (await relay.get("/health/findings")).json()
+    assert [one["severity"] for one in findings if "is sent again" in one["detail"]] == ["error"]
+
+
+async def test_constraint_that_refuses_every_row(outbox):
+    """Each claim needs few transactions and one warning. Only so many rows are set aside."""
+    await outbox.value("insert into {} (request) select '1' from generate_series(1, 2500)")
+    await change(
+        outbox,
+        f"create sequence {{}}_tries; grant usage on {{}}_tries to {ROLE}; "
+        "alter table {} add check (status = 'waiting' or nextval('{}_tries') < 0)",
+    )
+    async with outbox.relay() as relay:
+        with capture_logs() as lines:
+            for _ in range(6):
+                await relay.run("send")
+    assert [one["rows"] for one in lines if one["event"] == "change_refused"] == [500] * 6
+    assert await outbox.value("select last_value from {}_tries") < 6 * 50
+
+
+async def test_run_of_refused_rows(outbox):
+    """Many refused rows at the start of a claim do not hold up the rows behind them."""
+    await outbox.value("insert into {} (request) select to_jsonb(n) from generate_series(1, 200) as n")
+    await change(outbox, "alter table {} add check (status = 'waiting' or request > '40')")
     await outbox.run("send")
-    assert await outbox.value("select count(*) from {} where status = 'rejected'") == 600
+    assert await outbox.value("select count(*) from {} where status = 'rejected'") == 160
+
+
+async def test_backlog_that_cannot_be_sorted(outbox):
+    """If a constraint does not allow the ranks in `check_at`, the doctor says so, and old rows go first."""
+    await outbox.value("alter table {} add check (check_at >= created_at)")
+    await outbox.value(
+        "insert into {} (request, send_at) select '1', now() - n * interval '1 ms' "
+        "from generate_series(1, 1100) as n"
+    )
+    async with outbox.relay() as relay:
+        await relay.run("send")
+        assert "not by its priority" in await problems(relay)
+    sent = await outbox.value(
+        "select array_agg(send_at order by finished_at, send_at) from {} where status = 'rejected'"
+    )
+    assert len(sent) == 1100
+    assert sent == sorted(sent)
 
 
 async def test_outcomes_and_deletes_that_are_refused(outbox, installation):

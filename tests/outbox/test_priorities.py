@@ -53,6 +53,46 @@ async def test_retry_in_a_backlog(outbox):
     assert await finished_before(outbox, critical) == {}
 
 
+@pytest.mark.parametrize("others", ["critical", "bulk"])
+async def test_oldest_rows_go_first(outbox, others):
+    """A backlog of critical rows is sent in its order, also if there are other rows between them."""
+    await outbox.value(
+        "insert into {} (request, send_at) select jsonb_build_object('request_id', n, 'priority', "
+        "case n % 3 when 0 then $1 else 'critical' end), now() - (1500 - n) * interval '1 ms' "
+        "from generate_series(1, 1500) as n",
+        others,
+    )
+    await outbox.run("send")
+    sent = await outbox.value(
+        "select array_agg(send_at order by finished_at, send_at) from {} "
+        "where status = 'rejected' and request ->> 'priority' = 'critical'"
+    )
+    assert len(sent) >= 1000
+    assert sent == sorted(sent)
+
+
+async def test_single_critical_row_does_not_wait_for_sorting(outbox, installation):
+    """The gateway gets a new critical row while most of a bulk backlog is still unsorted."""
+    await add_many(outbox, 1500, "bulk", "-1 hour")
+    await outbox.add(welcome(priority="critical"))
+    installation.front.refusal = 503, {"title": "Error", "status": 503, "code": "down", "detail": "Not now"}
+    with pytest.raises(Exception, match="Not now"):
+        await outbox.run("send")
+    assert await outbox.value("select count(*) from {} where check_at is null") >= 1000
+
+
+@pytest.mark.parametrize(("retries", "new"), [(1, 1100), (1100, 1)])
+@pytest.mark.parametrize("status", ["waiting", "sending"])
+async def test_retries_and_new_rows_share_a_claim(outbox, retries, new, status):
+    """A retry or an expired lease does not wait for a backlog of new rows, nor a new row for retries."""
+    await add_many(outbox, retries, "normal", f"-{retries} s")
+    await outbox.value("update {} set attempts = 1, status = $1, check_at = now()", status)
+    await add_many(outbox, new, "normal", f"-{new} s")
+    await outbox.run("send")
+    first = "select count(distinct attempts) from {} where finished_at = (select min(finished_at) from {})"
+    assert await outbox.value(first) == 2
+
+
 async def test_backlog_of_large_rows(outbox):
     """A claim does not unpack all large requests, and still finds the critical row behind them."""
     critical = await outbox.add(welcome(priority="critical"), due_in="-1 hour")

@@ -138,7 +138,7 @@ async def test_secrets_leave_the_row(outbox):
     await outbox.value("alter table {} add constraint own check (status <> 'sending')")
     with capture_logs() as lines:
         async with outbox.relay(background=True):
-            await eventually(lambda: "violates check constraint" in repr(lines))
+            await eventually(lambda: "of the constraint own" in repr(lines))
         await outbox.value("alter table {} drop constraint own")
         await outbox.run("send")
     left = await outbox.value("select jsonb_agg(request) from {} where status = 'accepted'")

@@ -39,8 +39,7 @@ class Refused(TableUnusable):
 
     def __init__(self, error: asyncpg.PostgresError) -> None:
         super().__init__(_describe(error))
-        name = getattr(error, "constraint_name", None)
-        self.cause = f"the constraint {name}" if name else f"the error {error.sqlstate}"
+        self.cause = _cause(error)
 
 
 class UnreadableData(Refused):
@@ -87,7 +86,14 @@ def _may_depend_on_rows(error: asyncpg.PostgresError) -> bool:
     return not is_about_the_table or isinstance(error, asyncpg.InsufficientPrivilegeError)
 
 
+def _cause(error: asyncpg.PostgresError) -> str:
+    name = getattr(error, "constraint_name", None)
+    return f"the error {error.sqlstate}" + (f" of the constraint {name}" if name else "")
+
+
 def _describe(error: BaseException | None) -> str:
+    if isinstance(error, asyncpg.PostgresError) and (error.context or isinstance(error, _CAUSED_BY_DATA)):
+        return f"PostgreSQL reports {_cause(error)}"  # A trigger's message, or one about data, quotes values.
     if isinstance(error, asyncpg.PostgresError | asyncpg.InterfaceError) and error.args:
         return str(error.args[0])
     return str(error) or "PostgreSQL is not responding"

@@ -14,6 +14,7 @@ from tidings.kit.gauges import GaugeReading
 from tidings.outbox.client import RelayClient
 from tidings.outbox.database import TableUnusable
 from tidings.outbox.inspection import Flaws, TableInspection
+from tidings.outbox.refusals import Step
 from tidings.outbox.store import OldestDue, OutboxStore
 
 SLOW_SECONDS: Final = 60
@@ -38,6 +39,15 @@ _ADD_POLICY: Final = (
 )
 _COMPARE: Final = "Compare the table with the output of `tidings outbox sql`, and correct your migrations"
 _NEW_KEY: Final = "Set TIDINGS_OUTBOX_API_KEY to a key with notifications:write and notifications:read"
+_REFUSED: Final[dict[Step, str]] = {
+    "claim": "is not sent",
+    "record": "stays `sending`, and is sent again when Tidings has deleted its notification",
+    "remove": "keeps its secret values",
+    "sort": "is sent by its age, not by its priority",
+    "follow": "gets no outcome",
+    "delete": "is not deleted",
+}
+"""The effect on a row that refuses a step. The doctor reports the first one that applies."""
 _KEY_TOO_WEAK: Final = {
     "missing_scope": "its `to` has more than one field, and the relay's API key does not have users:write",
     "sender_not_allowed": "the relay's API key cannot use its sender",
@@ -75,13 +85,16 @@ class OutboxChecks:
                 found.append(_TABLE.warning(message, remedy))
         except TableUnusable as error:
             found = found or [_TABLE.error(f"The relay cannot use {self._table}: {error}", _CHECK_TABLE)]
-        if cause := self._store.refusals.recent_cause:
-            message = (
-                f"{self._table} has refused a change by the relay, with {cause}. Such a row keeps its secret "
-                "values, or gets no outcome"
-            )
-            remedy = "Read `change_refused` in the relay's log, and change that constraint or trigger"
-            found.append(_TABLE.warning(message, remedy))
+        for step, effect in _REFUSED.items():
+            if cause := self._store.refusals.recent_cause(step):
+                message = (
+                    f"{self._table} has refused a change by the relay, with {cause}. Such a row {effect}"
+                )
+                remedy = "Read `change_refused` in the relay's log, and change that constraint or trigger"
+                found.append(
+                    (_TABLE.error if step in {"claim", "record"} else _TABLE.warning)(message, remedy)
+                )
+                break
         return found or [_TABLE.ok(f"No row of {self._table} is overdue")]
 
     def _judge_access(self, flaws: Flaws) -> Iterator[Finding]:

@@ -6,7 +6,8 @@ from itertools import accumulate
 from typing import Final
 from uuid import UUID
 
-CRITICAL, NORMAL, BULK = range(3)
+PRIORITIES: Final = 3
+CRITICAL, NORMAL, BULK = range(PRIORITIES)
 """The priorities. The highest one has the lowest number."""
 ROWS: Final = 500
 """A statement takes this many rows of each kind. A batch can have 1,000."""
@@ -15,12 +16,13 @@ BATCH_BYTES: Final = 1024 * 1024
 
 @dataclass(frozen=True, slots=True)
 class DueRow:
-    """A row that can be claimed. `rank` is twice its priority, and one more if it was tried before."""
+    """A row that can be claimed."""
 
     id: UUID
     size: int
     is_sorted: bool
-    rank: int
+    is_retry: bool
+    priority: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,14 +36,17 @@ class Turn:
 
 
 def next_turn(due: Sequence[DueRow], above: int, *, has_unread: bool) -> Turn:
-    """What to do with `due`, which is in the order of ranks. Only priorities higher than `above` are sent."""
-    priority = due[0].rank // 2
-    rows = [row for row in due if row.rank // 2 == priority < above][:ROWS]
-    bytes_before = accumulate((row.size for row in rows), initial=0)
-    best = [row.id for row, before in zip(rows, bytes_before, strict=False) if before < BATCH_BYTES]
+    """What to do with `due`, which is ordered by priority and age. Only priorities above `above` are sent."""
+    priority = due[0].priority
+    best: list[UUID] = []
+    for is_retry in (True, False):  # Each kind has its own share, so that it cannot hold up the other.
+        rows = [row for row in due if row.priority == priority < above and row.is_retry == is_retry][:ROWS]
+        bytes_before = accumulate((row.size for row in rows), initial=0)
+        best += [row.id for row, before in zip(rows, bytes_before, strict=False) if before < BATCH_BYTES]
     unsorted = [row for row in due if not row.is_sorted]
     if len(unsorted) < ROWS and not has_unread:
         return Turn(best, priority, must_wait=False, to_sort=[])
-    must_wait = priority != CRITICAL and priority == unsorted[-1].rank // 2
+    # If a priority is common in a backlog, the rest of the backlog probably has older rows of it.
+    must_wait = sum(row.priority == priority for row in unsorted) > len(unsorted) / 10
     sent = set() if must_wait else set(best)
     return Turn(best, priority, must_wait, [row for row in unsorted if row.id not in sent])

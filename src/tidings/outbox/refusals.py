@@ -1,19 +1,27 @@
 """Finds the rows whose change the application's constraints and triggers refuse."""
 
+import random
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from time import monotonic
-from typing import Final, TypeVar
+from typing import Final, Literal, TypeVar
 from uuid import UUID
 
 import structlog
 
 from tidings.outbox.database import Refused
+from tidings.outbox.rules import LONGEST_RETRY_SECONDS, Answer, Outcome
+
+Step = Literal["claim", "record", "remove", "sort", "follow", "delete"]
 
 REPORT_SECONDS: Final = 600.0
 """For how long the doctor reports a refusal."""
+MOST_ATTEMPTS: Final = 40
+"""If this many transactions fail before one succeeds, about 16 single rows have refused. So will the rest."""
+MOST_ASIDE: Final = 2_000
+_ASIDE_SECONDS: Final = {"claim": LONGEST_RETRY_SECONDS, "sort": 60, "follow": 600, "delete": 3600}
 
-Item = TypeVar("Item")
+Item = TypeVar("Item", bound=UUID | Answer | Outcome)
 Result = TypeVar("Result")
 
 log = structlog.get_logger(__name__)
@@ -23,32 +31,45 @@ class Refusals:
     """The recent refusals of one table. They are kept in memory, because such a row may allow no mark."""
 
     def __init__(self) -> None:
-        self._aside: defaultdict[str, dict[UUID, float]] = defaultdict(dict)
-        self._last = ("", 0.0)
+        self._aside: defaultdict[Step, dict[UUID, float]] = defaultdict(dict)
+        self._last: dict[Step, tuple[str, float]] = {}
 
-    @property
-    def recent_cause(self) -> str | None:
-        cause, until = self._last
+    def recent_cause(self, step: Step) -> str | None:
+        cause, until = self._last.get(step, ("", 0))
         return cause if monotonic() < until else None
 
     async def in_halves(
-        self, change: Callable[[Sequence[Item]], Awaitable[list[Result]]], items: Sequence[Item]
+        self, step: Step, change: Callable[[Sequence[Item]], Awaitable[list[Result]]], items: Sequence[Item]
     ) -> tuple[list[Result], list[Item]]:
         """Apply `change` to as many items as possible. Returns its results, and the refused items."""
-        try:
-            return await change(items) if items else [], []
-        except Refused as error:
-            if not (half := len(items) // 2):
-                log.warning("change_refused", error=str(error))
-                self._last = error.cause, monotonic() + REPORT_SECONDS
-                return [], list(items)
-        first, second = await self.in_halves(change, items[:half]), await self.in_halves(change, items[half:])
-        return first[0] + second[0], first[1] + second[1]
+        results: list[Result] = []
+        refused: list[Item] = []
+        causes: list[str] = []
+        parts, has_succeeded = [list(items)] if items else [], False
+        while parts and (has_succeeded or len(causes) < MOST_ATTEMPTS):
+            part = parts.pop()
+            try:
+                results += await change(part)
+                has_succeeded = True
+            except Refused as error:
+                causes.append(error.cause)
+                if half := len(part) // 2:
+                    random.shuffle(part)  # so that a run of refused rows is not mistaken for all rows
+                    parts += part[:half], part[half:]
+                else:
+                    refused += part
+        refused += [item for part in parts for item in part]
+        if refused:
+            self.note(step, [one if isinstance(one, UUID) else one.id for one in refused], causes[-1])
+        return results, refused
 
-    def set_aside(self, step: str, ids: Sequence[UUID], seconds: float) -> None:
-        """Keep rows out of a step for a while. Otherwise they would always be its first rows."""
-        self._aside[step] |= dict.fromkeys(ids, monotonic() + seconds)
+    def note(self, step: Step, ids: Sequence[UUID], cause: str) -> None:
+        """Report rows, and keep them out of the step for a while, so that other rows get their turn."""
+        log.warning("change_refused", step=step, rows=len(ids), row=str(ids[0]), error=cause)
+        self._last[step] = cause, monotonic() + REPORT_SECONDS
+        rows = self._aside[step] | dict.fromkeys(ids, monotonic() + _ASIDE_SECONDS.get(step, 0))
+        self._aside[step] = dict(list(rows.items())[-MOST_ASIDE:])
 
-    def aside(self, step: str) -> list[UUID]:
+    def aside(self, step: Step) -> list[UUID]:
         self._aside[step] = {row: until for row, until in self._aside[step].items() if monotonic() < until}
         return list(self._aside[step])

@@ -14,10 +14,9 @@ import msgspec
 from tidings.contracts.channels import CHANNELS
 from tidings.kit.database import Connection
 from tidings.outbox.database import ApplicationDatabase, Refused
-from tidings.outbox.order import BULK, CRITICAL, NORMAL, ROWS, DueRow, next_turn
+from tidings.outbox.order import BULK, CRITICAL, NORMAL, PRIORITIES, ROWS, DueRow, next_turn
 from tidings.outbox.refusals import Refusals
 from tidings.outbox.rules import (
-    LONGEST_RETRY_SECONDS,
     MAX_REQUEST_BYTES,
     REQUEST_ID_PREFIX,
     Answer,
@@ -35,6 +34,8 @@ _MAY_BE_SECRET: Final = ("variables", "content", *map(str, CHANNELS))
 contain its attachments."""
 
 # A sorted row has its rank in `check_at`, as seconds since 1970, so that the index lists it by priority.
+# The ranks of retries come after those of all new rows.
+_FIRST_RETRY: Final = f"to_timestamp({PRIORITIES})"
 _FIRST_UNSORTED: Final = "timestamptz 'epoch' + interval '1 minute'"
 # An accepted row that was reset still has the time of its next look, which can be days away.
 _RESET: Final = "check_at > now() + interval '90 s' and status = 'waiting' and accepted_at is not null"
@@ -46,26 +47,26 @@ _KINDS: Final = " union all ".join(
         order by check_at {order}, send_at {order} limit {ROWS} for no key update skip locked
     ) as locked)"""
     for condition, order in [
-        (f"check_at < {_FIRST_UNSORTED} and send_at <= now()", "asc"),
-        ("check_at is null and send_at <= now()", "desc"),  # so that a backlog does not hide the newest rows
+        (f"check_at < {_FIRST_RETRY} and send_at <= now()", "asc"),
+        (f"check_at >= {_FIRST_RETRY} and check_at < {_FIRST_UNSORTED} and send_at <= now()", "asc"),
+        ("check_at is null and send_at <= now()", "{order}"),
         (f"check_at between {_FIRST_UNSORTED} and now() and send_at <= now()", "asc"),
         (_RESET, "asc"),
     ]
 )
 _DUE: Final = f"""
-select id, size, is_sorted, case
-    when is_sorted then extract(epoch from greatest(check_at, timestamptz 'epoch'))::integer
-    when coalesce(sum(size) filter (where not is_sorted) over newer, 0) < {_READ_BYTES}
-    then (attempts > 0)::integer + 2 * case request ->> 'priority'
-        when 'critical' then {CRITICAL} when 'bulk' then {BULK} else {NORMAL} end
-    end as rank
+select id, size, is_sorted, attempts > 0 as is_retry, case
+    when is_sorted then extract(epoch from greatest(check_at, timestamptz 'epoch'))::integer % {PRIORITIES}
+    when coalesce(sum(size) filter (where not is_sorted) over ahead, 0) < {_READ_BYTES}
+    then case request ->> 'priority' when 'critical' then {CRITICAL} when 'bulk' then {BULK} else {NORMAL} end
+    end as priority
 from ({_KINDS}) as due
-window newer as (order by send_at desc, ctid rows between unbounded preceding and 1 preceding)
-order by rank, send_at, ctid
+window ahead as (order by send_at {{order}}, ctid rows between unbounded preceding and 1 preceding)
+order by priority, send_at, ctid
 """
-_SORT: Final = """
-update {table} as outbox set check_at = to_timestamp(due.rank)
-from unnest($1::uuid[], $2::integer[]) as due (id, rank) where outbox.id = due.id returning 1
+_SORT: Final = f"""
+update {{table}} as outbox set check_at = to_timestamp(due.priority + {PRIORITIES} * least(attempts, 1))
+from unnest($1::uuid[], $2::integer[]) as due (id, priority) where outbox.id = due.id returning 1
 """
 # Idempotency keys are kept for at least an hour, and no row can have been sent before it was created.
 _CLAIM: Final = f"""
@@ -169,7 +170,7 @@ select extract(epoch from now() - greatest(send_at, 'epoch'))::float as seconds,
     (select send_at, reason from {{table}} where {UNSENT} and check_at is null and send_at <= now()
     order by check_at, send_at limit 1)
     union all
-    (select first.* from generate_series(0, {2 * BULK + 1}) as ranks (number), lateral (
+    (select first.* from generate_series(0, {2 * PRIORITIES - 1}) as ranks (number), lateral (
         select send_at, reason from {{table}}
         where {UNSENT} and check_at = to_timestamp(ranks.number) and send_at <= now() order by send_at limit 1
     ) as first)
@@ -208,28 +209,35 @@ class OutboxStore:
 
     async def claim(self, lease: timedelta, above: int) -> Claim:
         """Mark the next rows as `sending` for the `lease`, if their priority is higher than `above`."""
-        turn = None
+        may_sort = not self.refusals.aside("sort")
+        # Sorting begins with the newest rows, so that a backlog does not hide them.
+        statement = _DUE.format(table=self._table, order="desc" if may_sort else "asc")
+        turn, sorting = None, []
         try:
             async with self._database.transaction() as connection:
-                found = await connection.fetch(self._sql(_DUE), self.refusals.aside("claim"))
-                if not (due := [DueRow(*row) for row in found if row["rank"] is not None]):
+                found = await connection.fetch(statement, self.refusals.aside("claim"))
+                if not (due := [DueRow(*row) for row in found if row["priority"] is not None]):
                     return Claim([])
                 turn = next_turn(due, above, has_unread=len(due) < len(found))
-                ids, ranks = [row.id for row in turn.to_sort], [row.rank for row in turn.to_sort]
-                has_sorted = bool(ids and await connection.fetch(self._sql(_SORT), ids, ranks))
+                sorting = [row.id for row in turn.to_sort if may_sort]
+                values = sorting, [row.priority for row in turn.to_sort]
+                has_sorted = bool(sorting and await connection.fetch(self._sql(_SORT), *values))
                 if not turn.best or (turn.must_wait and has_sorted):
                     return Claim([], has_sorted=has_sorted)
+                sorting = []
                 return Claim(await self._claim(connection, turn.best, lease), turn.priority, has_sorted)
-        except Refused:
+        except Refused as error:
             if turn is None:
                 raise
+            if sorting:
+                self.refusals.note("sort", sorting, error.cause)
+                return await self.claim(lease, above)
 
         async def claim_some(some: Sequence[UUID]) -> list[ClaimedRow]:
             async with self._database.transaction() as connection:
                 return await self._claim(connection, some, lease)
 
-        rows, refused = await self.refusals.in_halves(claim_some, turn.best)
-        self.refusals.set_aside("claim", refused, LONGEST_RETRY_SECONDS)
+        rows, _ = await self.refusals.in_halves("claim", claim_some, turn.best)
         return Claim(rows, turn.priority)
 
     async def _claim(self, connection: Connection, ids: Sequence[UUID], lease: timedelta) -> list[ClaimedRow]:
@@ -258,9 +266,8 @@ class OutboxStore:
         async def store(some: Sequence[Answer], *, removes_values: bool) -> list[asyncpg.Record]:
             return await self._fetch(_RECORD, _json(some), _MAY_BE_SECRET, removes_values)
 
-        rows, refused = await self.refusals.in_halves(partial(store, removes_values=True), answers)
-        accepted = [answer for answer in refused if answer.is_acceptance]
-        more, _ = await self.refusals.in_halves(partial(store, removes_values=False), accepted)
+        rows, refused = await self.refusals.in_halves("remove", partial(store, removes_values=True), answers)
+        more, _ = await self.refusals.in_halves("record", partial(store, removes_values=False), refused)
         locked = {row["id"] for row in rows + more}
         self._skipped += [answer for answer in answers if answer.id in locked]
 
@@ -275,16 +282,16 @@ class OutboxStore:
 
     async def record_outcomes(self, outcomes: Sequence[Outcome]) -> None:
         """Store the outcomes, except where another relay was faster."""
-        _, refused = await self.refusals.in_halves(
-            lambda some: self._fetch(_RECORD_OUTCOMES, _json(some)), outcomes
+        await self.refusals.in_halves(
+            "follow", lambda some: self._fetch(_RECORD_OUTCOMES, _json(some)), outcomes
         )
-        self.refusals.set_aside("follow", [one.id for one in refused], 600)
 
     async def delete_finished(self, age: timedelta) -> bool:
         """Delete some rows that finished longer ago than `age`. Returns whether there may be more."""
         ids = [row["id"] for row in await self._fetch(_FINISHED, self.refusals.aside("delete"), age)]
-        deleted, refused = await self.refusals.in_halves(lambda some: self._fetch(_DELETE, some, age), ids)
-        self.refusals.set_aside("delete", refused, 3600)
+        deleted, _ = await self.refusals.in_halves(
+            "delete", lambda some: self._fetch(_DELETE, some, age), ids
+        )
         return len(ids) == ROWS and bool(deleted)
 
     async def oldest_due(self) -> OldestDue:
