@@ -3,24 +3,30 @@
 -- all other details. Until the first update, that is `updated_at`.
 alter table users add taken_over_at timestamptz, add set_at jsonb;
 
-create function details_in(stored users) returns setof record language sql stable as $$
-    select key, value from jsonb_each(to_jsonb(stored) - '{attributes,preferences,readings,set_at,updated_at}'::text[])
-    union all
-    select 'attributes.' || key, value from jsonb_each(stored.attributes)
-$$;
-
 -- Processes of earlier releases also change users, and do not know the column. Times that a statement writes to
--- `set_at` are added to the others.
-create function note_set_at() returns trigger language plpgsql set search_path from current as $$
+-- `set_at` are added to the others. Loops are several times faster than a join here, which matters for imports.
+create function note_set_at() returns trigger language plpgsql as $$
+declare
+    times jsonb := coalesce(old.set_at, jsonb_build_object('', old.updated_at));
+    was jsonb := to_jsonb(old) - '{attributes,preferences,readings,set_at,updated_at}'::text[];
+    has jsonb := to_jsonb(new) - '{attributes,preferences,readings,set_at,updated_at}'::text[];
+    key text;
 begin
-    new.set_at := case when new.erased_at is null then
-        coalesce(old.set_at, jsonb_build_object('', old.updated_at)) || (
-            select coalesce(jsonb_object_agg(key, clock_timestamp()), '{}')
-            from details_in(old) as was (key text, value jsonb)
-                full join details_in(new) as has (key text, value jsonb) using (key)
-            where was.value is distinct from has.value
-        ) || coalesce(nullif(new.set_at, old.set_at), '{}')
-    end;
+    if was <> has then
+        for key in select jsonb_object_keys(has) loop
+            if was -> key <> has -> key then
+                times := times || jsonb_build_object(key, clock_timestamp());
+            end if;
+        end loop;
+    end if;
+    if old.attributes <> new.attributes then
+        for key in select jsonb_object_keys(old.attributes || new.attributes) loop
+            if old.attributes -> key is distinct from new.attributes -> key then
+                times := times || jsonb_build_object('attributes.' || key, clock_timestamp());
+            end if;
+        end loop;
+    end if;
+    new.set_at := case when new.erased_at is null then times || coalesce(nullif(new.set_at, old.set_at), '{}') end;
     return new;
 end
 $$;

@@ -8,17 +8,18 @@ from tidings.kit.database import Connection
 from tidings.users.addresses import is_address, is_meant
 
 # The limit keeps look-ups fast if thousands of users share an address.
-_OTHERS = " union ".join(
+_OTHERS = " union all ".join(
     f"""
     select id from (
-        select * from users other where {is_address(kind, f"users.{kind.name}")} and erased_at is null
+        select * from users other
+        where users.{kind.name} is not null and {is_address(kind, f"users.{kind.name}")} and erased_at is null
         order by created_at, id limit 100
     ) as other
     where {is_meant(kind, "users")} and (external_id is null) <> (users.external_id is null)
     """  # noqa: S608 - constants of ours
     for kind in SINGLE_KINDS
 )
-PAIRED: Final = f"array({_OTHERS} order by id)"
+PAIRED: Final = f"array({_OTHERS})"
 """The ids of the users who form a pair with the user in a row of `users`."""
 
 
