@@ -12,7 +12,7 @@ from typing import Any
 
 from rules.cell import SENT, Cell
 from rules.channels import TRAITS, other_than
-from rules.relays import table_of
+from rules.relays import through_outbox
 from rules.system import COLLEAGUE, NotSent
 from support.digests import close_digest
 from support.polling import eventually
@@ -68,7 +68,8 @@ def _to_list(cell: Cell) -> dict[str, Any]:
 
 def _to_followers(cell: Cell) -> dict[str, Any]:
     """A template chooses the cell's channel, after one on which the person has no address."""
-    request = _request_id(cell) | {"topic": cell.topic, "actor": COLLEAGUE} | cell.message()
+    request = _request_id(cell) | {"to": {"followers": True}, "topic": cell.topic, "actor": COLLEAGUE}
+    request |= cell.message()
     if not cell.own_content:
         request["template_id"] += f"-by-{request.pop('channel')}"
     return request
@@ -242,18 +243,7 @@ async def _smtp(cell: Cell) -> None:
 
 async def _outbox(cell: Cell) -> None:
     """A row in the application's table. Once it is accepted, it must not contain the secret any longer."""
-    database, table = cell.system.database, table_of(cell.key)
-    request = json.dumps(cell.recipient | cell.message())
-    row_id = await database.fetchval(f"insert into {table} (request) values ($1) returning id", request)  # noqa: S608 - our own name
-    answered = f"delete from {table} where id = $1 and num_nonnulls(notification_id, reason) > 0 returning *"  # noqa: S608 - the same
-    rows = []
-
-    async def is_answered() -> bool:
-        rows.extend(await database.fetch(answered, row_id))
-        return bool(rows)
-
-    await eventually(is_answered)
-    (row,) = rows
+    row = await through_outbox(cell.system, cell.key, json.dumps(cell.recipient | cell.message()))
     if row["notification_id"] is None:
         raise NotSent(row["reason"], row["problem"])
     assert cell.code not in str(dict(row))
