@@ -9,7 +9,7 @@ import msgspec
 from litestar import Response
 from litestar.di import NamedDependency
 from litestar.openapi import ResponseSpec
-from litestar.params import JSONBody, PathParameter, QueryParameter
+from litestar.params import FromPath, JSONBody, PathParameter, QueryParameter
 
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch, Users
 from tidings.kit.auth import AuthenticatedRequest, requires
@@ -158,7 +158,7 @@ async def read_user(user_id: UserInPath, store: Store) -> User:
     operation_class=example_of(answer=examples.ADA),
     errors={404: UNKNOWN_USER},
 )
-async def read_user_by_external_id(external_id: ExternalIdInPath, store: Store) -> User:
+async def read_user_by_external_id(external_id: FromPath[str], store: Store) -> User:
     """Returns the user with this `external_id`, even if it is also the `id` of another user."""
     return await store.user(await store.named(external_id, only_external=True))
 
@@ -207,7 +207,7 @@ async def erase_user(
     errors={404: UNKNOWN_USER},
 )
 async def erase_user_by_external_id(
-    external_id: ExternalIdInPath,
+    external_id: FromPath[str],
     store: Store,
     request: AuthenticatedRequest,
     *,

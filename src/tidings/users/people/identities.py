@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from hashlib import sha256
-from typing import Any
+from typing import Any, Protocol
 from uuid import UUID
 
 from tidings.contracts.channels import SINGLE_KINDS
@@ -10,7 +10,6 @@ from tidings.contracts.users import NewUser
 from tidings.kit.database import Connection
 from tidings.kit.ids import new_id
 from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
-from tidings.users.devices.rules import Device
 
 _BY_ADDRESS = ", ".join(
     f"""
@@ -59,7 +58,20 @@ _ATTACH = """
     from unnest($1::uuid[], $2::text[]) as given (id, external_id) where users.id = given.id
 """
 
-Devices = Sequence[Device | None]
+
+class DeviceName(Protocol):
+    """The fields that identify a device."""
+
+    @property
+    def provider(self) -> str:
+        """The push service."""
+
+    @property
+    def digest(self) -> bytes:
+        """The digest of its token."""
+
+
+Devices = Sequence[DeviceName | None]
 
 
 async def find_rows(

@@ -7,10 +7,10 @@ from tidings.kit.database import Connection
 from tidings.kit.ids import uuid_of
 
 _FIND = """
-    select given.name, coalesce(
-        (select id from users where id = given.id and erased_at is null),
-        (select id from users where external_id = given.name and erased_at is null)
-    ) as user_id
+    select given.name, case when exists (select from users where id = given.id)
+        then (select id from users where id = given.id and erased_at is null)
+        else (select id from users where external_id = given.name and erased_at is null)
+    end as user_id
     from unnest($1::text[], $2::uuid[]) as given (name, id)
 """
 

@@ -27,10 +27,10 @@ from tidings.gateway.history.search.filters import ChannelName, DigestId, States
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.kit.auth import AuthenticatedRequest, Authenticator, requires
-from tidings.kit.errors import Unauthenticated, invalid_field
+from tidings.kit.errors import Unauthenticated
 from tidings.kit.http.resources import IdInPath
 from tidings.kit.http.routes import Routes
-from tidings.kit.ids import in_one_form, may_be_ours
+from tidings.kit.ids import in_one_form
 
 EVENT_STREAM = "text/event-stream"
 _HEADERS = {"Cache-Control": "no-store", "X-Accel-Buffering": "no"}  # nginx would collect events
@@ -103,7 +103,7 @@ async def follow_notification(
     media_type=EVENT_STREAM,
     summary="Track many notifications",
     responses={200: _shown(f"id: 80017-0\nevent: open\ndata: {{}}\n\nid: 80022-57\n{_STEP}")},
-    errors={422: "`invalid_request` or `unknown_user`", 503: UNAVAILABLE},
+    errors={422: "`invalid_request`", 503: UNAVAILABLE},
 )
 async def follow_notifications(
     request: AuthenticatedRequest,
@@ -141,11 +141,8 @@ async def follow_notifications(
 
 
 async def _followed_user(name: str, user_ids: UserIds) -> str:
-    """The `id` that steps contain. With an unknown `external_id`, a stream would stay empty permanently."""
-    found = await user_ids.find(name)
-    if found is None and not may_be_ours(name):
-        raise invalid_field("$.user_id", f"There is no user {name!r}", code="unknown_user")
-    return found or in_one_form(name)
+    """The `id` that steps contain. An unknown id matches no step."""
+    return await user_ids.find_for_filter(name) or in_one_form(name)
 
 
 def _permission_of(request: AuthenticatedRequest) -> Permission:

@@ -12,7 +12,7 @@ from tidings.contracts.followers import ParticipantQuery
 from tidings.contracts.notifications import NotificationFilter
 from tidings.gateway.history.search.store import SearchStore
 from tidings.kit.errors import Unavailable
-from tidings.kit.ids import uuid_of
+from tidings.kit.ids import in_one_form, may_be_ours, uuid_of
 
 UNAVAILABLE = "`database_unavailable`, or `users_unavailable`: The gateway cannot look up the `user_id`"
 """The 503 of an operation with a filter, for the API description."""
@@ -43,15 +43,30 @@ class UserIds:
                 raise Unavailable(message, code="users_unavailable", retry_after=2) from error
         return None if user_id is None else str(user_id)
 
+    async def find_for_filter(self, name: str) -> str | None:
+        """As `find`, but a filter by our id works without the user service.
+
+        Raises:
+            Unavailable: as `find`, if the name cannot be our id.
+        """
+        if may_be_ours(name) and await self._has_notifications(in_one_form(name)):
+            return in_one_form(name)
+        try:
+            return await self.find(name)
+        except Unavailable:
+            if may_be_ours(name):
+                return None
+            raise
+
     async def in_filter(self, wanted: Filter) -> Filter:
         """The filter with our id. An unknown id stays, because erased users still have notifications.
 
         Raises:
-            Unavailable: as `find`.
+            Unavailable: as `find_for_filter`.
         """
         if wanted.user_id is None:
             return wanted
-        found = await self.find(wanted.user_id)
+        found = await self.find_for_filter(wanted.user_id)
         # Another spelling of our id stays too, because notifications may be stored with it.
         is_own = found is not None and uuid_of(found) != uuid_of(wanted.user_id)
         return replace(wanted, user_id=found) if is_own else wanted

@@ -84,7 +84,6 @@ def _names_other_address(
     details = to if isinstance(to, Recipient) else Recipient()
     named = {channel for channel, one in CHANNELS.items() if one.address_of(recipient.named)}
     named |= {Channel.PUSH} if details.device else set()
-    named |= {Channel.CHAT} if details.destinations else set()
     # Devices and destinations are usually registered apart from notifications, under the own id.
     return bool(named) and not any(
         one in named or not CHANNELS[one].address or (details.external_id and not CHANNELS[one].single_kind)
