@@ -23,6 +23,7 @@ TEMPLATES = {
     "{{ code }} {{ note is none }}",
 }
 DOUBLES = ("Python's double", "TypeScript's double")
+KNOWS_NO_VALUES = {"Python's double": "it checks the names of fields, not their values"}
 KNOWS_NO_USERS = dict.fromkeys(DOUBLES, "a double does not check whether users exist")
 
 
@@ -343,13 +344,15 @@ async def test_variables_are_merged(table):
 )
 async def test_one_bad_item(table, bad):
     """A bad item fails the others only with `all_or_nothing`."""
+        {"Python's double": "it checks the names of fields, not their values"} if "variables" in bad else {}
+    )
 
     async def check(visit):
         with suppress(Refused):
             await visit.send_many({"to": visit.ada} | bad, {"to": visit.bo}, template="greeting")
         assert await visit.arrived() == ({} if visit.door_name == "all_or_nothing" else {"bo": ["Hello you"]})
 
-    await table.holds(check)
+    await table.holds(check, KNOWS_NO_VALUES if "variables" in bad else None)
 
 
 @pytest.mark.parametrize(
@@ -363,7 +366,7 @@ async def test_a_misspelt_field(table, mistake):
     async def check(visit):
         assert await visit.is_refused(**{"to": visit.ada, "template": "greeting"} | mistake)
 
-    await table.holds(check)
+    await table.holds(check, KNOWS_NO_VALUES if "priority" in mistake else None)
 
 
 async def test_no_content(table):
