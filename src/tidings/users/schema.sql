@@ -401,15 +401,6 @@ CREATE FUNCTION boolean_in(value jsonb, reading jsonb) RETURNS boolean
 $$;
 
 
-CREATE FUNCTION details_in(stored users) RETURNS SETOF record
-    LANGUAGE sql STABLE
-    AS $$
-    select key, value from jsonb_each(to_jsonb(stored) - '{attributes,preferences,readings,set_at,updated_at}'::text[])
-    union all
-    select 'attributes.' || key, value from jsonb_each(stored.attributes)
-$$;
-
-
 CREATE FUNCTION drop_outdated_readings() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'users'
@@ -648,17 +639,28 @@ $$;
 
 CREATE FUNCTION note_set_at() RETURNS trigger
     LANGUAGE plpgsql
-    SET search_path TO 'users'
     AS $$
+declare
+    times jsonb := coalesce(old.set_at, jsonb_build_object('', old.updated_at));
+    was jsonb := to_jsonb(old) - '{attributes,preferences,readings,set_at,updated_at}'::text[];
+    has jsonb := to_jsonb(new) - '{attributes,preferences,readings,set_at,updated_at}'::text[];
+    key text;
 begin
-    new.set_at := case when new.erased_at is null then
-        coalesce(old.set_at, jsonb_build_object('', old.updated_at)) || (
-            select coalesce(jsonb_object_agg(key, clock_timestamp()), '{}')
-            from details_in(old) as was (key text, value jsonb)
-                full join details_in(new) as has (key text, value jsonb) using (key)
-            where was.value is distinct from has.value
-        ) || coalesce(nullif(new.set_at, old.set_at), '{}')
-    end;
+    if was <> has then
+        for key in select jsonb_object_keys(has) loop
+            if was -> key <> has -> key then
+                times := times || jsonb_build_object(key, clock_timestamp());
+            end if;
+        end loop;
+    end if;
+    if old.attributes <> new.attributes then
+        for key in select jsonb_object_keys(old.attributes || new.attributes) loop
+            if old.attributes -> key is distinct from new.attributes -> key then
+                times := times || jsonb_build_object('attributes.' || key, clock_timestamp());
+            end if;
+        end loop;
+    end if;
+    new.set_at := case when new.erased_at is null then times || coalesce(nullif(new.set_at, old.set_at), '{}') end;
     return new;
 end
 $$;
