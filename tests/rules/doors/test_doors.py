@@ -344,8 +344,6 @@ async def test_variables_are_merged(table):
 )
 async def test_one_bad_item(table, bad):
     """A bad item fails the others only with `all_or_nothing`."""
-        {"Python's double": "it checks the names of fields, not their values"} if "variables" in bad else {}
-    )
 
     async def check(visit):
         with suppress(Refused):
