@@ -1,7 +1,7 @@
 import { readSecret, type Settings } from "./configuration.js";
 import { Refused } from "./errors.js";
 import { type Gateway, HttpGateway, replaced } from "./gateway.js";
-import { guardArguments } from "./guards.js";
+import { asNotifications, guardArguments } from "./guards.js";
 import {
   asBroadcast,
   asDefaults,
@@ -81,7 +81,8 @@ export class Tidings {
     notifications: Iterable<BatchItem>,
     { all_or_nothing, ...defaults }: BatchItem & { all_or_nothing?: boolean } = {},
   ): Promise<Batch> {
-    const items = asList(notifications).map((one) => kindOf(one) === "Object" ? asNotification(one, defaults) : one);
+    const items = asNotifications(notifications)
+      .map((one) => kindOf(one) === "Object" ? asNotification(one as BatchItem, defaults) : one);
     const body = { notifications: items, defaults: asDefaults(defaults), all_or_nothing: all_or_nothing || undefined };
     return await this.#ask("POST /v1/notifications/batch", { body, signal: defaults.signal }, ONCE);
   }

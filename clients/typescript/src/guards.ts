@@ -47,7 +47,8 @@ export function guardArguments(methods: Tidings): void {
     Reflect.set(methods, name, async function (this: Tidings, ...given: unknown[]) {
       // As a callback of `map`, a method also gets the index and the list.
       if (typeof given[1] === "number" && Array.isArray(given[2])) given.length = 1;
-      if (given.slice(names.length).some((one) => one != null)) {
+      // A lost option, such as `request_id`, would change what is sent.
+      if (name.startsWith("send") && !given.slice(names.length).every(isEmpty)) {
         throw invalid(`\`${name}(${signature})\` takes no further arguments`);
       }
       const checked = names.map((one, at) =>
@@ -64,11 +65,18 @@ export function asObject(value: unknown, name: string): Json {
   throw invalid(`\`${name}\` must be an object with fields, but its type is ${kindOf(value)}`);
 }
 
-/** Refuse a field without a value, if the request would reach further without it. `body` is from `asPlain`. */
-export function guardRequest(operation: string, query: Json, body: Json): void {
+/** The notifications of a batch. Any other value could become an empty notification, which reaches the followers. */
+export function asNotifications(value: unknown): unknown[] {
+  if (typeof value === "object" && Symbol.iterator in Object(value)) return [...value as Iterable<unknown>];
+  throw invalid(`\`notifications\` must be a list or another synchronous iterable, but its type is ${kindOf(value)}`);
+}
+
+/** Refuse a field without a value, if the request would reach further without it. `given` is from `asPlain`. */
+export function guardRequest(operation: string, query: Json, given: unknown): void {
+  const body: Json = Object(given);
   if (/^POST \/v1\/notifications(\/dry-run)?$/.test(operation)) guardRecipient(body);
   if (operation === "POST /v1/tokens" && body.recipient == null) {
-    const name = lacking(body, ["recipient", "scopes"]);
+    const name = given == null ? "body" : lacking(body, ["recipient", "scopes"]);
     if (name) throw invalid(`\`${name}\` has no value. For a token with all scopes of the API key, leave it out`);
   }
   const isBulk = /^(?!GET ).*(cancel|dead-letters)/.test(operation);
@@ -89,6 +97,10 @@ export function guardRecipient(own: Json, defaults: Json = {}): void {
   if (name && (hasDefault || (own.topic ?? defaults.topic))) {
     throw invalid(`\`${name}\` has no value. For the followers of a topic, use \`to: { followers: true }\``);
   }
+}
+
+function isEmpty(value: unknown): boolean {
+  return value == null || kindOf(value) === "Object" && Object.values(value).every((one) => one == null);
 }
 
 function lacking(fields: Json, names: string[]): string | undefined {

@@ -2,9 +2,9 @@
 import { invalid, Refused } from "./errors.js";
 import type { Call } from "./gateway.js";
 import { KEYS, UPLOADS } from "./generated/writes.js";
-import { asObject, guardRecipient, guardRequest } from "./guards.js";
+import { asNotifications, asObject, guardRecipient, guardRequest } from "./guards.js";
 import type { components, paths } from "./schema.js";
-import { asBytes, asId, asPlain, asUser, isBlob, type Json as Fields, withBlobs } from "./values.js";
+import { asBytes, asId, asPlain, asUser, isBlob, type Json as Fields, kindOf, withBlobs } from "./values.js";
 
 /** The types of the API by name, such as `Schemas["Notification"]`. */
 export type Schemas = components["schemas"];
@@ -67,7 +67,7 @@ export interface Draft extends Omit<Call, "body" | "anyResponse"> {
 export function draftCall(operation: string, parts: Parts): Draft {
   const { path, query: givenQuery, body: givenBody, headers: givenHeaders, signal, ...others } = parts;
   const [other] = Object.entries(others).find(([, value]) => value !== undefined) ?? [];
-  if (other) throw invalid(`\`${other}\` belongs into \`path\`, \`query\`, \`body\` or \`headers\``);
+  if (other) throw invalid(`\`${other}\` belongs in \`path\`, \`query\`, \`body\` or \`headers\``);
   try {
     const [method = "", pattern = ""] = operation.split(" ");
     const name = nameOf(operation);
@@ -79,7 +79,7 @@ export function draftCall(operation: string, parts: Parts): Draft {
     const file = asFile(name, fields);
     const isBatch = name.startsWith("POST /v1/notifications/batch");
     const body = file ? undefined : isBatch ? asBatch(Object(fields), blobs, refused) : asPlain(fields, blobs);
-    guardRequest(name, query, Object(body));
+    guardRequest(name, query, "body" in parts ? file ?? body : {});
     const headers = new Headers(givenHeaders);
     if (body !== undefined && !headers.has("content-type")) headers.set("content-type", "application/json");
     return {
@@ -125,10 +125,9 @@ function takeSignal(fields: unknown): [rest: unknown, signal?: AbortSignal] {
 /** A batch with null for each notification that the client refuses. The gateway then rejects only that one. */
 function asBatch({ notifications, ...rest }: Fields, blobs: Blob[], refused: Draft["refused"]): Fields {
   const batch = asPlain(rest, blobs) as Fields;
-  const isList = Array.isArray(notifications) || notifications instanceof Set;
-  if (!isList) throw invalid("`notifications` must be a list");
-  batch.notifications = [...notifications].map((one, index) => {
+  batch.notifications = asNotifications(notifications).map((one, index) => {
     try {
+      if (kindOf(one) !== "Object") throw invalid(`A notification must be an object, but its type is ${kindOf(one)}`);
       const item = asPlain(one, blobs);
       guardRecipient(Object(item), Object(batch.defaults));
       return item;

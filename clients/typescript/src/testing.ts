@@ -96,7 +96,7 @@ class FakeTidings {
     return response && JSON.parse(JSON.stringify(response));
   }
 
-  #usual({ method, path, query }: Call, body: Json): Json | undefined {
+  #usual({ method, path, query, headers }: Call, body: Json): Json | undefined {
     let name = "";
     /** Whether this is the call's operation. If so, its body must be valid. */
     const is = (operation: Operation): boolean => {
@@ -113,7 +113,7 @@ class FakeTidings {
     if (is("POST /v1/notifications/{notification_id}/cancel")) {
       return { ...this.#find(name, "notification", "cancelled"), left: 0, warnings: [] };
     }
-    if (is("POST /v1/broadcasts")) return this.#broadcast(body as Schemas["BroadcastRequest"]);
+    if (is("POST /v1/broadcasts")) return this.#broadcast(body as Schemas["BroadcastRequest"], headers);
     if (is("GET /v1/broadcasts/{broadcast_id}")) return this.#find(name, "broadcast");
     if (is("POST /v1/broadcasts/{broadcast_id}/pause")) return this.#find(name, "broadcast", "paused");
     if (is("POST /v1/broadcasts/{broadcast_id}/resume")) return this.#find(name, "broadcast", "running");
@@ -215,9 +215,13 @@ class FakeTidings {
     return { accepted: items.length - refused, refused, items };
   }
 
-  #broadcast(request: Schemas["BroadcastRequest"]): Json {
+  #broadcast(request: Schemas["BroadcastRequest"], headers: Call["headers"]): Json {
     checkContent(request.notification);
-    const key = `broadcast ${request.request_id ?? crypto.randomUUID()}`;
+    const name = headers["idempotency-key"] ?? request.request_id;
+    if (!name) {
+      throw new Refused({ code: "missing_request_id", status: 422, detail: "A broadcast needs a `request_id`" });
+    }
+    const key = `broadcast ${name}`;
     const earlier = this.#earlier(key, request);
     if (earlier) return earlier;
     const id = crypto.randomUUID();

@@ -157,6 +157,13 @@ withFake("The fake records each broadcast once", async (fake) => {
   assert.equal((await tidings.readBroadcast(id)).status, "paused");
 });
 
+withFake("The fake rejects a broadcast without a key", async (fake) => {
+  await assert.rejects(tidings.sendBroadcast("all", "t", {}, {} as never), { code: "missing_request_id" });
+  const body = { audience: "all", notification: { channel: "email", template_id: "t" } } as const;
+  await tidings.call("POST /v1/broadcasts", { body }); // It adds the header.
+  assert.equal(fake.broadcasts.length, 1);
+});
+
 withFake("The fake records a call that its caller does not await", async (fake) => {
   const sending = tidings.send(ADA, "t");
   assert.equal(fake.sent.length, 1);

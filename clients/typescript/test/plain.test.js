@@ -40,20 +40,38 @@ test("In a batch, a recipient without a value gets neither the followers nor the
   await assert.rejects(client.sendMany([{ to: undefined }], { topic: "t", all_or_nothing: true }), INVALID);
 });
 
+test("A batch that is not a list of objects does not reach the followers", async () => {
+  const { client, asked } = remote();
+  const defaults = { topic: "issue:17", template_id: "t" };
+  const later = async function* () {
+    yield { to: ADA };
+  };
+  const call = (notifications) => client.call("POST /v1/notifications/batch", { body: { notifications, defaults } });
+  for (const send of [(list) => client.sendMany(list, defaults), call]) {
+    for (const list of [later(), {}, undefined, ADA, Promise.resolve([])]) await assert.rejects(send(list), INVALID);
+    assert.deepEqual(asked, []);
+    const invalid = [later(), Promise.resolve({ to: ADA }), ADA, [], new Map(), /a/, undefined];
+    await send([...invalid, { to: ADA }].values());
+    assert.deepEqual(asked.pop().body.notifications, [...invalid.map(() => null), { to: ADA }]);
+  }
+});
+
 test("A field without a value does not widen a token or a removal", async () => {
   const { client, asked } = remote();
   for (const value of NO_VALUES) {
     await assert.rejects(client.call("POST /v1/tokens", { body: { recipient: value } }), INVALID);
+    await assert.rejects(client.call("POST /v1/tokens", { body: value }), INVALID);
     await assert.rejects(client.call("POST /v1/tokens", { body: { scopes: value } }), INVALID);
     await assert.rejects(client.cancelMany({ filter: { topic: value, status: ["scheduled"] } }), INVALID);
     const input = { path: { user_id: 7 }, query: { topic: value } };
     await assert.rejects(client.call("DELETE /v1/users/{user_id}/topics", input), INVALID);
   }
-  await assert.rejects(client.call("POST /v1/tokens", { recipient: "7" }), { message: /`recipient` belongs into/ });
+  await assert.rejects(client.call("POST /v1/tokens", { recipient: "7" }), { message: /`recipient` belongs in / });
   await assert.rejects(client.call("DELETE /v1/dead-letters", { query: new URLSearchParams("id=1") }), INVALID);
   assert.deepEqual(asked, []);
   await client.call("POST /v1/tokens", { body: { recipient: 7, scopes: undefined } });
   assert.deepEqual(asked[0].body, { recipient: "7" });
+  await client.call("POST /v1/tokens");
 });
 
 test("Options after your own content apply", async () => {
@@ -75,15 +93,22 @@ test("An argument that would be ignored is refused", async () => {
       () => client.send(ADA, HELLO, "order-17"),
       () => client.send(ADA, undefined, HELLO),
       () => client.sendMany([{ to: ADA }], "welcome"),
-      () => client.putUser(7, { name: "Ada" }, { email: ADA }),
+      () => client.sendMany([{ to: ADA }], {}, { template_id: "t" }),
       () => client.inboxToken(7, 60),
       () => client.changeFollowers("t", ["17"]),
-      () => client.call("GET /v1/users", {}, { email: ADA }),
     ]
   ) await assert.rejects(call(), INVALID);
   assert.deepEqual(asked, []);
   await Promise.all([ID].map(client.read.bind(client)));
   assert.equal(asked.length, 1);
+});
+
+test("A harmless extra argument is ignored", async () => {
+  const { client, asked } = remote();
+  await client.putUser(7, { name: "Ada" }, {});
+  await client.putUser(7, { name: "Ada" }, { cache: false });
+  await client.send(ADA, "t", {}, {}, {}, { request_id: undefined });
+  assert.equal(asked.length, 3);
 });
 
 test("One id in place of a list is one user", async () => {
