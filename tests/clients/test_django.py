@@ -288,8 +288,23 @@ async def test_options_of_one_message(remote: Remote) -> None:
             ["Jörg", "a@x.org", "b@xn--strae-oqa.de"],
             [],
         ),
+        (
+            {"to": ["a@x.org <a@x.org>", '"b@x.org, Bo" <b@x.org>']},
+            ['"a@x.org" <a@x.org>', '"b@x.org, Bo" <b@x.org>'],
+            ["a@x.org", "a@x.org", "b@x.org, Bo", "b@x.org"],
+            [],
+        ),
     ],
-    ids=["only blind", "no to", "repeated", "own To", "empty To", "commas and comments", "not ASCII"],
+    ids=[
+        "only blind",
+        "no to",
+        "repeated",
+        "own To",
+        "empty To",
+        "commas and comments",
+        "not ASCII",
+        "@ in a name",
+    ],
 )
 async def test_recipients_and_what_they_see(fields, recipients, shown_to, shown_cc) -> None:
     """Each address gets one notification. It shows To and Cc as Django would, and no blind copy."""
@@ -308,16 +323,57 @@ async def test_recipients_and_what_they_see(fields, recipients, shown_to, shown_
 @pytest.mark.usefixtures("remote")
 @both_backends
 async def test_many_recipients_and_repeats(backend: type) -> None:
-    """Recipients are sent in batches of 100. A `request_id` holds for each, even if others are added."""
+    """Recipients are sent in batches of 100. A `request_id` holds for each, whoever else gets the email."""
     addresses = [f"{number:03}@example.com" for number in range(205)]
     with fake_tidings() as fake:
-        for bcc in (addresses[::-2], addresses):
+        for bcc in (addresses[1::2], addresses, addresses[:0:-1], addresses[7:8]):
             message = mail.EmailMessage("Hello", "Hello", bcc=bcc)
             message.tidings = {"request_id": "notice-17"}
             assert await send(backend, message, mail.EmailMessage("No recipient")) == 1
     assert sorted(one["to"] for one in fake.sent) == addresses
-    assert fake.sent[0]["request_id"] == "notice-17"
-    assert [len(call.body["notifications"]) for call in fake.calls if call.body] == [100, 3, 100, 100, 5]
+    batches = [len(call.body["notifications"]) for call in fake.calls if call.path.endswith("/batch")]
+    assert batches == [100, 2, 100, 100, 5, 100, 100, 4]
+
+
+def keyed(**fields: object) -> mail.EmailMessage:
+    message = mail.EmailMessage("Hello", "Hello", **fields)
+    message.tidings = {"request_id": "notice-17"}
+    return message
+
+
+@pytest.mark.usefixtures("remote")
+async def test_repeat_with_other_visible_recipients() -> None:
+    """No one gets the email twice. An added recipient gets it, or the error is raised."""
+    a, b, c = "a@x.org", "b@x.org", "c@x.org"
+    with fake_tidings() as fake:
+        for to in ([a], [a, b], [a, b]):
+            assert await send(EmailBackend, keyed(to=to)) == 1
+        for to in ([b], [c, b], [a, b, c]):
+            with pytest.raises(Refused, match="idempotency_key_reused"):
+                await send(EmailBackend, keyed(to=to))
+    assert [(one["to"], one["request_id"] == "notice-17") for one in fake.sent] == [(a, True), (b, False)]
+
+
+@both_backends
+async def test_email_option(remote: Remote, backend: type) -> None:
+    """The option `email` adds to a message, whose own fields have priority."""
+    file = {"filename": "terms.txt", "content": b"terms"}
+    given = {"from_name": "Shop", "reply_to": "help@x.org", "headers": {"X-A": "1", "X-B": "1"}}
+    plain = mail.EmailMessage("Hi", "Hi", "visitor@x.org", ["a@x.org"])
+    own = mail.EmailMessage("Hi", "Hi", to=["a@x.org"], reply_to=["own@x.org"], headers={"x-b": "2"})
+    own.attach("own.txt", "own")
+    await send(backend, plain, own, email=given | {"attachments": [file]})
+    first, second = (asked.body["email"] for asked in remote.asked)
+    assert first == given | {"attachments": [file | {"content": "dGVybXM="}]}
+    assert [one["filename"] for one in second.pop("attachments")] == ["own.txt", "terms.txt"]
+    assert second == given | {"reply_to": "own@x.org", "headers": {"X-A": "1", "x-b": "2"}}
+
+
+async def test_log_names_three_recipients(remote: Remote, caplog: pytest.LogCaptureFixture) -> None:
+    """The other recipients of a rejected row are counted."""
+    remote.replies(problem(422, "unknown_category"))
+    await send(OutboxEmailBackend, mail.EmailMessage("Hi", "Hi", bcc=[f"{one}@x.org" for one in "abcde"]))
+    assert "to a…@x.org, b…@x.org, c…@x.org and 2 more permanently" in caplog.text
 
 
 @pytest.mark.usefixtures("remote")

@@ -11,6 +11,7 @@ import pytest
 from packaging.version import Version
 
 from deploy.test_version import ROOT, run, uv
+from support.skips import OLD_PYTHON
 
 pytestmark = pytest.mark.long
 
@@ -28,7 +29,7 @@ def find_python() -> Path:
     ):
         if subprocess.run([python, "-c", check], capture_output=True, check=False).returncode == 0:
             return python
-    pytest.skip("the newest Django needs Python {}.{} or newer".format(*PYTHON_FOR_NEWEST))
+    pytest.skip(OLD_PYTHON)
 
 
 def test_other_version_of_django(tmp_path):

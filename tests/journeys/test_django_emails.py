@@ -142,18 +142,41 @@ async def test_repeated_message_arrives_once(site: Site, backend, option) -> Non
     assert [len(await site.emails(address)) for address in recipients] == [1, 1, 1]
 
 
-async def test_repeat_of_what_an_earlier_release_sent(site: Site) -> None:
+@pytest.mark.parametrize("copies", ["cc", "bcc"])
+async def test_repeat_of_what_an_earlier_release_sent(site: Site, copies) -> None:
     """The message counts as sent. Another message with its `request_id` is rejected."""
     (ada, cc), key = addresses("ada", "cc"), str(uuid4())
-    earlier = {"subject": "Hi", "text": "Hi", "category": "transactional", "email": {"cc": [cc]}}
+    earlier = {"subject": "Hi", "text": "Hi", "category": "transactional", "email": {copies: [cc]}}
     await asyncio.to_thread(site.client.send, ada, request_id=key, **earlier)
-    message = EmailMessage("Hi", "Hi", to=[ada], cc=[cc])
-    message.tidings = {"request_id": key}
+    message = EmailMessage(
+        "Hi", "Hi", **({"to": [ada], "cc": [cc]} if copies == "cc" else {"bcc": [ada, cc]})
+    )
+    message.tidings = {"request_id": key, "email": {"from_name": "Shop"}}
     assert await site.send(EmailBackend, message) == 1
     assert [len(await site.notifications(address)) for address in (ada, cc)] == [1, 0]
     message.subject = "Another"
     with pytest.raises(Refused, match="idempotency_key_reused"):
         await site.send(EmailBackend, message)
+
+
+@both_backends
+async def test_corrected_blind_copy(site: Site, backend) -> None:
+    """With the same `request_id`, only the corrected address gets the email again."""
+    (ada, bob), key = addresses("ada", "bob"), str(uuid4())
+    for first in (ada.removesuffix(".com"), ada):
+        message = EmailMessage("Hi", "Hi", bcc=[first, bob])
+        message.tidings = {"request_id": key}
+        assert await site.send(backend, message) == 1
+    assert [len(await site.notifications(address)) for address in (ada, bob)] == [1, 1]
+
+
+async def test_several_addresses_in_one_entry(site: Site, caplog) -> None:
+    """The entry is rejected and logged, instead of reaching only its last address."""
+    ada, bob, cy = addresses("ada", "bob", "cy")
+    entries = [f"{ada}, Bob <{bob}>", f'{ada}; "Bob" <{bob}>', f"{ada}, {bob}", f"A <{ada}>, B <{bob}>"]
+    assert await site.send(EmailBackend, EmailMessage("Hi", "Hi", to=[*entries, cy])) == 1
+    assert caplog.text.count("is not sent to") == len(entries)
+    assert [len(await site.notifications(address)) for address in (ada, bob, cy)] == [0, 0, 1]
 
 
 async def test_text_that_is_not_an_address(site: Site) -> None:

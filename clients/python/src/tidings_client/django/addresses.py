@@ -15,6 +15,8 @@ MAX_ADDRESS_BYTES = 254
 MAX_NAME_CHARS = 200
 
 _NAMED = re.compile(r'("(?:[^"\\]|\\.)*"\s*|[^<>]*)<([^<>]*)>')
+_SEVERAL = re.compile(r'(?:"(?:[^"\\]|\\.)*"|[^"@])*@[^,;]*[,;][^<]*<[^@]*@')
+"""An address, a separator, and another address in angle brackets."""
 _BLANKS = re.compile(r"[\s\x00-\x1f\x7f<>]+")
 _NEEDS_QUOTES = re.compile(r'[()\[\]:;@\\,"]')
 _WRITABLE = re.compile(r'(?:[^ "(),:;<>@\[\\\]]+|"[^"\\]*")@[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)*')
@@ -52,7 +54,9 @@ class Mailbox(NamedTuple):
 def mailbox_of(written: str) -> Mailbox:
     """Read an entry of `to`, `cc` or `bcc`. An unreadable one stays whole, and the gateway rejects it."""
     name, address = "", well_formed(written).strip()
-    if named := _NAMED.fullmatch(address):
+    if _SEVERAL.match(address):
+        address = _BLANKS.sub(" ", address).strip()  # the gateway would take all before the < for a name
+    elif named := _NAMED.fullmatch(address):
         name, address = unquote(named[1].strip()), named[2].strip()
     elif address.endswith(")") and address.count("@") == 1:
         name, address = parseaddr(address)[0], address.partition("(")[0].strip()

@@ -9,7 +9,7 @@ from django.core.mail import EmailMessage
 from django.core.mail.backends.base import BaseEmailBackend
 
 from tidings_client.django import parts
-from tidings_client.django.messages import earlier_form, email_of
+from tidings_client.django.messages import earlier_form, email_of, options_of
 from tidings_client.errors import TidingsError
 from tidings_client.options import NewNotification, Options
 from tidings_client.sync import Tidings, tidings
@@ -63,6 +63,9 @@ class EmailBackend(TidingsBackend):
     def _send(self, message: EmailMessage) -> bool:
         email = email_of(message, self.options)
         waiting, is_sent = parts.parts_of(email), False
+        key = str(options_of(message, self.options).get("request_id") or email["request_id"])
+        if key != email["request_id"] and parts.is_used(key, self.client()):
+            waiting, is_sent = self._repeat_earlier_form(message, email, key), True
         refusals: list[TidingsError] = []
         while waiting:
             part = waiting.pop(0)
@@ -75,16 +78,26 @@ class EmailBackend(TidingsBackend):
                 elif parts.is_about_recipient(error):
                     refusals.append(error)
                     _log.warning("An email is not sent to %s: %s", parts.masked_recipients(part), error.code)
-                elif part["request_id"] == email["request_id"] and _has_reused_first_key(part, error):
-                    # An earlier release may have sent this message. Otherwise, the key is rejected again.
-                    parts.send(earlier_form(message, email), self.client())
-                    return True
+                elif not is_sent and part["request_id"] == key and _has_reused_first_key(part, error):
+                    waiting, is_sent = self._repeat_earlier_form(message, email, key), True
                 else:
                     raise
         # As with a mail server, a message counts as sent if one recipient gets it.
         if refusals and not is_sent:
             raise refusals[0]
         return is_sent
+
+    def _repeat_earlier_form(
+        self, message: EmailMessage, email: NewNotification, key: str
+    ) -> list[NewNotification]:
+        """Check that a used key belongs to this message, and return the parts that are still to be sent.
+
+        Raises:
+            Refused: another message has used the key.
+        """
+        earlier, others = earlier_form(message, email)
+        parts.send(earlier | {"request_id": key}, self.client())
+        return parts.parts_of(parts.part_for(email, others)) if others else []
 
 
 @cache

@@ -9,6 +9,7 @@ from django.core.mail import EmailMessage
 
 from tidings_client.django.addresses import Mailbox, mailbox_of
 from tidings_client.django.files import attachment_of, file_of
+from tidings_client.django.parts import first_key
 from tidings_client.django.senders import addresses_in, one_or_all, with_from
 from tidings_client.options import Attachment, EmailOptions, NewNotification, ShownAddress
 from tidings_client.values import as_json
@@ -46,28 +47,31 @@ def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotificati
     An address that is named several times gets one email, as with a mail server.
     """
     to, cc, bcc = _recipients(message)
-    # A repeated message has the same first recipient, even if its blind copies come from a set.
-    everyone = sorted(
-        [*to, *cc, *sorted(bcc, key=lambda one: one.key)], key=lambda one: "@" not in one.address
-    )
+    # The first address that the email shows comes first. A set of blind copies gives the same batches again.
+    everyone = sorted([*to, *cc, *sorted(bcc, key=lambda one: one.key)], key=lambda one: not one.shown())
     text, files = _content(message)
     shown: EmailOptions = {"shown_to": _shown(message, "to", to), "shown_cc": _shown(message, "cc", cc)}
-    if len(everyone) == 1 and shown == {"shown_to": [everyone[0].shown()], "shown_cc": []}:
-        shown["shown_to"] = []  # the email shows its recipient anyway
     email = options_of(message, of_mailer) | text
-    email["email"] = _options(message, files) | shown
+    email["email"] = _merged(email.get("email") or {}, _options(message, files)) | shown
     email["to"] = str(everyone[0]) if len(everyone) == 1 else list(map(str, everyone))
-    email["request_id"] = str(email.get("request_id") or uuid4())
-    return with_from(email, _header(message, "from", str(message.from_email)))
+    key = str(email.get("request_id") or uuid4())
+    email["request_id"] = first_key(email, key) if everyone else key
+    if len(everyone) == 1 and shown == {"shown_to": [everyone[0].shown()], "shown_cc": []}:
+        email["email"]["shown_to"] = []  # the email shows its recipient anyway
+    return _with_from(email, message)
 
 
-def earlier_form(message: EmailMessage, email: NewNotification) -> NewNotification:
-    """The request that earlier releases sent with the `request_id`: to one recipient, with the copies."""
+def earlier_form(message: EmailMessage, email: NewNotification) -> tuple[NewNotification, list[str]]:
+    """The request that earlier releases sent with a `request_id`, and the recipients who are not in it.
+
+    The request has one recipient and the copies, and lacks the option `email`.
+    """
     to, cc, bcc = _recipients(message)
     first = (to or cc or bcc).pop(0)
-    options = email["email"] | {"shown_to": [], "shown_cc": []}
-    options |= {"cc": [one.address for one in cc], "bcc": [one.address for one in bcc]}
-    return email | {"to": first.written, "email": options}
+    options = _options(message, _content(message)[1])
+    if cc or bcc:
+        options |= {"cc": [one.address for one in cc], "bcc": [one.address for one in bcc]}
+    return _with_from(email | {"to": first.written, "email": options}, message), list(map(str, to))
 
 
 def as_row(request: object) -> str:
@@ -120,6 +124,18 @@ def _options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
     if replies := addresses_in(reply_to):
         options["reply_to"] = one_or_all(replies)
     return options
+
+
+def _merged(given: EmailOptions, own: EmailOptions) -> EmailOptions:
+    """The option `email`, overridden by the message's own fields. Headers and files of both are sent."""
+    names = set(map(str.lower, own["headers"]))
+    others = {name: value for name, value in given.get("headers", {}).items() if name.lower() not in names}
+    files = [*own["attachments"], *given.get("attachments", ())]
+    return given | own | {"headers": {**others, **own["headers"]}, "attachments": files}
+
+
+def _with_from(email: NewNotification, message: EmailMessage) -> NewNotification:
+    return with_from(email, _header(message, "from", str(message.from_email)))
 
 
 def _header(message: EmailMessage, name: str, otherwise: str) -> str:

@@ -1,7 +1,10 @@
 """The email backend that writes messages into the application's own database first.
 
 A row contains one part of an email, which Tidings accepts whole or not at all. The row's id is the part's
-idempotency key, unless the message has a `request_id`. So a process of an earlier release can send it too.
+idempotency key, unless the message has a `request_id`.
+
+A process of an earlier release sends a row as one request, always with the row's id as the key. One invalid
+address then fails the whole row, and the message's `request_id` does not prevent a repeat.
 """
 
 import logging
@@ -103,7 +106,7 @@ def _send(email: "WaitingEmail", part: NewNotification, tidings: Tidings) -> boo
                 "The email %s to %s waits in the outbox, and others pass it: %s", email.id, to, error.code
             )
         elif isinstance(error, Refused):
-            _log.error("Emails wait in the outbox until this is put right: %s", error)
+            _log.error("Emails wait in the outbox until this is fixed: %s", error)
             return False
         else:
             _log.warning("Emails wait in the outbox: %s", error.code)

@@ -2,11 +2,14 @@
 
 An email and each of its parts is a notification with a `request_id`. A list in `to` contains some of several
 recipients. The first of them has the `request_id` as its idempotency key.
+
+The first address that the email shows gets the key of the message, so that the application can find it. Each
+other key is the XOR of the message's key and a hash of the address. So a part can compute all its keys.
 """
 
 import re
 from contextlib import suppress
-from typing import cast
+from typing import Any, cast
 from uuid import NAMESPACE_URL, UUID, uuid5
 
 import msgspec
@@ -17,6 +20,7 @@ from tidings_client.errors import Fault, Refused, TidingsError
 from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
 
+MAX_LOGGED = 3
 MAX_TOGETHER = 100
 """The limit of a batch with `all_or_nothing`, which stores the attachments once."""
 REUSED = "idempotency_key_reused"
@@ -36,7 +40,7 @@ def parts_of(email: NewNotification, size: int = MAX_TOGETHER) -> list[NewNotifi
     addresses = [one for one in recipients_of(email) if "@" in one]
     others = [one for one in recipients_of(email) if "@" not in one]
     groups = [addresses[start : start + size] for start in range(0, len(addresses), size)]
-    return [_part(email, group) for group in groups] + [_part(email, one) for one in others]
+    return [part_for(email, group) for group in groups] + [part_for(email, one) for one in others]
 
 
 def split(part: NewNotification, error: TidingsError) -> list[NewNotification]:
@@ -45,7 +49,8 @@ def split(part: NewNotification, error: TidingsError) -> list[NewNotification]:
     if len(recipients) == 1:
         return []
     if (index := _rejected_index(error)) is not None:
-        return [_part(part, recipients[:index] + recipients[index + 1 :]), _part(part, [recipients[index]])]
+        others = recipients[:index] + recipients[index + 1 :]
+        return [part_for(part, others), part_for(part, [recipients[index]])]
     # The gateway does not say whose limit is used up. And a batch may exceed a whole quota.
     if error.code == "body_too_large" or error.problem.limit not in {None, "requests"}:
         return parts_of(part, (len(recipients) + 1) // 2)
@@ -86,24 +91,45 @@ def is_about_recipient(error: TidingsError) -> bool:
 
 
 def masked_recipients(part: NewNotification) -> str:
-    return ", ".join(map(masked, recipients_of(part)))
+    recipients = recipients_of(part)
+    named, more = ", ".join(map(masked, recipients[:MAX_LOGGED])), len(recipients) - MAX_LOGGED
+    return f"{named} and {more} more" if more > 0 else named
 
 
-def _part(email: NewNotification, to: str | list[str]) -> NewNotification:
+def first_key(email: NewNotification, key: str) -> str:
+    """The idempotency key of the first recipient of a message with this key."""
+    return _xor(key, _hash_of(email, recipients_of(email)[0]))
+
+
+def is_used(key: str, tidings: Tidings) -> bool:
+    """Whether a notification has this idempotency key. Unlike a search, a dry run needs no further scope."""
+    probe = {"request_id": key, "channel": "email", "user_id": "none", "template_id": "none"}
+    with suppress(Refused):  # the test double has no dry runs
+        found = tidings._call(dict[str, Any], "POST", "/v1/notifications/dry-run", probe)  # noqa: SLF001 - our own
+        return bool(found.get("replay_of"))
+    return False
+
+
+def part_for(email: NewNotification, to: str | list[str]) -> NewNotification:
     return email | {"to": to, "request_id": _key_of(email, to if isinstance(to, str) else to[0])}
 
 
 def _key_of(part: NewNotification, recipient: str) -> str:
     """The idempotency key of a recipient. It stays the same however the email is split."""
-    key, first = part["request_id"], recipients_of(part)[0]
-    if recipient == first:
-        return key
+    return _xor(part["request_id"], _hash_of(part, recipients_of(part)[0]) ^ _hash_of(part, recipient))
+
+
+def _hash_of(part: NewNotification, recipient: str) -> int:
+    options, key = part.get("email", {}), mailbox_of(recipient).key
+    shown = [*options.get("shown_to", ()), *options.get("shown_cc", ())]
+    return 0 if shown and mailbox_of(shown[0]["address"]).key == key else uuid5(NAMESPACE_URL, key).int
+
+
+def _xor(key: str, number: int) -> str:
     base = uuid5(NAMESPACE_URL, key)
     with suppress(ValueError):
         base = UUID(key)
-    # The XOR takes the first address out of its key, and puts the other address in.
-    old, new = (uuid5(NAMESPACE_URL, mailbox_of(one).key).int for one in (first, recipient))
-    return str(UUID(int=base.int ^ old ^ new))
+    return str(UUID(int=base.int ^ number)) if number else key
 
 
 def _rejected_index(error: TidingsError) -> int | None:

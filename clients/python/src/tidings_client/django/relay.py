@@ -1,5 +1,6 @@
 """The email backend that writes into the table of the relay, `tidings run outbox` (docs/outbox.md)."""
 
+import re
 from collections.abc import Sequence
 
 from django.conf import settings
@@ -11,6 +12,9 @@ from tidings_client.django.messages import as_row, email_of, options_of
 from tidings_client.django.parts import notifications_of, parts_of
 from tidings_client.django.senders import as_sent
 from tidings_client.options import as_notification
+
+_NUL = re.compile(r"(\\\\)|\\u0000")
+"""U+0000 in JSON, which `jsonb` rejects. The group keeps an escaped backslash, which `u0000` may follow."""
 
 
 class RelayEmailBackend(TidingsBackend):
@@ -31,7 +35,7 @@ class RelayEmailBackend(TidingsBackend):
         # The relay creates the idempotency keys, and rejects a row that has its own.
         key = {"request_id": options_of(message, self.options).get("request_id")}
         return [
-            as_row(as_notification({**as_sent(part), **own, **key}, {}))
+            _NUL.sub(r"\1", as_row(as_notification({**as_sent(part), **own, **key}, {})))
             for part in parts_of(email_of(message, self.options))
             for own in notifications_of(part)
         ]
