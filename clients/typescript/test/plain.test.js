@@ -56,6 +56,19 @@ test("A batch that is not a list of objects does not reach the followers", async
   }
 });
 
+test("A recipient in a getter is sent", async () => {
+  const { client, asked } = remote();
+  class Row {
+    topic = "issue:17";
+    get to() {
+      return ADA;
+    }
+  }
+  await client.call("POST /v1/notifications", { body: new Row() });
+  await client.call("POST /v1/notifications/batch", { body: { notifications: [new Row()] } });
+  assert.deepEqual([asked[0].body.to, asked[1].body.notifications[0].to], [ADA, ADA]);
+});
+
 test("A field without a value does not widen a token or a removal", async () => {
   const { client, asked } = remote();
   for (const value of NO_VALUES) {
