@@ -29,11 +29,12 @@ async def test_dry_run_has_the_best_result_of_all_recipients(caller, world, opte
         assert crowd.ids[would != "not_send"] in step["detail"]
 
 
-async def test_dry_run_checks_a_limited_number_of_recipients(caller, world):
+@pytest.mark.parametrize("keys", [1, 999])
+async def test_dry_run_checks_a_limited_number_of_recipients(caller, world, keys):
     """If none of them would get it, the result is unknown. In a full batch, each event gets two checks."""
     crowd = await add_crowd(world, 3)
     await without_email(crowd, 0, 1)
-    others = [{"request_id": f"incomplete-{number}"} for number in range(999)]
+    others = [{"request_id": f"incomplete-{number % keys}"} for number in range(999)]
     batch = {"notifications": [crowd.event(to=crowd.ids), *others]}
     item = (await caller.post(f"{PATH}/batch/dry-run", json=batch)).json()["items"][0]
     assert (item["would"], item["recipients"]) == ("unknown", 3)

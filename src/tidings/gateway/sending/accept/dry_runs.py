@@ -103,6 +103,8 @@ class DryRuns:
         caller: Principal,
         usage: RateLimitUsage,
         batch_keys: frozenset[str] = frozenset(),
+        *,
+        batch_size: int = 1,
     ) -> DryRun:
         """The outcome that the request would have now. `batch_keys` are the idempotency keys of its batch.
 
@@ -110,10 +112,13 @@ class DryRuns:
             TooManyRequests: the caller sends too many requests.
         """
         steps: list[ExplainedStep] = []
+        most = min(MOST_TRIED, MOST_TRIED_IN_BATCH // batch_size)
         try:
             key = key_of(request, idempotency_key)
             with self._resolver.room() as room:
-                return await self._run(request, key, caller, usage, steps, batch_keys=batch_keys, room=room)
+                return await self._run(
+                    request, key, caller, usage, steps, batch_keys=batch_keys, room=room, most=most
+                )
         except (Unprocessable, ContentTooLarge, Forbidden) as error:
             return refused(steps, error)
 
@@ -127,6 +132,7 @@ class DryRuns:
         *,
         batch_keys: frozenset[str],
         room: Room,
+        most: int,
     ) -> DryRun:
         """The outcome after the steps of `Acceptance`, in the same order."""
         fingerprint = await asyncio.to_thread(fingerprint_of, request, key)
@@ -160,7 +166,6 @@ class DryRuns:
         ):
             return limited
         steps += [ExplainedStep(step=Step.REQUEST, verdict=Verdict.PASSED), _template(resolved.first)]
-        most = min(MOST_TRIED, MOST_TRIED_IN_BATCH // (len(batch_keys) or 1))
         return await self._committed(resolved, steps, most)
 
     async def _committed(self, resolved: ResolvedRequest, steps: list[ExplainedStep], most: int) -> DryRun:

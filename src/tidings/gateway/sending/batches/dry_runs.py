@@ -38,7 +38,9 @@ class DryBatches:
                 request, key = batch.read(index)
             except Unprocessable as error:
                 return refused([], error)
-            return await self._dry_runs.run(request, key, caller, usage, batch.keys)
+            return await self._dry_runs.run(
+                request, key, caller, usage, batch.keys, batch_size=len(batch.items)
+            )
 
         found: dict[int, DryRun] = {}
         waiting = iter(range(len(batch.items)))
