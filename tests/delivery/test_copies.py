@@ -1,22 +1,31 @@
 """Copies (cc, bcc) never act for the user, are retried alone, and leave a step if they are not sent."""
 
+import asyncio
 import re
 from datetime import timedelta
 from email import message_from_bytes
 from email.policy import default
+from uuid import uuid4
 
 import msgspec
 import pytest
 
 from delivery.conftest import MAX_ATTEMPTS
-from delivery.handler import open_handler
-from delivery.outside import emails_to, misbehave, provider_of, resend, smtp
+from delivery.handler import delivery_of, open_handler
+from delivery.outside import emails_to, misbehave, provider_of, resend, sendgrid, smtp
+from support.answering import answering, http
 from support.polling import eventually
-from support.world import fresh_address
+from support.world import WELCOME, fresh_address
 from tidings.client.internal.links import with_inert_links
-from tidings.contracts.codes import Reason, Status
+from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.contents import INLINE_ID, MessageContent
 from tidings.contracts.email import EmailParts, RenderedEmail
+from tidings.contracts.messages import Receipt, ReceiptKind
+from tidings.delivery.outcome import ProviderAccepted
+from tidings.delivery.receipts.publisher import receipts_publisher
+from tidings.email.app import open_app
+from tidings.email.providers.references import read_reference
+from tidings.email.return_path import ReturnPath
 from tidings.kit.broker.port import Acknowledge, Delay
 from tidings.kit.ids import now
 
@@ -259,3 +268,111 @@ async def test_copies_of_an_unsent_email_have_steps(
         (Status.FAILED, reason, "cc[0]"),
     ]
     assert await arrived() == [0, 0, 0]
+
+
+async def with_policy(world, message, policy, category="general"):
+    """The message with a template whose `when_ambiguous` is this policy."""
+    body = {"id": uuid4().hex, "category": category, "content": {"en": WELCOME}, "when_ambiguous": policy}
+    await world.templates.add("/templates", body)
+    return msgspec.structs.replace(message, template_id=body["id"], content=None)
+
+
+@pytest.mark.parametrize(("category", "together"), [("receipts", True), ("general", False)])
+async def test_copies_of_an_email_with_unknown_outcome(
+    *, world, handler, simulator, reports, message, address, arrived, category, together
+):
+    """Only copies that went together with the email may have arrived."""
+    message = await with_policy(world, message, "give_up", category)
+    await misbehave(simulator, {"drop_response": True, "match": address})
+    await handler.deliver(message)
+    assert await arrived() == [1, together, together]
+    for step in (await steps(reports, message, 3))[1:]:
+        assert step.reason is (Reason.OUTCOME_UNKNOWN if together else None)
+        assert ("may have arrived" in step.detail) is together
+
+
+async def test_copies_stay_in_doubt_after_a_later_rejection(*, handler, simulator, reports, message, address):
+    """The rejection of a retry says nothing about the first attempt."""
+    await misbehave(simulator, {"drop_response": True, "match": address})
+    await handler.deliver(message)
+    await misbehave(simulator, {"smtp_code": 550, "text": "5.1.1 No such user", "match": address})
+    await handler.deliver(message, attempt=2)
+    assert {one.reason for one in await steps(reports, message, 4) if one.target} == {Reason.OUTCOME_UNKNOWN}
+
+
+async def test_receipt_prevents_retry_of_a_copy(
+    *, world, settings, ways, broker, simulator, reports, message, copy, arrived
+):
+    """The provider returns the copy's reference, so the copy gets the step `sent`, and no second email."""
+    message = await with_policy(world, message, "wait")
+    await misbehave(simulator, {"provider": "sendgrid", "drop_response": True, "match": copy})
+    async with open_handler(ways(provider_of("sendgrid", simulator))) as handler, open_app(settings):
+        assert isinstance(await handler.deliver(message), Delay)
+        (summary,) = await emails_to(simulator, copy)
+        custom = (await simulator.http.get(f"/api/inbox/{summary['id']}")).json()["custom"]
+        mail = read_reference(custom["notification_id"], ReturnPath(settings.service_secret))
+        receipt = Receipt(
+            event_id=uuid4().hex,
+            kind=ReceiptKind.DELIVERED,
+            notification_id=mail.notification_id,
+            at=now(),
+            provider="sendgrid",
+            copy=mail.is_copy(copy),
+            target=mail.copy,
+        )
+        await receipts_publisher(broker, Channel.EMAIL)([receipt])
+        own = [one for one in await steps(reports, message, 4) if one.target == "bcc[0]"]
+        assert max(own, key=lambda one: one.at).status is Status.SENT
+        assert await handler.deliver(message, attempt=2) == Acknowledge()
+    assert await arrived() == [1, 1, 1]
+
+
+@pytest.fixture
+async def proven(handler, newsletter):
+    """The email with links, after a receipt has proven its send to the user."""
+    taken = ProviderAccepted(provider="smtp", at=now())
+    await handler.runtime.collaborators.ledger.record(newsletter.notification_id, "email", taken)
+    return newsletter
+
+
+async def test_copies_of_a_proven_email_wait_for_a_service(*, settings, handler, proven, arrived):
+    """They are sent when the email can be prepared again."""
+    async with (
+        answering(http(503)) as down,
+        open_handler(msgspec.structs.replace(settings, users_url=down.url)) as hindered,
+    ):
+        assert isinstance((await hindered.deliver_list([delivery_of(proven, attempt=2)]))[0], Delay)
+    assert await handler.deliver(proven, attempt=2) == Acknowledge()
+    assert await arrived() == [0, 1, 1]
+
+
+async def test_copies_of_a_proven_email_expire(*, handler, reports, proven):
+    """Each has a step. The receipt does not say whether they went with the email."""
+    expired = msgspec.structs.replace(proven, expires_at=now())
+    assert await handler.deliver(expired, attempt=2) == Acknowledge()
+    assert [(one.status, one.reason, one.target) for one in await steps(reports, proven, 2)] == [
+        (Status.FAILED, Reason.OUTCOME_UNKNOWN, "bcc[0]"),
+        (Status.FAILED, Reason.OUTCOME_UNKNOWN, "cc[0]"),
+    ]
+
+
+async def test_few_copies_are_sent_at_a_time(*, ways, proven):
+    """Four are claimed after the email itself, because each one keeps its files in memory."""
+    many = msgspec.structs.replace(proven, email=EmailParts(bcc=[fresh_address() for _ in range(10)]))
+    async with answering(http(202)) as server, open_handler(ways(sendgrid("one", server.url))) as handler:
+        server.speak.clear()
+        delivery = asyncio.create_task(handler.deliver(many, attempt=2))
+        await eventually(lambda: len(server.requests) >= 4)
+        claimed = await handler.runtime.collaborators.ledger.history(many.notification_id)
+        server.speak.set()
+        assert await delivery == Acknowledge()
+    assert (len(claimed), len(server.requests)) == (1 + 4, 10)
+
+
+@pytest.mark.parametrize("kind", ["ses", "mailgun"])
+async def test_international_cc_needs_smtp(*, ways, simulator, reports, newsletter, copy, kind):
+    """Every reader's email names the cc in a header, also if copies are sent apart."""
+    message = msgspec.structs.replace(newsletter, email=EmailParts(cc=[f"用户{fresh_address()}"], bcc=[copy]))
+    async with open_handler(ways(provider_of(kind, simulator), smtp("smtp", simulator))) as handler:
+        assert await handler.deliver(message) == Acknowledge()
+    assert {(one.status, one.provider) for one in await steps(reports, message, 3)} == {(Status.SENT, "smtp")}

@@ -95,3 +95,22 @@ def test_return_path_survives_change_of_secret() -> None:
         assert (bounced.fits("ada@example.com"), bounced.fits("bob@example.com")) == (True, False)
         assert later.fits("ada@example.com", maker.tag("ada@example.com"))
         assert not later.fits("bob@example.com", maker.tag("ada@example.com"))
+
+
+def test_shared_email_has_the_token_that_every_release_reads() -> None:
+    """Only a capital marks it. A path in another case is valid, and is not taken for a shared one."""
+    shared = PATHS.of(UUID(int=1), "ada@example.com", BOUNCES, is_shared=True)
+    assert shared.lower() == "b+aaaaaaaaaaaaaaaaaaaaaaaaahmubtkbn6v4rdq6jfiw4e4c@bounces.example.com"
+    assert [PATHS.read(one).is_shared for one in (shared, shared.lower(), shared.upper())] == [
+        True,
+        False,
+        False,
+    ]
+
+
+def test_return_path_names_a_copy() -> None:
+    """The key is signed, so the reader of a copy cannot report for the user or for another copy."""
+    path = PATHS.of(uuid4(), "ada@example.com", BOUNCES, copy="bcc[19]")
+    assert PATHS.read(path.upper()).copy == "bcc[19]"
+    assert len(path.partition("@")[0]) <= LOCAL_PART_LIMIT
+    assert [PATHS.read(path.replace("000bcc19@", other)) for other in ("@", "000bcc18@")] == [None, None]

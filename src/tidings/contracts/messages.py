@@ -144,7 +144,7 @@ class Receipt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """A verified report about one email. `event_id` is unique at its provider, so a repetition is dropped.
 
     `address` is the recipient, if the provider names one. `copy`: the report is about the recipient of a copy
-    (cc or bcc), so it does not change the notification.
+    (cc or bcc), so it does not change the notification. `target` is the copy's key, if it was sent alone.
     """
 
     event_id: str
@@ -155,6 +155,7 @@ class Receipt(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     provider_ref: str | None = None
     address: str | None = None
     copy: bool = False
+    target: str | None = None
     detail: str | None = None
 
 

@@ -161,8 +161,11 @@ def is_unsent(outcome: Outcome) -> bool:
 class Attempt(msgspec.Struct, frozen=True):
     """The outcome of one attempt.
 
-    If there are several devices, `targets` contains one for each, by its key.
+    If there are several devices, `targets` contains one for each, by its key. `apart` are the keys of copies
+    that are known not to go with the message. `in_doubt`: an earlier attempt may have sent the message.
     """
 
     outcome: Outcome
     targets: Mapping[str, Outcome] = {}
+    apart: tuple[str, ...] = ()
+    in_doubt: bool = False

@@ -40,6 +40,8 @@ from tidings.kit.ids import now
 
 CANCELLED = "it was cancelled"
 EXPIRED = "it has expired"
+COPIES_AT_ONCE = 4
+"""Each copy that is being sent keeps its encoded files in memory."""
 
 History = Mapping[str, ProviderAccepted | UnconfirmedSend]
 
@@ -106,7 +108,7 @@ class Pipeline(Generic[Content, Target]):
             made, counted, is_counted_in_vain = Attempt(prepared), None, not first and not history
         if is_counted_in_vain:
             await self._preparation.release(message, counted)
-        return _after(history, made) if history else made
+        return _after(message, history, made) if history else made
 
     async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
         """Send to one device again, because the send with the provider's id `after` did not arrive."""
@@ -123,8 +125,9 @@ class Pipeline(Generic[Content, Target]):
         """The result of an attempt, from the outcomes for its addresses or devices."""
         targets = {**prepared.left_out, **outcomes}
         if len(targets) == 1:
-            (only,) = outcomes.values()
-            return Attempt(again(only) if isinstance(only, Ambiguous) else only)
+            ((key, only),) = outcomes.items()
+            apart = prepared.outbound_messages[key].apart if key in prepared.outbound_messages else ()
+            return Attempt(again(only) if isinstance(only, Ambiguous) else only, apart=apart)
         # The user's only address has the channel's name as its key. Its outcome is that of the notification.
         others = {key: outcome for key, outcome in targets.items() if key != self._channel.name}
         return Attempt(combine(list(outcomes.values())), others)
@@ -168,8 +171,10 @@ class Pipeline(Generic[Content, Target]):
         for key, outbound in prepared.outbound_messages.items():
             if outbound.copies and isinstance(outcome := outcomes[key], Sent):
                 copies = {copy: one for copy, one in open_copies(outbound, outcome) if copy not in sent}
-                due = {copy: one for copy, one in copies.items() if isinstance(one, OutboundMessage)}
-                tried = await _side_by_side(send, due, trace)
+                due = [(copy, one) for copy, one in copies.items() if isinstance(one, OutboundMessage)]
+                tried: dict[str, Outcome] = {}
+                for start in range(0, len(due), COPIES_AT_ONCE):
+                    tried |= await _side_by_side(send, dict(due[start : start + COPIES_AT_ONCE]), trace)
                 for copy, one in copies.items():
                     outcomes[copy] = as_copy(tried[copy]) if isinstance(one, OutboundMessage) else one
         return outcomes
@@ -222,14 +227,14 @@ async def _side_by_side(
     return dict(zip(traces, outcomes, strict=True))
 
 
-def _after(history: History, made: Attempt) -> Attempt:
+def _after(message: DeliveryMessage, history: History, made: Attempt) -> Attempt:
     """The result of an attempt, given the sends of earlier ones."""
     if (sent := _sent_in(history)) and not isinstance(made.outcome, Sent):
-        return stopped_after(sent, made.outcome)
+        return stopped_after(message, sent, history, made.outcome)
     doubt = next((known for known in history.values() if isinstance(known, UnconfirmedSend)), None)
     if doubt is not None and isinstance(made.outcome, Expired | Suppressed):
         return Attempt(_maybe_sent(doubt, made.outcome))
-    return made
+    return replace(made, in_doubt=doubt is not None)
 
 
 def _sent_in(history: History) -> dict[str, Sent]:

@@ -76,7 +76,7 @@ class _Conclusion:
     def of(self, attempt: Attempt) -> tuple[list[StatusEvent], Settlement]:
         own, settlement = self._settle(attempt.outcome)
         if not attempt.targets:
-            return [own, *self._unsent_copies(own, attempt.outcome)], settlement
+            return [own, *self._unsent_copies(own, attempt)], settlement
         has_sent = self._attempt == 1 and not all(
             map(is_unsent, (attempt.outcome, *attempt.targets.values()))
         )
@@ -143,16 +143,21 @@ class _Conclusion:
                 case _:
                     pass
 
-    def _unsent_copies(self, own: StatusEvent, outcome: Outcome) -> Iterator[StatusEvent]:
+    def _unsent_copies(self, own: StatusEvent, attempt: Attempt) -> Iterator[StatusEvent]:
         """A step for each copy, if the notification has ended without being sent."""
+        outcome = attempt.outcome
         if self._message.email is None or not own.status.settled or isinstance(outcome, Sent):
             return
-        detail = f"A copy depends on the email to the main recipient, whose state is {own.status}"
+        detail = f"A copy depends on the email to the main recipient, whose state was {own.status}"
+        doubt = "It may have arrived, together with the email to the main recipient"
         for key in self._message.email.copies:
             if isinstance(outcome, Failed) and key in outcome.accepted_copies:
                 yield self._event(Status.SENT, provider=outcome.provider, target=key)
+            elif (attempt.in_doubt or not is_unsent(outcome)) and key not in attempt.apart:
+                yield self._event(Status.FAILED, reason=Reason.OUTCOME_UNKNOWN, detail=doubt, target=key)
             else:
-                yield self._event(Status.FAILED, reason=own.reason, detail=detail, target=key)
+                reason = None if own.reason is Reason.OUTCOME_UNKNOWN else own.reason  # the copy's is known
+                yield self._event(Status.FAILED, reason=reason, detail=detail, target=key)
 
     def _reported_before(self, outcome: Outcome) -> bool:
         # The message may only be delayed after the report of this attempt is durable.

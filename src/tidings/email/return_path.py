@@ -1,33 +1,23 @@
 """The return path: the address for an email's bounces, with a different token for each email (VERP)."""
 
 import hmac
+import re
 from base64 import b32decode, b32encode
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from enum import Enum
-from itertools import product
 from uuid import UUID
 
 import idna
 from cryptography.hazmat.primitives.hashes import SHA256
 from cryptography.hazmat.primitives.kdf.hkdf import HKDF
 
-PREFIX = "b+"
 _ID_BYTES = 16
 _ADDRESS_TAG_BYTES = 4
 _SIGNATURE_BYTES = 10
-_TOKEN_CHARS = 48
-"""30 bytes in base32 without padding. With the prefix, this makes 50 of the 64 characters that a local part
-may have (RFC 5321, section 4.5.3.1.1)."""
-
-
-class Readers(Enum):
-    """The recipients in the envelope of an email. The value is signed with the token."""
-
-    USER = b"token"
-    SEVERAL = b"several"
-    """The user and copies."""
-    COPY = b"copy"
+_LOCAL_PART = re.compile(r"b\+(?P<token>[a-z2-7]{48})(?P<copy>[0-9a-f]{8})?")
+"""The token is 30 bytes in base32 without padding. With the tag of a copy, this makes 58 of the 64 characters
+that a local part may have (RFC 5321, section 4.5.3.1.1)."""
+_COPY_TAG = re.compile(r"0+(b?cc)([0-9]{2})")
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,7 +27,10 @@ class Bounced:
     notification_id: UUID
     fits: Callable[[str], bool]
     """Whether the email went to this address."""
-    readers: Readers = Readers.USER
+    copy: str | None = None
+    """The key of a copy that was sent alone."""
+    is_shared: bool = False
+    """Whether the user and copies got the email together."""
 
 
 class ReturnPath:
@@ -48,36 +41,42 @@ class ReturnPath:
     because mail servers may change the case in reports. Tokens that were signed with one of `old_secrets` are
     also valid. The signature counts, and not the domain: bounces still arrive after their domain was removed
     from the settings.
+
+    The return path of a shared email begins with a capital. All releases accept that, but not another token.
     """
 
     def __init__(self, secret: str, *, old_secrets: Sequence[str] = ()) -> None:
         self._keys = [_key(one) for one in (secret, *old_secrets)]
 
-    def of(self, notification_id: UUID, to: str, domain: str, readers: Readers = Readers.USER) -> str:
+    def of(
+        self, notification_id: UUID, to: str, domain: str, *, copy: str | None = None, is_shared: bool = False
+    ) -> str:
         """The envelope sender for the email to `to`, at the bounce domain `domain`."""
         key = self._keys[0]
         content = notification_id.bytes + _tag(key, to)
-        token = b32encode(content + _signature(key, content, readers)).decode("ascii").lower()
-        return f"{PREFIX}{token}@{domain}"
+        suffix = tag_of_copy(copy) if copy else ""
+        token = b32encode(content + _signature(key, content, suffix)).decode("ascii").lower()
+        return f"{'B' if is_shared else 'b'}+{token}{suffix}@{domain}"
 
     def read(self, address: str) -> Bounced | None:
         """The content of a return path; None if this service did not create the address."""
-        local = address.lower().rpartition("@")[0]
-        token = local.removeprefix(PREFIX)
-        if len(token) != _TOKEN_CHARS or not local.startswith(PREFIX):
+        local = address.rpartition("@")[0]
+        found = _LOCAL_PART.fullmatch(local.lower())
+        if found is None:
             return None
-        try:
-            raw = b32decode(token.upper())
-        except ValueError:
-            return None
+        raw, suffix = b32decode(found["token"].upper()), found["copy"] or ""
         content, signature = raw[:-_SIGNATURE_BYTES], raw[-_SIGNATURE_BYTES:]
-        ways = product(self._keys, Readers)
-        signed = [way for way in ways if hmac.compare_digest(signature, _signature(way[0], content, way[1]))]
+        signed = [
+            key for key in self._keys if hmac.compare_digest(signature, _signature(key, content, suffix))
+        ]
         if not signed:
             return None
-        (key, readers), tag = signed[0], content[_ID_BYTES:]
+        tag = content[_ID_BYTES:]
         return Bounced(
-            UUID(bytes=content[:_ID_BYTES]), lambda named: hmac.compare_digest(_tag(key, named), tag), readers
+            UUID(bytes=content[:_ID_BYTES]),
+            lambda named: hmac.compare_digest(_tag(signed[0], named), tag),
+            copy_in(suffix),
+            is_shared=local == local.capitalize(),
         )
 
     def tag(self, address: str) -> str:
@@ -86,6 +85,18 @@ class ReturnPath:
 
     def fits(self, address: str, tag: str) -> bool:
         return any(_tag(key, address).hex() == tag for key in self._keys)
+
+
+def tag_of_copy(key: str) -> str:
+    """The key of a copy in the form of an address's tag: `cc[7]` is `0000cc07`."""
+    field, index = key.rstrip("]").split("[")
+    return f"{field:0>6}{index:0>2}"
+
+
+def copy_in(tag: str) -> str | None:
+    """The key of the copy that a tag names; None for any other tag."""
+    found = _COPY_TAG.fullmatch(tag)
+    return f"{found[1]}[{int(found[2])}]" if found else None
 
 
 def _key(secret: str) -> bytes:
@@ -99,8 +110,8 @@ def _tag(key: bytes, address: str) -> bytes:
     return hmac.digest(key, named, "sha256")[:_ADDRESS_TAG_BYTES]
 
 
-def _signature(key: bytes, content: bytes, readers: Readers) -> bytes:
-    return hmac.digest(key, readers.value + b"\0" + content, "sha256")[:_SIGNATURE_BYTES]
+def _signature(key: bytes, content: bytes, suffix: str) -> bytes:
+    return hmac.digest(key, b"token\0" + content + suffix.encode(), "sha256")[:_SIGNATURE_BYTES]
 
 
 def _comparable(address: str) -> str:

@@ -10,16 +10,16 @@ from support.bounce_mails import OUT_OF_OFFICE, complaint, delivery_report, fail
 from tidings.contracts.messages import ReceiptKind
 from tidings.email.receipts.bounce_parts import MAX_PARTS
 from tidings.email.receipts.bounce_reports import read_bounce
-from tidings.email.return_path import Bounced, Readers, ReturnPath
+from tidings.email.return_path import Bounced, ReturnPath
 
 ADDRESS = "ada@example.com"
 EMAIL = uuid4()
 HARD, SOFT = ReceiptKind.HARD_BOUNCE, ReceiptKind.SOFT_BOUNCE
 
 
-def path_of(address: str = ADDRESS, readers: Readers = Readers.USER) -> Bounced:
+def path_of(address: str = ADDRESS, **readers) -> Bounced:
     paths = ReturnPath("a secret")
-    bounced = paths.read(paths.of(EMAIL, address, "bounces.example.com", readers))
+    bounced = paths.read(paths.of(EMAIL, address, "bounces.example.com", **readers))
     assert bounced is not None
     return bounced
 
@@ -248,21 +248,23 @@ def test_redacted_complaint_is_matched_by_returned_email() -> None:
         assert receipts_in(returned) == [(ReceiptKind.COMPLAINT, expected)]
 
 
-@pytest.mark.parametrize(("readers", "expected"), [(Readers.SEVERAL, []), (Readers.COPY, [(None, True)])])
+@pytest.mark.parametrize(
+    ("readers", "expected"), [({"is_shared": True}, []), ({"copy": "cc[0]"}, [(None, True)])]
+)
 def test_redacted_complaint_of_copy_is_not_held_against_user(readers, expected):
     """The returned email names the user, whichever of its readers has complained."""
     mail = delivery_report(complaint("abuse", "redacted"), kind="feedback-report")
     returned = mail.replace(b"Subject: Welcome", f"To: <{ADDRESS}>\r\nSubject: Welcome".encode())
-    path = path_of("bob@example.com" if readers is Readers.COPY else ADDRESS, readers)
+    path = path_of("bob@example.com" if "copy" in readers else ADDRESS, **readers)
     assert [(one.address, one.copy) for one in read_bounce(returned, path)] == expected
 
 
-@pytest.mark.parametrize("readers", [Readers.SEVERAL, Readers.COPY])
-def test_bounce_of_email_with_copies_counts_for_named_address(readers):
+@pytest.mark.parametrize("copy", [None, "bcc[19]"])
+def test_bounce_of_email_with_copies_counts_for_named_address(copy):
     """The return path says whether the address is that of a copy."""
     mail = delivery_report(failure(ADDRESS, status="5.1.1", diagnostic="smtp; 550 5.1.1 no such user"))
-    (receipt,) = read_bounce(mail, path_of(ADDRESS, readers))
-    assert (receipt.kind, receipt.address, receipt.copy) == (HARD, ADDRESS, readers is Readers.COPY)
+    (receipt,) = read_bounce(mail, path_of(ADDRESS, copy=copy, is_shared=not copy))
+    assert (receipt.kind, receipt.address, receipt.copy, receipt.target) == (HARD, ADDRESS, bool(copy), copy)
 
 
 def test_outlook_complaint_names_recipient_in_header() -> None:

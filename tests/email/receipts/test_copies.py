@@ -13,6 +13,8 @@ from support.signed_webhooks import OUTCOMES, Happening, Sender
 from support.world import World, fresh_address
 from tidings.contracts.codes import Status
 from tidings.contracts.messages import ReceiptKind
+from tidings.delivery.ledger_entries import UnconfirmedSend
+from tidings.delivery.outcome import ProviderAccepted
 from tidings.email.providers.references import read_reference, write_reference
 from tidings.email.return_path import ReturnPath
 from tidings.kit.ids import now
@@ -109,3 +111,28 @@ def test_reference_without_copies_matches_any_address(paths: ReturnPath) -> None
     assert reference is not None
     assert reference.notification_id == notification_id
     assert not reference.is_copy("elsewhere@example.com")
+
+
+@pytest.mark.parametrize("name", PROVIDERS)
+async def test_event_of_copy_sent_apart_proves_only_that_copy(
+    *, name, report, consumer, ledger, paths, address
+):
+    """The copy gets the step `sent`. The user's email and other copies stay in doubt."""
+    notification_id, doubt = uuid4(), UnconfirmedSend(name, 2)
+    for key in ("email", "cc[0]", "cc[1]"):
+        await ledger.claim(notification_id, key, name)
+        await ledger.release(notification_id, key, unsure=doubt)
+    await report(name, ReceiptKind.DELIVERED, write_reference(notification_id, None, paths, "cc[1]"), address)
+    step, history = await consumer.next_of(notification_id), await ledger.history(notification_id)
+    assert (step.status, step.attempt, step.target) == (Status.SENT, 2, "cc[1]")
+    assert isinstance(history.pop("cc[1]"), ProviderAccepted)
+    assert history == {"email": doubt, "cc[0]": doubt}
+
+
+async def test_event_of_copy_does_not_prove_a_rejected_email(*, report, ledger, paths, address):
+    """Postmark sends the copies, even if it rejects the user's address."""
+    notification_id = uuid4()
+    await report(
+        "postmark", ReceiptKind.DELIVERED, write_reference(notification_id, address, paths), fresh_address()
+    )
+    assert await ledger.history(notification_id) == {}

@@ -9,6 +9,7 @@ from operator import attrgetter
 from uuid import UUID
 
 import structlog
+from msgspec import structs
 from prometheus_client import Counter, Histogram
 from redis.asyncio import Redis
 
@@ -36,6 +37,7 @@ from tidings.kit.broker.port import (
     Settlement,
     consuming,
 )
+from tidings.kit.ids import now
 
 CONCURRENCY = 4
 """The number of reports that are processed at the same time."""
@@ -117,9 +119,9 @@ class ReceiptsConsumer:
     async def _apply(self, receipts: Sequence[Receipt]) -> None:
         new = await self._quotes.hidden(sorted(await self._memory.unseen(receipts), key=attrgetter("at")))
         real = [receipt for receipt in new if receipt.provider != SANDBOX]
-        # Use the latest receipt of each email, and prefer the user's to a copy's. Any of them proves that a
-        # provider accepted the email.
-        latest = {receipt.notification_id: receipt for receipt in sorted(real, key=_is_the_persons)}
+        # Use the latest receipt of each send, and prefer the user's to a copy's. Any of them proves that a
+        # provider accepted the send.
+        latest = {(one.notification_id, one.target): one for one in sorted(real, key=_is_the_persons)}
         senders: dict[UUID, str] = {}
         proven: set[UUID] = set()
         await concurrently(LOOKUPS_AT_ONCE, partial(self._note_taken, senders, proven), latest.values())
@@ -149,13 +151,25 @@ class ReceiptsConsumer:
             return
         # An email that was sent in spite of its cancellation also has no record, so it is handled in the same
         # way.
-        known = None if isinstance(history, Cancelled) else history.get(self._rules.channel)
+        key = receipt.target or self._rules.channel
+        known = None if isinstance(history, Cancelled) else history.get(key)
+        if known is None and receipt.copy:  # a provider may accept copies, although it rejects the user
+            return
         if not isinstance(known, ProviderAccepted):
             taken = ProviderAccepted(
-                provider=receipt.provider, provider_ref=receipt.provider_ref, at=receipt.at
+                provider=receipt.provider,
+                provider_ref=receipt.provider_ref,
+                # A copy must follow its email and its earlier steps, whatever the provider's clock says.
+                at=now() if receipt.target else receipt.at,
             )
-            await self._ledger.record(receipt.notification_id, self._rules.channel, taken)
-            if isinstance(known, UnconfirmedSend) and known.attempt:  # otherwise the send is still running
+            await self._ledger.record(receipt.notification_id, key, taken)
+            if not isinstance(known, UnconfirmedSend) or not known.attempt:  # the send is still running
+                return
+            if receipt.target:
+                # With an attempt, the step belongs to the copy and leaves the notification's state.
+                event = _event(structs.replace(receipt, kind=ReceiptKind.ACCEPTED, at=taken.at))
+                await self._reporter.report(structs.replace(event, target=key, attempt=known.attempt))
+            else:
                 proven.add(receipt.notification_id)
             return
         senders[receipt.notification_id] = known.provider
@@ -184,8 +198,8 @@ def consuming_receipts(
 
 
 def _is_the_persons(receipt: Receipt) -> bool:
-    # Providers accept an email for all its recipients together.
-    return not receipt.copy or receipt.kind is ReceiptKind.ACCEPTED
+    # Providers accept an email for all its recipients together, unless a copy was sent alone.
+    return not receipt.copy or (receipt.kind is ReceiptKind.ACCEPTED and not receipt.target)
 
 
 def _event(receipt: Receipt) -> StatusEvent:

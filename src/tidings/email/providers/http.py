@@ -36,12 +36,9 @@ class HttpEmailProvider(HttpProvider[ComposedEmail, str]):
 
     async def _written(self, outbound: OutboundEmail) -> ApiRequest | Refused:
         parts, sender = parts_of(outbound), outbound.content.sender
-        if not all(
-            map(
-                self.takes,
-                (sender.address, reader_of(outbound), *copies_of(outbound).values(), *parts.replies),
-            )
-        ):
+        # The headers name each cc, also if copies are sent apart.
+        shown = (sender.address, *parts.cc, *parts.replies)
+        if not all(map(self.takes, (*shown, reader_of(outbound), *copies_of(outbound).values()))):
             return self._unsuited("It does not accept non-ASCII letters before the @")
         try:
             request = await built(outbound, self._request)

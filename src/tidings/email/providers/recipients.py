@@ -75,8 +75,8 @@ def further_headers(outbound: OutboundEmail) -> dict[str, str]:
 
 def reference_of(outbound: OutboundEmail, whom: Recipients, paths: ReturnPath) -> str:
     """The reference that webhooks return, for the custom data of every provider."""
-    to = None if whom.only_one and outbound.only_copy is None else outbound.target
-    return write_reference(outbound.message.notification_id, to, paths)
+    to = None if whom.only_one else outbound.target
+    return write_reference(outbound.message.notification_id, to, paths, outbound.only_copy)
 
 
 def own_message_id(outbound: OutboundEmail) -> dict[str, str]:

@@ -1,7 +1,8 @@
 """The reference in the custom data of an email, which its provider returns in webhooks.
 
 Webhooks name the affected address, but not whether it belongs to the user or to a copy (cc, bcc). So the
-reference of an email with copies contains the notification's id and a tag of the user's address.
+reference of an email with copies contains the notification's id and a tag of the user's address. A copy that
+is sent alone has its key as the tag.
 """
 
 import re
@@ -9,7 +10,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from uuid import UUID
 
-from tidings.email.return_path import ReturnPath
+from tidings.email.return_path import ReturnPath, copy_in, tag_of_copy
 
 # SES and Resend only accept letters, digits, `_` and `-` in the value of a tag.
 _WRITTEN = re.compile(r"(?P<id>[0-9a-fA-F-]{36})(?:_(?P<tag>[0-9a-f]{8}))?")
@@ -22,6 +23,8 @@ class Reference:
     notification_id: UUID
     went_to: Callable[[str], bool] | None = None
     """Whether an address is the user's."""
+    copy: str | None = None
+    """The key of a copy that was sent alone."""
 
     @property
     def has_copies(self) -> bool:
@@ -30,11 +33,15 @@ class Reference:
 
     def is_copy(self, address: str | None) -> bool:
         """Whether an event for `address` is only about a copy."""
+        if self.copy:
+            return True
         return address is not None and self.went_to is not None and not self.went_to(address)
 
 
-def write_reference(notification_id: UUID, to: str | None, paths: ReturnPath) -> str:
-    """The reference of an email to `to` with copies; `to` is None if there are no copies."""
+def write_reference(notification_id: UUID, to: str | None, paths: ReturnPath, copy: str | None = None) -> str:
+    """The reference of an email to `to` with copies, or of one `copy`; `to` is None without copies."""
+    if copy:
+        return f"{notification_id}_{tag_of_copy(copy)}"
     return str(notification_id) if to is None else f"{notification_id}_{paths.tag(to)}"
 
 
@@ -50,4 +57,4 @@ def read_reference(text: object, paths: ReturnPath) -> Reference | None:
     tag = found["tag"]
     if tag is None:
         return Reference(notification_id)
-    return Reference(notification_id, lambda address: paths.fits(address, tag))
+    return Reference(notification_id, lambda address: paths.fits(address, tag), copy_in(tag))

@@ -33,7 +33,7 @@ from tidings.email.receipts.bounce_words import (
     reply_in,
 )
 from tidings.email.refusals.reading import cause_of
-from tidings.email.return_path import Bounced, Readers
+from tidings.email.return_path import Bounced
 from tidings.kit.ids import now
 
 BOUNCE_MAILBOX = "bounce_mailbox"
@@ -64,7 +64,7 @@ def read_bounce(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
         found = list(islice(_findings(_unwrapped(take_apart(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS))
         # If a report names the address, other addresses in it belong to copies of the email.
         ours = [finding for finding in found if finding[1]]
-        if not ours and bounced.readers is not Readers.SEVERAL:
+        if not ours and not bounced.is_shared:
             ours = found
         return [_receipt(bounced, *finding) for finding in ours]
     except Exception as error:  # noqa: BLE001 - the standard parser raises, although it promises not to
@@ -109,7 +109,7 @@ def _complaint(fields: Fields, mail: BounceMail, bounced: Bounced) -> Iterator[F
         return
     # If a reporter leaves out the address, it may still be in the returned headers. With several readers,
     # these do not show which one has complained.
-    returned = () if bounced.readers is Readers.SEVERAL else addresses_in(mail.returned)
+    returned = () if bounced.is_shared else addresses_in(mail.returned)
     known = (one for one in (*named, *returned) if bounced.fits(one))
     yield COMPLAINT, next(known, None), f"complaint: {kind}"
 
@@ -159,13 +159,14 @@ def _verdict(fields: Fields, address: str | None, explanation: str) -> MailboxVe
 def _receipt(bounced: Bounced, verdict: MailboxVerdict, address: str | None, detail: str) -> Receipt:
     digest = sha256(f"{verdict.kind}\0{address}\0{detail}".encode(errors="replace")).hexdigest()[:32]
     return Receipt(
-        event_id=f"{bounced.notification_id}:{digest}",
+        event_id=f"{bounced.notification_id}:{digest}{bounced.copy or ''}",
         kind=verdict.kind,
         notification_id=bounced.notification_id,
         at=now(),
         provider=BOUNCE_MAILBOX,
         address=address if verdict.blames_mailbox else None,
-        copy=bounced.readers is Readers.COPY,
+        copy=bounced.copy is not None,
+        target=bounced.copy,
         detail=words(detail),
     )
 

@@ -72,3 +72,17 @@ def test_late_destination():
     assert "retries automatically" in advice(waiting)
     assert "second" not in summary(reached, None)
     assert advice(reached) == "Nothing."
+
+
+@pytest.mark.parametrize("reason", [Reason.OUTCOME_UNKNOWN, None])
+def test_copy_after_unknown_outcome(reason):
+    """After a late receipt, only a copy that certainly was not sent is named, and has advice."""
+    found = after(
+        (Status.FAILED, {"reason": Reason.OUTCOME_UNKNOWN}),
+        (Status.FAILED, {"reason": reason, "target": "cc[0]"}),
+        (Status.DELIVERED, {}),
+        channel=Channel.EMAIL,
+    )
+
+    assert ("did not reach the copy" in summary(found, None)) is (reason is None)
+    assert (advice(found) is None) is (reason is not None)

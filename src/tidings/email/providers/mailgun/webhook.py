@@ -143,6 +143,7 @@ class MailgunWebhook:
             provider_ref=event.message.headers.message_id,
             address=event.recipient if verdict.blames_mailbox else None,
             copy=mail.is_copy(event.recipient),
+            target=mail.copy,
             detail=words(str(status.code or ""), status.message or status.description),
         )
 

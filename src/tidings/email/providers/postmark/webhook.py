@@ -128,6 +128,7 @@ class PostmarkWebhook:
             provider_ref=event.message_id or None,
             address=address if verdict.blames_mailbox else None,
             copy=mail.is_copy(address),
+            target=mail.copy,
             detail=words(event.type, event.description, event.details),
         )
 

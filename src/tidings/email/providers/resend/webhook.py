@@ -128,6 +128,7 @@ class ResendWebhook:
             provider_ref=data.email_id,
             address=named if sure else None,
             copy=copy,
+            target=mail.copy,
             detail=words(data.bounce.reply or data.failed.reason or data.suppressed.message),
         )
         return [receipt]

@@ -146,6 +146,7 @@ class SendGridWebhook:
             provider_ref=event.sg_message_id,
             address=event.email if verdict.blames_mailbox else None,
             copy=mail.is_copy(event.email),
+            target=mail.copy,
             detail=words(event.reason or event.response),
         )
 

@@ -173,6 +173,7 @@ class SesWebhook:
                 provider_ref=event.mail.message_id,
                 address=found.address if found.verdict.blames_mailbox else None,
                 copy=mail.is_copy(found.address),
+                target=mail.copy,
                 detail=found.detail,
             )
             for number, found in enumerate(_findings(event))

@@ -7,7 +7,7 @@ from typing import Self
 
 from tidings.email.composed_email import OutboundEmail, copies_of, reader_of
 from tidings.email.mime import addresses
-from tidings.email.return_path import Readers, ReturnPath
+from tidings.email.return_path import ReturnPath
 from tidings.kit.mail.addresses import ascii_address
 
 _UNSPEAKABLE = re.compile(r"[\x00-\x20<>\x7f]")
@@ -56,9 +56,12 @@ def _return_path(outbound: OutboundEmail, paths: ReturnPath) -> str:
     sender = outbound.content.sender
     if sender.domain.bounce_domain is None:
         return sender.address
-    readers = Readers.COPY if outbound.only_copy else Readers.SEVERAL if copies_of(outbound) else Readers.USER
     return paths.of(
-        outbound.message.notification_id, reader_of(outbound), sender.domain.bounce_domain, readers
+        outbound.message.notification_id,
+        reader_of(outbound),
+        sender.domain.bounce_domain,
+        copy=outbound.only_copy,
+        is_shared=bool(copies_of(outbound)),
     )
 
 

@@ -167,13 +167,15 @@ def is_skipped(found: Notification) -> bool:
 def missed(found: Notification) -> list[TimelineEvent]:
     """The last event of each address or copy that a sent notification has not reached.
 
-    Those that have failed come before those that still wait.
+    Those that have failed come before those that still wait. A copy that may have arrived is not among them.
     """
     kind = CHANNELS[found.channel].address
     if found.status not in _TAKEN or kind is None:
         return []
     last = {one.target: one for one in sorted(found.timeline, key=lambda one: one.at) if one.target}
     misses = [one for one in last.values() if one.status in _MISSES]
+    if kind.is_single:
+        misses = [one for one in misses if not one.status.settled or one.reason is not Reason.OUTCOME_UNKNOWN]
     return sorted(misses, key=lambda one: not one.status.settled)
 
 
