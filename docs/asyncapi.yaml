@@ -1738,7 +1738,7 @@ components:
         A verified report about one email. `event_id` is unique at its provider, so a repetition is dropped.
 
         `address` is the recipient, if the provider names one. `copy`: the report is about the recipient of a copy
-        (cc or bcc), so it does not change the notification.
+        (cc or bcc), so it does not change the notification. `target` is the copy's key, if it was sent alone.
       type: object
       properties:
         event_id:
@@ -1765,6 +1765,11 @@ components:
         copy:
           type: boolean
           default: false
+        target:
+          anyOf:
+          - type: string
+          - type: 'null'
+          default: null
         detail:
           anyOf:
           - type: string
