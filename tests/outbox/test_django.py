@@ -12,6 +12,7 @@ from tidings_client.django import RelayEmailBackend
 
 async def test_email_reaches_the_gateway(outbox, installation, application_url):
     """Each recipient gets a notification. Characters that `jsonb` rejects do not fail the transaction."""
+    await in_django(set_up_site)
     text = "Cut \ud83d, nul \0, path \\\0, escape \\u0000"
     message = EmailMessage("Hi\0", text, to=[fresh_address()], bcc=[fresh_address()])
     message.attach("a.txt", "\0")
@@ -19,7 +20,6 @@ async def test_email_reaches_the_gateway(outbox, installation, application_url):
     database = {"ENGINE": "django.db.backends.postgresql", "NAME": options.pop("dbname"), "OPTIONS": options}
 
     def send() -> None:
-        set_up_site()
         connections["default"] = ConnectionHandler({"default": database})["default"]
         try:
             with override_settings(TIDINGS_OUTBOX_TABLE=outbox.table), transaction.atomic():

@@ -158,7 +158,7 @@ async def read_user(user_id: UserInPath, store: Store) -> User:
     operation_class=example_of(answer=examples.ADA),
     errors={404: UNKNOWN_USER},
 )
-async def read_user_by_external_id(external_id: FromPath[str], store: Store) -> User:
+async def read_external_user(external_id: FromPath[str], store: Store) -> User:
     """Returns the user with this `external_id`, even if it is also the `id` of another user."""
     return await store.user(await store.named(external_id, only_external=True))
 
@@ -206,7 +206,7 @@ async def erase_user(
     operation_class=WithoutBody,
     errors={404: UNKNOWN_USER},
 )
-async def erase_user_by_external_id(
+async def erase_external_user(
     external_id: FromPath[str],
     store: Store,
     request: AuthenticatedRequest,
