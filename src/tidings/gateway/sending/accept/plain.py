@@ -19,10 +19,10 @@ from tidings.gateway.access.limits.middleware import headers_of
 from tidings.gateway.access.limits.usage import CallerLimits, RateLimitUsage
 from tidings.gateway.sending.accept.acceptance import Acceptance, Outcome, Submission
 from tidings.gateway.sending.accept.api import PATH, SCOPE, accepted_headers
-from tidings.gateway.sending.accept.reading import read_notification
+from tidings.gateway.sending.accept.reading import PlainNotification
 from tidings.kit.auth import Authenticator, Principal
 from tidings.kit.errors import ProblemError
-from tidings.kit.http.json_bodies import decode_json
+from tidings.kit.http.json_bodies import decode_json, read_as
 from tidings.kit.http.problems import render_problem
 from tidings.kit.http.shortcuts import PlainRequest, ShortResponse, fall_back, respond_to
 from tidings.kit.telemetry import continue_logging
@@ -99,7 +99,7 @@ class PlainAccepts:
     def _submission(self, request: PlainRequest, caller: Principal) -> Submission | None:
         body = request.body
         try:
-            notification = read_notification(decode_json(body))
+            notification = read_as(PlainNotification, decode_json(body))
         except (ProblemError, ValueError, RecursionError):  # msgspec's errors are ValueErrors
             return None
         if notification.is_for_several:

@@ -6,7 +6,7 @@ from tidings.contracts.notifications import NewNotification
 from tidings.kit.errors import invalid_field
 from tidings.kit.http.json_bodies import read_as
 
-_Plain = cast("type[NewNotification]", NewNotification.__base__)
+PlainNotification = cast("type[NewNotification]", NewNotification.__base__)
 """The same request without `as_written`, which only clients need. Its attributes are four times as fast."""
 _NEVER_NULL = ("priority", "variables", "metadata")
 """The fields whose default is not None. Null stands for their default."""
@@ -19,8 +19,8 @@ def read_notification(fields: object, *, subject: str = "request") -> NewNotific
         Unprocessable: it is not valid, or a null recipient would send it to all followers of its topic.
     """
     if not isinstance(fields, dict):
-        return read_as(_Plain, fields, subject=subject)
-    request = read_as(_Plain, readable(fields), subject=subject)
+        return read_as(PlainNotification, fields, subject=subject)
+    request = read_as(PlainNotification, readable(fields), subject=subject)
     if names_followers(fields):
         if request.user_id is not None:
             raise invalid_field("$.to", "Give either `to` or `user_id`, not both")
