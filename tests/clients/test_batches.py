@@ -46,6 +46,8 @@ OWN = {"email": {"subject": "Own", "text": "Own"}}
         (HELLO, {"text": "Own"}, HELLO | {"text": "Own"}),
         ({"text": "Common"}, {"subject": "Hello"}, HELLO),
         (HELLO | {"html": "<p>Common"}, {"html": None}, HELLO),
+        (HELLO | {"html": "<p>Common"}, {"text": "Own"}, HELLO | {"text": "Own"}),
+        (HELLO, {"html": "<p>Own"}, {"subject": "Hello", "html": "<p>Own"}),
         (HELLO, {"content": OWN}, {"content": OWN}),
         (
             HELLO,

@@ -135,6 +135,8 @@ function withDefaults(own: BatchItem, defaults: BatchItem): BatchItem {
     const part = name === "text" && all.channel === "sms" ? "sms" : "email";
     if (own.content?.[part] || (part === "email" && !usesEmail)) all[name] = own[name];
   }
+  // They are two forms of one body. A common `html` would hide the notification's own `text`.
+  if ((own.text ?? own.html) != null) Object.assign(all, { text: own.text, html: own.html });
   for (const name of own.template_id ? CONTENT : []) all[name] = own[name] as never;
   // The notification's `sender` also overrides the `email.sender` of the defaults.
   if (own.sender !== undefined && !own.email && all.email) all.email = { ...all.email, sender: own.sender };

@@ -123,6 +123,8 @@ withFake("The options of a batch are merged as the caller wrote them", async (fa
     [{ subject: "Hi" }, { text: "Hello" }, { content }],
     [{ text: "Hello" }, { subject: "Hi" }, { content }],
     [{ ...hello, html: "<p>Hello" }, { html: null }, { content }],
+    [{ subject: "Hi", html: "<p>Common" }, { text: "Hello" }, { content }],
+    [hello, { html: "<p>Own" }, { content: { email: { subject: "Hi", html: "<p>Own" } } }],
     [{ subject: "Other", html: "<p>Other" }, { content }, { content }],
     [hello, { channel: "sms" }, { channel: "sms", content: { sms: { text: "Hello" } } }],
     [{ template_id: "t", variables: { a: 1 } }, hello, { content }],

@@ -1,4 +1,4 @@
-"""What a caller wants to send, and how each kind of door writes it."""
+"""The requests of the tests, converted for the API, for JavaScript and for email."""
 
 import json
 from base64 import b64encode
@@ -46,7 +46,9 @@ def as_fields(options: Options) -> dict[str, Any]:
     if "template" in fields:
         fields["template_id"] = fields.pop("template")
     if "subject" in fields:
-        fields["content"] = {"email": {"subject": fields.pop("subject"), "text": fields.pop("text")}}
+        fields["content"] = {
+            "email": {name: fields.pop(name) for name in ("subject", "text", "html") if name in fields}
+        }
     if "sender" in fields:
         fields["email"] = {"sender": fields.pop("sender"), **fields.get("email", {})}
     return fields

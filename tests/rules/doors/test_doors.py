@@ -328,6 +328,17 @@ async def test_the_usual_value_overrides_a_default(table):
     await table.holds(check)
 
 
+async def test_own_text_replaces_common_html(table):
+    """An item with its own text does not arrive with the HTML of the batch."""
+
+    async def check(visit):
+        await visit.send_many({"to": visit.ada, **NOTE}, subject="For all", text="Common", html="<p>Common")
+        (email,) = (await visit.emails())["ada"]
+        assert "Common" not in shown(email)
+
+    await table.holds(check)
+
+
 async def test_variables_are_merged(table):
     """Variables are merged by name, and an item's own content replaces the template."""
 

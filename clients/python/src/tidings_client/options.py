@@ -195,6 +195,8 @@ _CONTENT = ("content", *_OF_EMAIL)
 _REPLACED_BY = {
     **dict.fromkeys(_TEMPLATE, (*_CONTENT, "category", "confidential")),
     **dict.fromkeys(_CONTENT, (*_TEMPLATE, "variables")),
+    # They are two forms of one body. A common `html` would hide the notification's own `text`.
+    **dict.fromkeys(("text", "html"), (*_TEMPLATE, "variables", "text", "html")),
     **dict.fromkeys(_NAMING, _NAMING),
 }
 """The defaults that do not apply to a notification with one of these options or fields."""

@@ -209,10 +209,12 @@ class UsersClient:
         try:
             # Users that were stored by an attempt without a response are found by the next attempt.
             answer = await self._http.call("POST", "/recipients", body=query, attempts=3)
-        except RemoteProblem:
-            if not any(one.written_at for one in wanted):
+        except RemoteProblem as error:
+            is_invalid = error.problem.status == HTTPStatus.UNPROCESSABLE_ENTITY
+            if not is_invalid or not any(one.written_at for one in wanted):
                 raise
             # A user service of an earlier release rejects the field.
+            log.warning("accepted_unchecked", what="written_at", error=error.problem.code)
             timeless = [structs.replace(one, written_at=None) for one in wanted]
             return await self.find_recipients(timeless, dry_run=dry_run)
         return answer.read(FoundRecipients).recipients

@@ -26,6 +26,14 @@ async def test_inbox_token_opens_only_an_inbox(gateway):
     assert (await gateway.get("/v1/notifications", headers=bearer)).status_code == 401
 
 
+async def test_own_id_in_user_id_gives_the_same_token(gateway):
+    """A user who has only had a token so far gets the same claims by either field."""
+    name = f"customer-{uuid4()}"
+    first = claims_in(await gateway.post(PATH, json={"recipient": name}))
+    second = claims_in(await gateway.post(PATH, json={"recipient": {"user_id": name}}))
+    assert (second.keys(), second["sub"]) == (first.keys(), first["sub"])
+
+
 @pytest.mark.parametrize(
     "body",
     [

@@ -59,6 +59,19 @@ async def test_our_id_wins(gateway, world, new_body, field):
     assert await recipient_of(gateway, response) == ours
 
 
+async def test_id_of_an_erased_user_names_no_one(gateway, world, new_body):
+    """After an erasure, the id does not pass to a user who has it as an own id."""
+    ours = await world.add_user(email=fresh_address())
+    other = await world.add_user(external_id=ours, email=fresh_address())
+    assert (await gateway.delete(f"/v1/users/{ours}")).is_success
+    for naming in ({"user_id": ours}, {"to": ours}):
+        assert (await gateway.post(PATH, json=new_body(user_id=None) | naming)).status_code == 422
+    assert (await gateway.post(PATH, json=new_body(user_id=None, to=[ours]))).json()["recipients"] == 0
+    assert (await gateway.post("/v1/tokens/inbox", json={"recipient": {"user_id": ours}})).status_code == 422
+    expressly = await gateway.post(PATH, json=new_body(user_id=None, to={"external_id": ours}))
+    assert await recipient_of(gateway, expressly) == other
+
+
 async def test_unknown_bare_id_creates_no_user(gateway, new_body):
     """An unknown text in `to` is rejected, with a hint at `external_id`."""
     name = f"customer-{uuid4()}"
@@ -75,6 +88,7 @@ async def test_own_ids_need_the_user_service(gateway, open_gateway, world, new_b
     first = await gateway.post(PATH, json=earlier)
     async with open_gateway(users_url=f"http://127.0.0.1:{free_port()}", background=False) as alone:
         assert (await alone.post(PATH, json=earlier)).json()["id"] == first.json()["id"]
+        assert (await alone.get(PATH, params={"user_id": ids[1]})).json()["notifications"] == []
         for name, user_id in zip(names, ids, strict=True):
             assert (
                 await recipient_of(alone, await alone.post(PATH, json=new_body(user_id=user_id))) == user_id

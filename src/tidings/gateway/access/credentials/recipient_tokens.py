@@ -25,6 +25,7 @@ from tidings.gateway.access.credentials.verification import KeyChecks
 from tidings.kit.access_tokens import AccessTokens
 from tidings.kit.auth import Principal
 from tidings.kit.errors import FieldFault, Unauthenticated, Unavailable, invalid_field, invalid_fields
+from tidings.kit.ids import uuid_of
 
 RECIPIENT_AUDIENCE: Final = "tidings/recipient"
 INBOX: Final = str(Channel.INBOX)
@@ -58,7 +59,7 @@ class TokenRecipients:
         needed += [Scope.USERS_WRITE] if wanted.preferences else []
         refuse_missing(caller, needed)
         given = recipient if isinstance(recipient, TokenRecipient) else TokenRecipient(external_id=recipient)
-        found = await self._find(given, caller)
+        given, found = await self._find(given, caller)
         return {
             "aud": RECIPIENT_AUDIENCE,
             "sub": str(found.user_id),
@@ -67,7 +68,8 @@ class TokenRecipients:
             **({_PLACEHOLDER_CLAIM: given.external_id} if found.placeholder else {}),
         }
 
-    async def _find(self, given: TokenRecipient, caller: Principal) -> FoundRecipient:
+    async def _find(self, given: TokenRecipient, caller: Principal) -> tuple[TokenRecipient, FoundRecipient]:
+        """The user, and `given` with an own id moved from `user_id` to `external_id`."""
         names = (given.external_id, given.email, given.phone, given.user_id)
         if sum(one is not None for one in names) != 1:
             message = "Give exactly one of `external_id`, `email`, `phone` and `user_id`"
@@ -76,7 +78,10 @@ class TokenRecipients:
             raise invalid_field("$.recipient", "The id is blank. Give the id of the user who is signed in")
         try:
             if given.user_id is not None:
-                return await self._find_stored(given.user_id)
+                stored = await self._find_stored(given.user_id)
+                if stored.user_id == uuid_of(given.user_id):
+                    return given, stored
+                given = TokenRecipient(external_id=given.user_id)
             # A new user is stored, so that the bell works before the first message.
             to = Recipient(external_id=given.external_id, email=given.email, phone=given.phone)
             found = await self._users.token_holder(
@@ -88,7 +93,7 @@ class TokenRecipients:
         if found.user_id is None:
             faults = [(f"$.recipient{one.field.removeprefix('$')}", one.message) for one in found.errors]
             raise invalid_fields([FieldFault(field=field, message=message) for field, message in faults])
-        return found
+        return given, found
 
     async def _find_stored(self, name: str) -> FoundRecipient:
         """The user with this `id`, otherwise the one with this `external_id`."""

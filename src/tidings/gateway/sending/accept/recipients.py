@@ -174,13 +174,23 @@ class RecipientFinder:
 
     async def _find_stored(self, name: str, caller: Principal, *, dry_run: bool) -> str | None:
         """The user with this `id`, otherwise the one with this `external_id`. No user is created."""
+        # `may_be_ours` is only the quicker check.
         if (may_be_ours(name) or uuid_of(name)) and await self._users.exists(user_id := in_one_form(name)):
             return user_id
         if not _may_be_external_id(name):
             return None
         wanted = WantedRecipient(to=Recipient(external_id=name), actor=caller.owner)
         found = await self._users.recipient(wanted, dry_run=dry_run)
-        return id_text(found.user_id) if found.user_id else None
+        return id_text(found.user_id) if found.user_id and not await self._erased_ids([name]) else None
+
+    async def _erased_ids(self, names: Iterable[str]) -> set[str]:
+        """Those of these external ids that are also the `id` of an erased user. The `id` still wins."""
+        if asked := list(filter(may_be_ours, names)):
+            with suppress(RemoteProblem):  # a user service of an earlier release rejects `names`
+                return (
+                    set(asked) - (await self._users.participants(ParticipantQuery(names=asked))).named.keys()
+                )
+        return set()
 
     async def _warn_of_ids(
         self, request: NewNotification, named: Sequence[ResolvedRecipient]
@@ -206,7 +216,7 @@ class RecipientFinder:
         return [RequestWarning(code="address_is_external_id", field=field, message=message)]
 
     async def _find_owners(self, names: list[str]) -> Sequence[UUID | None]:
-        """The user who has each name as an id. A warning is not worth rejecting a request for."""
+        """The user who has each name as an id. If the look-up fails, the request gets no warning."""
         found = Participants()
         with suppress(RemoteUnavailable, RemoteProblem):
             found = await self._users.participants(ParticipantQuery(names=names))
@@ -232,9 +242,12 @@ class RecipientFinder:
             wanted[index] = WantedRecipient(to=Recipient(external_id=name), actor=wanted[index].actor)
         found = list(await self._users.find_recipients(wanted, dry_run=dry_run))
         contacts = await self._users.contacts([in_one_form(one) for one in names.values()]) if names else ()
+        erased = await self._erased_ids(name for index, name in names.items() if found[index].user_id)
         for (index, name), contact in zip(names.items(), contacts, strict=True):
             if contact is not None:
                 found[index] = FoundRecipient(user_id=UUID(name))
+            elif name in erased:
+                found[index] = _UNNAMED
         return found
 
     async def _find_actors(self, actors: list[str]) -> Sequence[Participants]:
