@@ -214,7 +214,9 @@ async def test_send_on_several_channels(stack: Stack, more: tuple[str, ...], sta
     assert code == 0, answered
     accepted = json.loads(answered)
     (other,) = accepted["others"]
-    assert set(shown.splitlines()) == {accepted["id"], f"{other['id']}  email  {status}"}
+    results = {line for line in shown.splitlines() if not line.startswith("Warning: ")}
+    assert results == {accepted["id"], f"{other['id']}  email  {status}"}
+    assert ("fallback_always_sent" in shown) == ("--fallback" in more)  # the user has no browser
 
 
 async def test_send_once_with_a_business_key(stack: Stack) -> None:
