@@ -7,8 +7,9 @@ from tidings.kit.database import Connection
 from tidings.kit.ids import uuid_of
 
 _FIND = """
-    select given.name, case when exists (select from users where id = given.id)
-        then (select id from users where id = given.id and erased_at is null)
+    select given.name, case (select erased_at is null from users where id = given.id)
+        when true then given.id
+        when false then null
         else (select id from users where external_id = given.name and erased_at is null)
     end as user_id
     from unnest($1::text[], $2::uuid[]) as given (name, id)
