@@ -33,7 +33,7 @@ create index {name}_finished on {table} (finished_at) where finished_at is not n
 """
 COLUMNS: Final[dict[str, str]] = dict(re.findall(r"^    (\w+) (\w+)", _TABLE, re.MULTILINE))
 """The type of each column."""
-INDEXES: Final[list[str]] = re.findall(r"on {table} (\(.+?\))", _TABLE)
+INDEXES: Final[list[str]] = re.findall(r"on {table} (\([a-z_, ]+\))", _TABLE)
 """The keys of each index, such as `(check_at, send_at)`."""
 
 

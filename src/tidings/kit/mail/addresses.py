@@ -17,7 +17,7 @@ address (delivered, bounced, …)."""
 MAX_ADDRESS_BYTES: Final = 254
 """RFC 5321, section 4.5.3.1.3: a path of 256 octets with its angle brackets."""
 
-_NAMED = re.compile(r'(?:"((?:[^"\\]|\\.)*+)"\s*+|([^<>]*))<([^<>]+)>')
+_NAMED = re.compile(r'(?:"((?:[^"\\]++|\\.)*+)"\s*+|([^<>]*+))<([^<>]+)>')
 _NEEDS_QUOTES = re.compile(r"[()<>\[\]:;@\\,.\"]")
 _INVISIBLE = re.compile(r"[\u200b\u202a-\u202e\u2060-\u206f\ufeff]")
 _BLANK = re.compile(r"[\u115f\u1160\u17b4\u17b5\u180e\u2800\u3164\uffa0\ufffc\U0001d159]")
