@@ -75,6 +75,18 @@ async def test_message_on_its_way(inboxes, world, users):
     assert (report.status, report.reason) == ("suppressed", "user_taken_over")
 
 
+async def test_sending_again_after_a_takeover(installation, users):
+    """An earlier message only reaches the new id if the operator asks for that."""
+    name, address = uuid4().hex, f"{uuid4().hex}@example.com"
+    path = f"/v1/notifications/{await installation.notify(None, 'Earlier', to=address)}/repeat"
+    (await users.put(f"/users/external/{name}", json={"email": address})).raise_for_status()
+
+    assert (await installation.api.post(path, json={})).json()["code"] == "user_taken_over"
+
+    (await installation.api.post(path, json={"to_current_address": True})).raise_for_status()
+    assert await eventually(lambda: titles(installation, name)) == ["Earlier"]
+
+
 async def test_export_and_erasure_of_a_pair(installation):
     """An id that got a message before its address forms a pair. The gateway completes both exports."""
     name, address, api = f"team/{uuid4().hex}", f"{uuid4().hex}@example.com", installation.api

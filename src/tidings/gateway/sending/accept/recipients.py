@@ -128,7 +128,7 @@ class RecipientFinder:
         try:
             return dict(zip(user_ids, await self._users.contacts(user_ids) if user_ids else (), strict=True))
         except (RemoteUnavailable, RemoteProblem) as error:
-            log.warning("accepted_unchecked", what="mutes", error=str(error))
+            log.warning("accepted_unchecked", what="contacts", error=str(error))
             return {}
 
     def category(self, category_id: str) -> Category:

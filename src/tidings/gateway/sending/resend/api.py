@@ -55,7 +55,7 @@ async def read_notification_content(
         403: SENDER_NOT_ALLOWED,
         422: "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
         " `template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`"
-        ", `deleted_secret`, `secret_address` or `invalid_request`",
+        ", `deleted_secret`, `secret_address`, `user_taken_over` or `invalid_request`",
         503: "`database_unavailable`",
     },
 )

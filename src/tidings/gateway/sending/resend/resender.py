@@ -100,8 +100,14 @@ class Resender:
             message = await resolve_again(
                 self._resolver, message, version=version, key_senders=caller.senders
             )
+            message = await readdressed(
+                self._resolver.recipients,
+                message,
+                stored.address,
+                to_current_address=options.to_current_address,
+            )
             fresh = msgspec.structs.replace(
-                readdressed(message, stored.address, to_current_address=options.to_current_address),
+                message,
                 notification_id=new_id(),
                 accepted_at=now(),
                 due_at=None,

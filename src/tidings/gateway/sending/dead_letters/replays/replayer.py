@@ -131,7 +131,9 @@ class Replayer:
         message = await resolve_again(
             self._resolver, message, version=message.template_version, key_senders=terms.senders, fresh=True
         )
-        message = readdressed(message, letter.address, to_current_address=terms.to_current_address)
+        message = await readdressed(
+            self._resolver.recipients, message, letter.address, to_current_address=terms.to_current_address
+        )
         message, copies = with_own_files(message)
         renewed = msgspec.structs.replace(
             message,
