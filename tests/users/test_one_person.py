@@ -8,6 +8,7 @@ from uuid import uuid4
 import msgspec
 import pytest
 
+from support.answering import answering
 from support.ports import free_port
 from support.servers import client_of
 from tidings.users.app import open_app
@@ -158,6 +159,44 @@ async def test_no_takeover_while_inbox_stays_open(users, users_settings, service
     assert len((await person(users, first))["tokens"]) == 1
 
 
+async def test_sign_up_while_gateway_hangs(users, users_settings, service_token, name):
+    """The sign-up ends with a pair, as if the gateway were down."""
+    address = fresh()
+    (first,) = await ids_of(users, address)
+    async with answering(None) as gateway:
+        settings = msgspec.structs.replace(users_settings, gateway_url=gateway.url)
+        async with (
+            open_app(settings, background=False) as app,
+            client_of(app, service_token("users")) as other,
+        ):
+            assert (await by_put(other, name, email=address)).json()["paired_with"] == [first]
+
+
+@pytest.mark.parametrize("store", [by_put, by_post])
+async def test_phone_takes_over_no_email_address(users, store, name):
+    """Otherwise a colleague with the same number would get that user's emails."""
+    address, phone = fresh(), fresh_phone()
+    (first,) = await ids_of(users, {"email": address, "phone": phone})
+    assert (await store(users, name, phone=phone)).json()["email"] is None
+    assert [(one["id"], one["external_id"]) for one in await people_at(users, address)] == [(first, None)]
+
+
+@pytest.mark.parametrize("store", [by_put, by_post])
+async def test_third_id_splits_no_pair(users, pair, store, name):
+    """The history of the address stays within reach of the first id's export and erasure."""
+    alone, own = pair
+    await store(users, f"{name}-2", email=(await person(users, own))["email"])
+    assert (await person(users, own))["paired_with"] == [alone]
+
+
+async def test_pair_without_external_ids(users, add_user):
+    """An application that only knows our ids can erase both users too."""
+    address = fresh()
+    (first,) = await ids_of(users, address)
+    await users.delete(f"/users/{await add_user(email=address)}", params={"include_paired": True})
+    assert (await person(users, first))["erased_at"]
+
+
 @pytest.mark.parametrize("order", [1, -1])
 async def test_mutes_of_a_pair(users, pair, order):
     """The mute of either user counts for both, and either can remove it."""
@@ -200,7 +239,7 @@ async def test_colleagues_with_one_phone_are_no_pair(users, name):
 
 
 async def test_export_of_a_pair(users, pair, name):
-    """The export names the other user, and contains her data on request."""
+    """The export names the other user, and contains that data on request."""
     alone, _ = pair
     export = (await users.get(f"/users/{name}/export")).json()
     assert (export["user"]["paired_with"], "paired" in export) == ([alone], False)
@@ -211,7 +250,7 @@ async def test_export_of_a_pair(users, pair, name):
 @pytest.mark.parametrize("path", ["/users/{}", "/users/external/{}"])
 @pytest.mark.parametrize("both", [False, True])
 async def test_erasure_of_a_pair(users, pair, name, path, both):
-    """The response names the other user, unless she was erased too."""
+    """The response names the other user, unless both were erased."""
     alone, own = pair
     answer = await users.delete(path.format(name), params={"include_paired": both})
     assert answer.status_code == 204

@@ -38,7 +38,7 @@ from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.erasures import ErasureStore
 from tidings.users.people.search import UserFinder
 from tidings.users.people.store import UserStore
-from tidings.users.people.takeovers import Takeovers
+from tidings.users.people.takeovers import CLOSING_SECONDS, Takeovers
 from tidings.users.people.time_zone_changes import TimeZoneStore
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.preferences.store import PreferencesStore
@@ -70,7 +70,7 @@ async def open_app(settings: UsersSettings, *, background: bool = True) -> Async
         reply_store = ReplyStore(database, settings.retention_days)
         destination_store = DestinationStore(database, contact_cache.forget, settings.service_secrets)
         gateway = settings.gateway_url and ServiceHttp(
-            session, settings.gateway_url, partial(tokens.sign, "gateway")
+            session, settings.gateway_url, partial(tokens.sign, "gateway"), seconds=CLOSING_SECONDS
         )
         takeovers = Takeovers(gateway or None, has_inbox=Channel.INBOX in settings.channels)
         store = UserStore(database, contact_cache.forget, opt_outs, takeovers)

@@ -8,6 +8,7 @@ from tidings.contracts.definitions import AddressKind
 from tidings.kit.database import Connection, Database
 from tidings.users.addresses import address_columns, is_address
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
+from tidings.users.people.pairs import PAIRED
 
 SPREAD_AT_ONCE = 500
 
@@ -117,6 +118,7 @@ _SAME_ADDRESS = " union all ".join(
     """
     for kind in SINGLE_KINDS
 )
+_PAIRED = f"select unnest({PAIRED}) as id from users where id = any($1)"
 
 _WITH_ADDRESS = "select id, $2::text as kind from users where {} and erased_at is null"
 
@@ -193,10 +195,10 @@ class OptOuts:
     async def spread(self, connection: Connection, user_ids: Collection[UUID]) -> None:
         """Copy users' opt-outs to their addresses, so that they apply to all users with the same address.
 
-        These users are forgotten even without a new opt-out, because a new address can also bring them mutes.
+        Paired users are forgotten even without a new opt-out, because a new address can bring them mutes.
         """
-        await connection.execute(_SPREAD, list(user_ids), self.keys)
-        if rows := await connection.fetch(_SAME_ADDRESS, list(user_ids)):
+        is_new = await connection.execute(_SPREAD, list(user_ids), self.keys) != "INSERT 0 0"
+        if rows := await connection.fetch(_SAME_ADDRESS if is_new else _PAIRED, list(user_ids)):
             await self._forget([row["id"] for row in rows])
 
     async def outlive(self, connection: Connection, user_id: UUID) -> None:

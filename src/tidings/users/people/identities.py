@@ -5,11 +5,14 @@ from hashlib import sha256
 from typing import Any, Protocol
 from uuid import UUID
 
+from asyncpg import Record
+
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.database import Connection
-from tidings.kit.ids import new_id
+from tidings.kit.ids import new_id, now
 from tidings.users.addresses import NAMING_TYPES, address_columns, given_rows, is_meant, naming_columns
+from tidings.users.people.set_times import note_set_times
 
 _BY_ADDRESS = ", ".join(
     f"""
@@ -95,7 +98,7 @@ async def attach_ids(
     people: Sequence[NewUser],
     devices: Devices = (),
     *,
-    prepare: Callable[[Connection, UUID], Awaitable[bool]] | None = None,
+    prepare: Callable[[Connection, Record, NewUser], Awaitable[bool]] | None = None,
 ) -> dict[UUID, NewUser]:
     """Give new external ids to users who are stored by their address or device alone; returns these users.
 
@@ -116,14 +119,18 @@ async def attach_ids(
     }
     if not wanted:
         return {}
-    free = [row["id"] for row in await connection.fetch(LOCK, list(wanted)) if row["external_id"] is None]
-    taken = await taken_ids(connection, [wanted[user_id].external_id for user_id in free])
+    rows = await connection.fetch(LOCK, list(wanted))
+    free = [(row, wanted[row["id"]]) for row in rows if row["external_id"] is None]
+    taken = await taken_ids(connection, [one.external_id for _, one in free])
     attached = {
-        user_id: wanted[user_id]
-        for user_id in free
-        if wanted[user_id].external_id not in taken and (not prepare or await prepare(connection, user_id))
+        row["id"]: one
+        for row, one in free
+        if one.external_id not in taken and (not prepare or await prepare(connection, row, one))
     }
     await connection.execute(_ATTACH, list(attached), [one.external_id for one in attached.values()])
+    # The id gets these addresses at this moment, although the row has had them for longer.
+    times = {user_id: {kind.name: now() for kind in one.addresses} for user_id, one in attached.items()}
+    await note_set_times(connection, times)
     return attached
 
 

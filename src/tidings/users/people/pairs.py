@@ -1,4 +1,4 @@
-"""SQL for pairs: a user with an external id, and one who is stored by the same address alone."""
+"""SQL for pairs: two users with the same address, of whom at most one has an external id."""
 
 from typing import Final
 from uuid import UUID
@@ -15,7 +15,7 @@ _OTHERS = " union all ".join(
         where users.{kind.name} is not null and {is_address(kind, f"users.{kind.name}")} and erased_at is null
         order by created_at, id limit 100
     ) as other
-    where {is_meant(kind, "users")} and (external_id is null) <> (users.external_id is null)
+    where {is_meant(kind, "users")} and id <> users.id
     """  # noqa: S608 - constants of ours
     for kind in SINGLE_KINDS
 )

@@ -18,7 +18,7 @@ from tidings.contracts.push import normal_token
 from tidings.contracts.topics import StoredMute
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch
 from tidings.kit.audit.store import record
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
 from tidings.kit.errors import Conflict, FieldFault, Gone
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now, uuid_of
@@ -27,13 +27,13 @@ from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.erasures import add_erasure
-from tidings.users.people.identities import LOCK, attach_ids, taken_ids
+from tidings.users.people.identities import LOCK, attach_ids, find_ids, taken_ids
 from tidings.users.people.names import find_users
 from tidings.users.people.pairs import PAIRED, paired_with
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import merged
 from tidings.users.people.set_times import details_in, note_set_times
-from tidings.users.people.takeovers import Takeovers
+from tidings.users.people.takeovers import TAKEOVER_SECONDS, Takeovers
 from tidings.users.people.topics import MUTES_AS_JSON, topics_of
 from tidings.users.plans import by_key
 from tidings.users.replies.store import replies_of
@@ -185,10 +185,13 @@ class UserStore:
     @asynccontextmanager
     async def _storing(self, new: NewUser) -> AsyncIterator[tuple[Connection, UUID | None]]:
         """A transaction that stores a user with unconfirmed addresses, and the user whom the id took over."""
+        limit = DATABASE_TIMEOUT
         if new.external_id and new.addresses:
             async with self._database.connection() as connection:
                 await settle_placeholders(connection, [new])
-        async with self._database.transaction() as connection:
+                if any(name is None for _, name in (await find_ids(connection, [new])).values()):
+                    limit = TAKEOVER_SECONDS
+        async with self._database.transaction(limit=limit) as connection:
             attached = await attach_ids(connection, [new], prepare=self._takeovers.prepare)
             yield connection, next(iter(attached), None)
 

@@ -4,14 +4,27 @@ docs/design/users-and-templates.md explains why.
 """
 
 from dataclasses import dataclass
-from uuid import UUID
+from typing import Final
 
 import structlog
+from asyncpg import Record
 
 from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp
-from tidings.kit.database import Connection
+from tidings.contracts.channels import SINGLE_KINDS
+from tidings.contracts.users import NewUser
+from tidings.kit.database import DATABASE_TIMEOUT, Connection
 from tidings.kit.ids import now
+from tidings.users.people.pairs import PAIRED
 
+CLOSING_SECONDS: Final = 2.0
+"""How long the gateway may take to close an inbox."""
+TAKEOVER_SECONDS: Final = CLOSING_SECONDS + DATABASE_TIMEOUT
+"""The limit for a transaction that waits for that."""
+
+_IS_CLAIMED = f"""
+    select exists (select from users own where own.id = any({PAIRED}) and own.external_id is not null)
+    from users where id = $1
+"""  # noqa: S608 - a constant of ours
 _CLOSE = """
     with devices as (
         delete from push_tokens where user_id = $1 returning *
@@ -37,8 +50,16 @@ class Takeovers:
     gateway: ServiceHttp | None = None
     has_inbox: bool = False
 
-    async def prepare(self, connection: Connection, user_id: UUID) -> bool:
-        """Close what a locked user has. If the inbox cannot be closed, nothing else changes: False."""
+    async def prepare(self, connection: Connection, user: Record, new: NewUser) -> bool:
+        """Close what a locked user has. Returns False and changes nothing if `new` may not take over.
+
+        A user who may be another person is left alone: one who is known by an address that `new` lacks, or
+        who is paired with another external id. So is a user whose inbox cannot be closed.
+        """
+        user_id = user["id"]
+        known_by = next((kind for kind in SINGLE_KINDS if user[kind.name]), None)
+        if known_by not in new.addresses or await connection.fetchval(_IS_CLAIMED, user_id):
+            return False
         try:
             if self.gateway is not None:
                 await self.gateway.call("POST", f"/internal/inboxes/{user_id}/closure")

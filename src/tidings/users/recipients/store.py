@@ -152,15 +152,7 @@ class RecipientStore:
     async def _settle(self, connection: Connection, wanted: Mapping[Key, Named]) -> Found:
         known = await _look(connection, wanted)
         if taking := [one for key, one in wanted.items() if key in known and takes_over(known[key], one)]:
-            people, devices = [one.person for one in taking], [one.device for one in taking]
-            attached = await attach_ids(connection, people, devices)
-            actors = {one.person.external_id: one.actor for one in taking}
-            actions = [
-                (actors[one.external_id], _audited("user.changed", user_id, ["external_id"]))
-                for user_id, one in attached.items()
-            ]
-            await _record(connection, actions)
-            await self._forget(attached)
+            await self._take_over(connection, taking)
             return {}
         ids = {row["id"] for row in known.values()}
         rows = {row["id"]: dict(row) for row in await connection.fetch(LOCK, ids)} if ids else {}
@@ -177,6 +169,22 @@ class RecipientStore:
             connection, times | {user_id: wanted[key].times for key, user_id in added.items()}
         )
         return found | added | {key: user_id for user_id, key in changed.items()}
+
+    async def _take_over(self, connection: Connection, taking: Sequence[Named]) -> None:
+        people, devices = [one.person for one in taking], [one.device for one in taking]
+        by_name = {one.person.external_id: one for one in taking}
+        attached = await attach_ids(connection, people, devices)
+        named = {user_id: by_name[one.external_id] for user_id, one in attached.items()}
+        times = {
+            user_id: {name: at for name, at in one.times.items() if name in SINGLE_FIELDS}
+            for user_id, one in named.items()
+        }
+        await note_set_times(connection, times)
+        actions = [
+            (one.actor, _audited("user.changed", user_id, ["external_id"])) for user_id, one in named.items()
+        ]
+        await _record(connection, actions)
+        await self._forget(named)
 
     async def _add(
         self, connection: Connection, new: Mapping[UUID, Key], wanted: Mapping[Key, Named]

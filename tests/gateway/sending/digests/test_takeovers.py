@@ -1,4 +1,4 @@
-"""Events that wait for a digest while an external id takes over their user, or forms a pair with her."""
+"""Events that wait for a digest while an external id takes over their user, or forms a pair."""
 
 from uuid import uuid4
 
