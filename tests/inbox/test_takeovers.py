@@ -84,7 +84,8 @@ async def test_sending_again_after_a_takeover(installation, users):
     assert (await installation.api.post(path, json={})).json()["code"] == "user_taken_over"
 
     (await installation.api.post(path, json={"to_current_address": True})).raise_for_status()
-    assert await eventually(lambda: titles(installation, name)) == ["Earlier"]
+    await eventually(lambda: titles(installation, name))
+    assert await titles(installation, name) == ["Earlier"]
 
 
 async def test_export_and_erasure_of_a_pair(installation):

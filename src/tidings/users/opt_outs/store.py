@@ -8,7 +8,7 @@ from tidings.contracts.definitions import AddressKind
 from tidings.kit.database import Connection, Database
 from tidings.users.addresses import address_columns, is_address
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
-from tidings.users.people.pairs import PAIRED
+from tidings.users.pairs import PAIRED
 
 SPREAD_AT_ONCE = 500
 

@@ -25,11 +25,11 @@ from tidings.kit.ids import new_id, now, uuid_of
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FIELDS, is_address
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
+from tidings.users.pairs import PAIRED, paired_with
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.erasures import add_erasure
 from tidings.users.people.identities import LOCK, attach_ids, find_ids, taken_ids
 from tidings.users.people.names import find_users
-from tidings.users.people.pairs import PAIRED, paired_with
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import merged
 from tidings.users.people.set_times import details_in, note_set_times

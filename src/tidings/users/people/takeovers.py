@@ -14,7 +14,7 @@ from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.database import DATABASE_TIMEOUT, Connection
 from tidings.kit.ids import now
-from tidings.users.people.pairs import PAIRED
+from tidings.users.pairs import PAIRED
 
 CLOSING_SECONDS: Final = 2.0
 """How long the gateway may take to close an inbox."""

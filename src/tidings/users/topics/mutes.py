@@ -8,7 +8,7 @@ from tidings.contracts.topics import Mute
 from tidings.kit.audit.store import record
 from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
-from tidings.users.people.pairs import paired_with
+from tidings.users.pairs import paired_with
 from tidings.users.people.store import Forget, lock_user
 from tidings.users.plans import by_key
 
