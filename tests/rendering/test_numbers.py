@@ -143,6 +143,56 @@ def test_calculation_without_a_result_is_an_error(render, expression: str) -> No
         render(f"{{{{ {expression} }}}}")
 
 
+COUNTER = """{% set seen = namespace(n=0) %}
+{%- macro count(seen) %}{% set seen.n = seen.n + 1 %}{{ seen.n }}{% endmacro %}"""
+
+
+@pytest.mark.parametrize(
+    ("source", "shown"),
+    [
+        ("{% for c in 'aab' %}{% if loop.changed(c) %}{{ c }}{% endif %}{% endfor %}", "ab"),
+        ("{% for c in 'aab' %}{{ c if loop.changed (c) and five }}{% endfor %}", "ab"),
+        ("{% for c in 'aab' %}{{ c if loop.changed(c) == (five is string) }}{% endfor %}", "ab"),
+        ("{% for c in 'aab' %}{{ loop.cycle(zero, c) or '-' }}{% endfor %}", "-a-"),
+        ("{% set comma = joiner() %}{{ comma() or 'first' }}{{ comma() or 'none' }}", "first,"),
+        (
+            "{% set c = cycler([1, 2, 3]) %}{{ c.next() * 2 }} {{ -c.next() }} {{ c.next() in [3] }}",
+            "2 -2 True",
+        ),
+        ("{% set c = cycler([1, 2, 3]) %}{{ 2 is gt c.next() }} {{ c.next() }}", "True 2"),
+        (COUNTER + "{{ count(seen) + 1 }} {{ count(seen)|round }} {{ seen.n }}", "2 2 2"),
+        (COUNTER + "{{ 0 < count(seen) < 2 }} {{ seen.n }}", "True 1"),
+        (COUNTER + "{{ [count(seen), '0.5']|sum }} {{ [count(seen), 'a']|max }} {{ seen.n }}", "1.5 a 2"),
+    ],
+    ids=range(10),
+)
+def test_call_runs_once(render, source: str, shown: str) -> None:
+    """A call with effects is not repeated to find out whether its result is a text."""
+    assert render(source).strip() == shown
+
+
+def test_key_is_found_as_in_a_look_up(render) -> None:
+    """`in` is only true for a key that can be looked up."""
+    source = "{% for id in [7, '7'] %}{{ names[id] if id in names else 'other' }} {% endfor %}"
+    assert render(source, {"names": {"7": "x"}}).strip() == "other x"
+
+
+@pytest.mark.parametrize(
+    ("expression", "shown"),
+    [
+        ("rows|selectattr('p', 'eq', nothing)|list|length", "1"),
+        ("rows|selectattr('p', 'ne', nothing)|list|length", "2"),
+        ("rows|rejectattr('p', 'in', [nothing])|list|length", "2"),
+        ("rows[2].p is eq nothing", "False"),
+        ("rows|selectattr('p', 'eq', five)|list|length", "1"),
+    ],
+)
+def test_missing_field_is_not_null(render, expression: str, shown: str) -> None:
+    """A test tells an item without a field from one whose field is null."""
+    values = {"rows": [{"p": 5}, {"p": None}, {}], "nothing": None, "five": "5"}
+    assert render(f"{{{{ {expression} }}}}", values) == shown
+
+
 def test_imported_cell_is_not_read_as_another_number(render) -> None:
     """In a German file, `1.250` is not one and a quarter."""
     person = {"total": "1.250", READINGS: {"total": {"number": 1250}}}
@@ -211,6 +261,7 @@ PRICE = {"type": "number", "minimum": 1}
         (PRICE, "0.50", False),
         (PRICE, "007", False),
         (PRICE, "many", False),
+        (PRICE, "1e+999", False),
         ({"type": "integer"}, "30", True),
         ({"type": "integer"}, "30.5", False),
         ({"type": "string", "pattern": "^[0-9]{2}$"}, 17, True),
@@ -234,6 +285,22 @@ def test_source_can_rely_on_its_schema(make_email) -> None:
     schema = {"properties": {"order": {"type": "string"}, "price": PRICE}}
     template = replace(make_email(text="{{ order[-2:] }} {{ '%.2f'|format(price) }}"), schema=schema)
     assert Renderer().render(RenderedEmail, template, {"order": 4711, "price": "19.90"}).text == "11 19.90"
+
+
+def test_whole_number_has_the_form_of_its_schema(make_email) -> None:
+    """A text of a whole number adds up and can be false. Decimals and very long numbers keep their digits."""
+    schema = {"additionalProperties": {"type": "integer"}, "properties": {"price": PRICE}}
+    source = "{{ a + b }} {{ 'some' if z else 'none' }} {{ price }} {{ long }}"
+    values = {"a": "5", "b": "7", "z": "0", "price": "19.90", "long": "1" * 50}
+    rendered = Renderer().render(RenderedEmail, replace(make_email(text=source), schema=schema), values)
+    assert rendered.text == f"12 none 19.90 {'1' * 50}"
+
+
+def test_text_that_its_schema_allows_stays_a_text(make_email) -> None:
+    """A schema that names numbers only as one choice does not change a text."""
+    schema = {"additionalProperties": {"anyOf": [{"type": "integer"}, {"minLength": 1}]}}
+    template = replace(make_email(text="{{ a + b }}"), schema=schema)
+    assert Renderer().render(RenderedEmail, template, {"a": "5", "b": "7"}).text == "57"
 
 
 def test_only_marked_values_are_secret() -> None:

@@ -3,6 +3,7 @@
 Clients send a decimal as a number or as text, depending on its digits. Both must pass the same schema.
 """
 
+import re
 from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Any
@@ -10,12 +11,12 @@ from typing import Any
 from tidings.rendering.meaning import as_number
 
 
-def fitted(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The variables for a check. A value changes only if the schema names its other form, and not its own."""
+def fitted(schema: Mapping[str, Any], values: Mapping[str, Any], *, whole: bool = False) -> Mapping[str, Any]:
+    """Convert values whose schema names only their other form. `whole`: only texts of whole numbers."""
     try:
-        fitting: Mapping[str, Any] = _Place(schema, [schema]).fit(dict(variables))
+        fitting: Mapping[str, Any] = _Place(schema, [schema]).fit(dict(values), whole=whole)
     except RecursionError:
-        return variables
+        return values
     return fitting
 
 
@@ -33,13 +34,15 @@ class _Place:
         self._named = {key for one in self._schemas for key in _own(one)}
         self._inner: dict[str | int | None, _Place] = {}
 
-    def fit(self, value: Any) -> Any:  # noqa: ANN401 - any JSON
+    def fit(self, value: Any, *, whole: bool) -> Any:  # noqa: ANN401 - any JSON
         if not self._schemas:
             return value
         if isinstance(value, dict):
-            return {name: self._at(name).fit(one) for name, one in value.items()}
+            return {name: self._at(name).fit(one, whole=whole) for name, one in value.items()}
         if isinstance(value, list):
-            return [self._at(index).fit(one) for index, one in enumerate(value)]
+            return [self._at(index).fit(one, whole=whole) for index, one in enumerate(value)]
+        if whole and not (isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,38}", value)):  # 128 bits
+            return value
         if self._kinds == {str} and type(value) is int:
             return str(value)
         return as_number(value) if self._kinds == {int} else value

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable, Mapping
 from fractions import Fraction
 from functools import partial, reduce
+from math import isinf
 from typing import Any, Final
 
 from minijinja import Environment, TemplateError
@@ -54,10 +55,10 @@ class OperatorError(ValueError):
 
 
 def number_of(value: object) -> int | Fraction | None:
-    """The exact number that a value means, if any. A code such as `007` is not a number."""
+    """The exact number that a value means, if any. `007` is a code, and `1e+999` is too large."""
     if isinstance(value, str):
         found = _NUMBER.fullmatch(value)
-        return None if found is None else Fraction(value) if found[1] else int(value)
+        return None if found is None or isinf(float(value)) else Fraction(value) if found[1] else int(value)
     if type(value) is float:
         return Fraction(repr(value))
     return value if type(value) is int else None
@@ -74,10 +75,11 @@ def may_have_zeros(encoded: bytes) -> bool:
     return _ZERO.search(encoded) is not None
 
 
-def _truth(text: str) -> object:
+def _truth(value: object) -> object:
+    _check_given(value, None)
     # The text `0` stays true: it can be a floor or a comment, and clients send a whole zero as a number.
-    number = number_of(text)
-    return 0 if isinstance(number, Fraction) and not number else text
+    number = number_of(value) if isinstance(value, str) else None
+    return 0 if isinstance(number, Fraction) and not number else value
 
 
 def _operate(left: Any, right: Any, sign: str, line: int | None = None, *, quoted: bool = False) -> object:  # noqa: ANN401 - templates pass anything
@@ -108,8 +110,8 @@ def _stay_texts(left: str, sign: str, right: str, *, quoted: bool) -> bool:
 
 
 def _is_among(value: object, values: object) -> bool:
-    """Whether a list has a number for this text, or a text for this number."""
-    if not isinstance(values, list | tuple | dict) or number_of(value) is None:
+    """Whether a list has a number for this text, or a text for this number. Keys must match, as in `a[b]`."""
+    if not isinstance(values, list | tuple) or number_of(value) is None:
         return False
     return (as_number(value) if isinstance(value, str) else str(value)) in values
 
@@ -131,6 +133,9 @@ def _aggregate(name: str, items: list[object], attribute: object = None, **named
     def key(item: object) -> int | Fraction:
         return number_of(_field(item, attribute)) or 0
 
+    if not _has_numbers_as_text(items, attribute):
+        named |= {} if attribute is None else {"attribute": attribute}
+        return _ENGINE.eval_expr(f"items|{name}(**named)", items=items, named=named)
     if name == SUM:
         return _plain(sum(map(key, items), number_of(named.get("start")) or 0))
     return AGGREGATES[name](items, key=key, **({"reverse": True} if named.get("reverse") else {}))

@@ -2,7 +2,7 @@
 
 The engine's operators cannot be replaced, and its syntax tree cannot be read. So this module parses
 expressions with the engine's precedence, and writes `a > b` as "the filter's result if `a` or `b` is a text,
-otherwise `a > b`". Other values thus keep the engine's results, errors and speed.
+otherwise `a > b`". Other values thus keep the engine's results, errors and speed, unless a call has effects.
 """
 
 import re
@@ -21,6 +21,10 @@ _LEVELS: Final = ({"+", "-"}, {"~"}, {"*", "/", "//", "%"}, {"**"})
 _CLOSING: Final = {"(": ")", "[": "]", "{": "}"}
 _ARGUMENT: Final = re.compile(r"""(?!(?:and|or|else|is)\Z)[\w"'\[{-]""")
 _PATH: Final = re.compile(r"[^|(){}\"'\\]+")
+_CALL: Final = re.compile(rf"{STRING}|(?:\||\bis\b(?:\s++not\b)?)\s*+{NAME}|(\.?{NAME}|[])])\s*+\(|{NAME}")
+_READERS: Final = {f".{method}" for method in (*dir(str), "get", "items", "keys", "values")}
+_NO_EFFECT: Final = {"", "and", "or", "not", "in", "if", "else", "range", "dict", *_READERS}
+_IS_NULL: Final = "{0} is undefined or {0} is none or {0} is sequence and none in {0}"
 _OF_NUMBERS: Final = {"round", "abs", "odd", "even", "divisibleby"}
 _FORMATS: Final = {"currency", "number", "percent"}
 _PLACE_OF_TEST: Final = {"select": 0, "reject": 0, "selectattr": 2, "rejectattr": 2}
@@ -60,13 +64,19 @@ class _Node(NamedTuple):
         return self.closed() + (f'|default("{MISSING}{name}")' if self.kind == "unknown" else "")
 
 
+def _has_effect(code: str) -> bool:
+    """Whether code must run only once, as `loop.changed(x)` or a macro must."""
+    return not _NO_EFFECT.issuperset(_CALL.findall(code))
+
+
 def _calculation(plain: str, meant: str, operands: Sequence[_Node], kind: _Kind, summed: str = "") -> _Node:
     """An expression that is `meant` if one of its values is a text, and otherwise `plain`."""
     inputs = [one.inputs or (() if one.kind == "number" else (one.closed(),)) for one in operands]
     unique = tuple(dict.fromkeys(code for some in inputs for code in some))
     if not unique:
         return _Node(plain, kind, is_open=True)
-    code = f" ({meant} if {' or '.join(f'{one} is string' for one in unique)} else {plain})"
+    has_text = " or ".join(f"{one} is string" for one in unique)
+    code = f" ({meant})" if _has_effect(has_text) else f" ({meant} if {has_text} else {plain})"
     if len(code) > _LONGEST:
         raise SyntaxError
     return _Node(code, kind, plain=plain, meant=meant, summed=summed, inputs=unique)
@@ -74,9 +84,7 @@ def _calculation(plain: str, meant: str, operands: Sequence[_Node], kind: _Kind,
 
 def _converted(node: _Node, name: str) -> _Node:
     """An expression that goes through a filter of `meaning` if it has a text."""
-    meant = (
-        f"{node.operand(counted=True)}|{PREFIX}{name}" if node.meant else f"{node.closed()}|{PREFIX}{name}"
-    )
+    meant = f"{node.operand(counted=True)}|{PREFIX}{name}"
     return _calculation(node.plain or node.code, meant, [node], node.kind)
 
 
@@ -170,6 +178,9 @@ class _Parser:
         while self._peek() in _COMPARISONS:
             signs.append((self._take() if self._peek() == "not" else "") + self._take())
             nodes.append(self._math())
+        if any(_has_effect(one.code) for one in nodes[1:-1]):  # two links would share it
+            parts = zip(["", *signs], [_converted(one, "number").closed() for one in nodes], strict=True)
+            return _Node("".join(map("".join, parts)), "other", is_open=True)
         links = [
             self._operation(a, sign, b).code for sign, (a, b) in zip(signs, pairwise(nodes), strict=True)
         ]
@@ -240,15 +251,18 @@ class _Parser:
             arguments = self._brackets() if self._peek() == "(" else []
             if sign == "is" and not arguments and _ARGUMENT.match(self._peek()):
                 arguments = [self._value()]
+            listed = _joined(_with_test(name, arguments))
             needs_number = name in _OF_NUMBERS or (name in _FORMATS and node.summed)
             code = _converted(node, "number").closed() if needs_number else node.code
             if sign == "is":
-                is_numeric = name in TESTS and _NO_NUMBERS.isdisjoint(one.kind for one in arguments)
-                code += before + (f" {PREFIX}{name}" if is_numeric else written) + _joined(arguments)
+                code, meant = (code + before + one + listed for one in (written, f" {PREFIX}{name}"))
+                if name in TESTS and arguments:
+                    code = _chosen(code, meant, arguments[len(arguments) // 2])
                 node = _Node(code, "other", is_open=True)
                 continue
-            listed = _joined(_with_test(name, arguments))
-            if name in AGGREGATES and len(code) < _LONGEST:
+            if name in AGGREGATES and _has_effect(code + listed):
+                node = _Node(f"{code}|{PREFIX}{name}{listed}")
+            elif name in AGGREGATES and len(code) < _LONGEST:
                 own = f"{code}|{PREFIX}{name}{listed} if {code}|{PREFIX}numbers{listed}"
                 node = _Node(f" ({own} else {code}{before}{written}{listed})")
             else:
@@ -262,13 +276,18 @@ class _Parser:
 def _with_test(name: str, nodes: list[_Node]) -> list[_Node]:
     """The arguments of a filter in their brackets. If one names a comparison, it names that of `meaning`."""
     at = 1 + _PLACE_OF_TEST.get(name, len(nodes))
-    if (
-        len(nodes) > at + 2
-        and (test := nodes[at].code.strip()[1:-1]) in TESTS
-        and nodes[at + 2].kind not in _NO_NUMBERS
-    ):
-        return [*nodes[:at], _Node(f'"{PREFIX}{test}"'), *nodes[at + 1 :]]
+    if len(nodes) > at + 2 and (test := nodes[at].code.strip()[1:-1]) in TESTS:
+        chosen = _chosen(f'"{test}"', f'"{PREFIX}{test}"', nodes[at + 2])
+        return [*nodes[:at], _Node(chosen), *nodes[at + 1 :]]
     return nodes
+
+
+def _chosen(plain: str, meant: str, other: _Node) -> str:
+    """The code for a test against `other`. Only the engine's own test can tell a missing value from null."""
+    if other.kind in _NO_NUMBERS or len(plain) > _LONGEST:
+        return plain
+    is_known = other.kind != "unknown" or _has_effect(other.code)
+    return meant if is_known else f" ({plain} if {_IS_NULL.format(other.closed())} else {meant})"
 
 
 def _joined(nodes: list[_Node]) -> str:

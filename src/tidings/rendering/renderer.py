@@ -36,6 +36,7 @@ from tidings.rendering.values import (
     with_members,
     with_null_defaults,
 )
+from tidings.rendering.variables import passes_unchanged
 
 _PATH_ENDS = re.compile(r"[.\[]")
 _NOTHING: Mapping[str, str] = MappingProxyType({})
@@ -81,6 +82,8 @@ class Renderer:
         missing = [name for name in template.variables.get(channel, ()) if name not in variables]
         if missing:
             raise RenderError([form.lacks(name, self._engine) for name in missing])
+        if template.schema is not None and not passes_unchanged(template.schema, variables):
+            variables = fitted(template.schema, variables, whole=True)
         try:
             filled = self._fill(form, variables, locales, extra)
         except RenderError:

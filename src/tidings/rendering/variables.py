@@ -1,6 +1,7 @@
 """Checks a template's variables against the JSON Schema of the template."""
 
 from collections.abc import Mapping
+from contextlib import suppress
 from itertools import islice
 from typing import Any
 
@@ -52,6 +53,14 @@ def check_variables(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> 
         return [] if validator.checks.is_valid(variables) else _named_faults(validator, variables)
     except ValueError:  # what jsonschema-rs raises for values nested deeper than this
         return [_TOO_DEEP]
+
+
+def passes_unchanged(schema: Mapping[str, Any], variables: Mapping[str, Any]) -> bool:
+    """Whether a cheap check shows that no number needs another form."""
+    with suppress(ValueError):
+        validator = validator_of(msgspec.json.encode(schema))
+        return validator.load.most <= SIMPLE_LOAD and validator.checks.is_valid(without_readings(variables))
+    return False
 
 
 def _named_faults(validator: SchemaValidator, variables: Mapping[str, Any]) -> list[Fault]:
