@@ -155,9 +155,7 @@ function asFields(item: BatchItem): Json {
   if (sender != null) fields.email = { sender, ...given(rest.email ?? {}) };
   const isSms = rest.channel === "sms" && text != null;
   const email = Object.entries({ subject, html, text: isSms ? null : text }).filter(([, value]) => value != null);
-  if (email.length) {
-    fields.content = { ...rest.content, email: { ...rest.content?.email, ...Object.fromEntries(email) } };
-  }
+  if (email.length) fields.content = { ...rest.content, email: Object.fromEntries(email) };
   if (isSms) fields.content = { ...fields.content as object, sms: { text } };
   return fields;
 }

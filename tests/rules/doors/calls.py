@@ -45,7 +45,7 @@ def as_fields(options: Options) -> dict[str, Any]:
     fields = dict(options)
     if "template" in fields:
         fields["template_id"] = fields.pop("template")
-    if "subject" in fields:
+    if "subject" in fields or "text" in fields:
         fields["content"] = {
             "email": {name: fields.pop(name) for name in ("subject", "text", "html") if name in fields}
         }

@@ -32,6 +32,7 @@ from support.commands import run_command
 from support.npm import NODE
 from tidings.client import RemoteProblem, Tidings
 from tidings.contracts.batches import BatchDefaults, NewBatch
+from tidings.contracts.notifications import FOLLOWERS as TYPED_FOLLOWERS
 from tidings.contracts.notifications import NewNotification
 from tidings_client.testing import fake_tidings
 from typescript.package import install
@@ -142,14 +143,13 @@ async def _after_dry_run(system: System, call: Call) -> None:
 async def _whole_client(client: Tidings, call: Call) -> None:
     def typed(kind: type, fields: dict[str, Any]) -> Any:
         """The fields as keyword arguments. `variables` and None stay as the caller has them."""
-        types = {one.name: one.type for one in msgspec.structs.fields(kind)}
-        try:
-            values = {
-                name: one if one is None or name == "variables" else msgspec.convert(one, types[name])
-                for name, one in fields.items()
-            }
-        except (msgspec.ValidationError, KeyError, UnicodeError) as error:
-            raise DoesNotApply("its types cannot express this request") from error
+        types, values = {one.name: one.type for one in msgspec.structs.fields(kind)}, dict(fields)
+        for name, one in fields.items():
+            if name == "to" and one == FOLLOWERS:
+                values[name] = TYPED_FOLLOWERS
+            elif one is not None and name != "variables":
+                written = {"external_id": one} if name == "to" and isinstance(one, int) else one
+                values[name] = msgspec.convert(_with_ids_as_text(written), types[name])
         return kind(**values)
 
     try:
@@ -162,6 +162,15 @@ async def _whole_client(client: Tidings, call: Call) -> None:
             await client.notifications.send_batch(NewBatch(notifications=items, defaults=defaults))
     except RemoteProblem as problem:
         raise Refused(problem) from problem
+
+
+def _with_ids_as_text(value: object) -> object:
+    """The types of `tidings.client` have own ids only as texts, and these tests have no other numbers."""
+    if isinstance(value, dict):
+        return {name: _with_ids_as_text(one) for name, one in value.items()}
+    if isinstance(value, list):
+        return [_with_ids_as_text(one) for one in value]
+    return str(value) if type(value) is int else value
 
 
 def _python(client: tidings_client.Tidings, call: Call) -> None:

@@ -22,8 +22,9 @@ TEMPLATES = {
     "values": "{{ 'on' if on else 'off' }} {{ tags | length }} {{ order.total + 1 }} "
     "{{ code }} {{ note is none }}",
 }
+UNSUBSCRIBE = re.compile(r"http://[^\s\"<>\\]+/unsubscribe/[^\s\"<>\\]+")
 DOUBLES = ("Python's double", "TypeScript's double")
-KNOWS_NO_VALUES = {"Python's double": "it checks the names of fields, not their values"}
+ONLY_VALID_TYPES = {"tidings.client": "its types have no such field or value"}
 KNOWS_NO_USERS = dict.fromkeys(DOUBLES, "a double does not check whether users exist")
 
 
@@ -158,7 +159,7 @@ async def test_a_failed_look_up(table, nothing):
         await visit.follow(visit.ada)
         assert await visit.is_refused(to=nothing, topic=visit.topic, **NOTE)
 
-    await table.holds(check)
+    await table.holds(check, ONLY_VALID_TYPES if nothing in ("", [None]) else None)
 
 
 async def test_an_empty_list(table):
@@ -182,6 +183,19 @@ async def test_a_failed_look_up_in_a_batch(table, place):
         item, defaults = ({"to": None}, {}) if place == "item" else ({}, {"to": None})
         with suppress(Refused):
             await visit.send_many(item | {"topic": visit.topic}, **defaults, **NOTE)
+        assert await visit.arrived() == {}
+
+    await table.holds(check)
+
+
+@pytest.mark.parametrize("name", ["to", "user_id"])
+async def test_a_failed_look_up_beside_default_followers(table, name):
+    """An item whose recipient has no value does not go to the followers in the defaults."""
+
+    async def check(visit):
+        await visit.follow(visit.ada)
+        with suppress(Refused):
+            await visit.send_many({name: None}, to=FOLLOWERS, topic=visit.topic, **NOTE)
         assert await visit.arrived() == {}
 
     await table.holds(check)
@@ -224,8 +238,10 @@ async def test_a_copy_does_not_act_for_the_recipient(table):
 
     async def check(visit):
         await visit.send(to=visit.ada, email={"bcc": [visit.bo]}, category="news", **NOTE)
-        (copy,) = (await visit.emails())["bo"]
-        for link in set(re.findall(r"http://[^\s\"<>\\]+/unsubscribe/[^\s\"<>\\]+", shown(copy))):
+        emails = await visit.emails()
+        (own,), (copy,) = emails["ada"], emails["bo"]
+        assert UNSUBSCRIBE.search(shown(own))
+        for link in set(UNSUBSCRIBE.findall(shown(copy))):
             async with visit.system.http.post(link, data={"List-Unsubscribe": "One-Click"}):
                 pass
         await visit.send(to=visit.ada, category="news", **NOTE)
@@ -235,17 +251,18 @@ async def test_a_copy_does_not_act_for_the_recipient(table):
 
 
 async def test_a_copy_beside_a_dead_mailbox(table):
-    """If the main recipient is suppressed, a copy arrives, or the timeline says that it was not sent."""
+    """A copy for a suppressed recipient is only sent from an email program. Otherwise a step names it."""
 
     async def check(visit):
         await visit.system.call("POST", "/v1/suppressions", {"email": visit.ada, "reason": "manual"})
         await visit.send(to=visit.ada, email={"cc": [visit.bo]}, **NOTE)
         if visit.door_name in EMAIL_DOORS:
             assert await visit.arrived() == {"bo": ["Hello"]}
-        elif not await visit.arrived():
+        else:
+            assert await visit.arrived() == {}
             (row,) = await visit.notifications()
             found = await visit.system.call("GET", f"/v1/notifications/{row['id']}")
-            assert "cop" in json.dumps(found["timeline"]).lower()
+            assert "cc[0]" in [step.get("target") for step in found["timeline"]], found["timeline"]
 
     await table.holds(check, {"dry run": "it expects that nothing is sent, so there is no timeline"})
 
@@ -339,6 +356,20 @@ async def test_own_text_replaces_common_html(table):
     await table.holds(check)
 
 
+async def test_own_text_replaces_the_default_content(table):
+    """The email in a default `content` is replaced whole, so an item needs its own subject."""
+
+    async def check(visit):
+        content = {"email": {"subject": "For all", "text": "Common", "html": "<p>Common"}}
+        with suppress(Refused):
+            await visit.send_many({"to": visit.bo, "text": "Hello"}, content=content)
+        await visit.send_many({"to": visit.ada, **NOTE}, content=content)
+        assert await visit.arrived() == {"ada": ["Hello"]}
+        assert "Common" not in shown((await visit.emails())["ada"][0])
+
+    await table.holds(check, {"tidings.client": "its types have no email without a subject"})
+
+
 async def test_variables_are_merged(table):
     """Variables are merged by name, and an item's own content replaces the template."""
 
@@ -361,7 +392,7 @@ async def test_one_bad_item(table, bad):
             await visit.send_many({"to": visit.ada} | bad, {"to": visit.bo}, template="greeting")
         assert await visit.arrived() == ({} if visit.door_name == "all_or_nothing" else {"bo": ["Hello you"]})
 
-    await table.holds(check, KNOWS_NO_VALUES if "variables" in bad else None)
+    await table.holds(check, ONLY_VALID_TYPES if "email" in bad else None)
 
 
 @pytest.mark.parametrize(
@@ -375,7 +406,7 @@ async def test_a_misspelt_field(table, mistake):
     async def check(visit):
         assert await visit.is_refused(**{"to": visit.ada, "template": "greeting"} | mistake)
 
-    await table.holds(check, KNOWS_NO_VALUES if "priority" in mistake else None)
+    await table.holds(check, ONLY_VALID_TYPES)
 
 
 async def test_no_content(table):

@@ -239,6 +239,8 @@ def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
 def with_defaults(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
     """Options or fields of the API with their defaults, by the gateway's rules. None removes a default."""
     replaced = {name for option in _given(own) for name in _REPLACED_BY.get(option, ())}
+    if "user_id" in own and isinstance(to := defaults.get("to"), Mapping) and "followers" in to:
+        replaced.add("to")  # A look-up that found no user must not reach the followers.
     common = {name: value for name, value in defaults.items() if name not in replaced}
     merged = {**common, **own}
     for name in MERGED_BY_NAME:

@@ -211,6 +211,9 @@ def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
         yield "$.template_id", "Give either `template_id` or `content`"
     if "content" in request and request.get("variables"):
         yield "$.variables", "Variables only work with a template"
+    match request:
+        case {"content": {"email": dict() as email}} if not email.get("subject"):
+            yield "$.content.email.subject", "An email needs a subject"
 
 
 def _faults_of_recipients(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
