@@ -244,6 +244,26 @@ async def test_unsent_copy_has_a_step(
 
 
 @pytest.mark.parametrize(
+    ("choice", "reason"),
+    [
+        ({"email": False}, Reason.CHANNEL_SWITCHED_OFF),
+        ({"categories": {"general": {"email": False}}}, Reason.CATEGORY_SWITCHED_OFF),
+    ],
+)
+async def test_copy_that_has_opted_out(
+    *, world, handler, reports, newsletter, new_message, message, copy, arrived, choice, reason
+):
+    """The opt-out stays with the address, also after an erasure. Required emails still arrive."""
+    users, path = world.users.http, f"/users/{await world.add_user(email=copy)}"
+    (await users.patch(f"{path}/preferences?by=recipient", json=choice)).raise_for_status()
+    (await users.delete(path)).raise_for_status()
+    await handler.deliver(newsletter)
+    assert (reason, "bcc[0]") in [(one.reason, one.target) for one in await steps(reports, newsletter, 3)]
+    await handler.deliver(new_message(email=message.email, **content_of("receipts")))
+    assert await arrived() == [2, 2, 1]
+
+
+@pytest.mark.parametrize(
     "reason", [Reason.ADDRESS_SUPPRESSED, Reason.RECIPIENT_REFUSED, Reason.EXPIRED, Reason.ATTEMPTS_EXHAUSTED]
 )
 async def test_copies_of_an_unsent_email_have_steps(

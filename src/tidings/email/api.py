@@ -70,7 +70,7 @@ async def send_test_email(
 
 async def _is_suppressed(address: str, users: UsersClient) -> bool:
     try:
-        return bool(await users.suppressed([address]))
+        return bool((await users.check_addresses([address])).suppressed)
     except (RemoteUnavailable, RemoteProblem) as error:
         raise Unavailable(
             "Cannot check the suppression list, because the user service is not responding",

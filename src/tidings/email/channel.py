@@ -14,8 +14,9 @@ from tidings.contracts.contents import NotificationContent
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
-from tidings.contracts.users import Contact, SuppressionReason
+from tidings.contracts.users import Contact, SuppressionReason, sender_key
 from tidings.delivery.channel import DeliveryChannel
+from tidings.delivery.consent import sender_of
 from tidings.delivery.directory import service_down
 from tidings.delivery.outcome import Failed, Refused, Retry
 from tidings.email.attachments import Attachments
@@ -104,7 +105,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         if sum(file.size or 0 for file in message.email.attachments) >= LARGE_BYTES:
             gc.collect(1)  # until then, the traceback of a failed send keeps its files in memory
         files = await self._attachments.load(message.email)
-        left_out = await self._left_out([*message.email.cc, *message.email.bcc])
+        left_out = await self._left_out([*message.email.cc, *message.email.bcc], message, template.category)
         if not isinstance(files, tuple):
             return files
         if isinstance(left_out, Retry):
@@ -124,8 +125,7 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
         apart = []
         for key, address in parts.copies.items():
             if address in content.left_out:
-                why = "belongs to the sandbox" if is_magic(address) else "is on the suppression list"
-                copies[key] = Failed(Reason.ADDRESS_SUPPRESSED, f"The address {why}")
+                copies[key] = content.left_out[address]
             else:
                 copies[key] = replace(outbound, content=inert, unsubscribe_url=None, only_copy=key)
             if (
@@ -150,12 +150,32 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
             return email
         return msgspec.structs.replace(email, text=await self._renderer.text_of(email.html))
 
-    async def _left_out(self, copies: Sequence[str]) -> frozenset[str] | Retry:
-        """The copies that must not be sent: suppressed addresses, and those of the sandbox."""
+    async def _left_out(
+        self, copies: Sequence[str], message: DeliveryMessage, category_id: str
+    ) -> dict[str, Failed] | Retry:
+        """The copies that must not be sent: those that opted out or are suppressed, and the sandbox's."""
         if not copies:
-            return frozenset()
+            return {}
         try:
-            suppressed = await self._users.suppressed(copies)
+            found = await self._users.check_addresses(copies)
         except (RemoteUnavailable, RemoteProblem) as error:
             return service_down("users", error)
-        return suppressed | frozenset(filter(is_magic, copies))
+        category = self._users.categories.get(category_id)
+        switches = {
+            None: Reason.CHANNEL_SWITCHED_OFF,
+            sender_key(sender_of(message, category).id): Reason.CHANNEL_SWITCHED_OFF,
+            category_id: Reason.CATEGORY_SWITCHED_OFF,
+        }
+        left_out = {
+            address: Failed(switches[one.category], "The address has opted out of such emails")
+            for address, opt_outs in found.opt_outs.items()
+            for one in opt_outs
+            if one.channel is Channel.EMAIL
+            and one.category in switches
+            and not (category and category.required)
+        }
+        for address in copies:
+            if is_magic(address) or address in found.suppressed:
+                why = "belongs to the sandbox" if is_magic(address) else "is on the suppression list"
+                left_out[address] = Failed(Reason.ADDRESS_SUPPRESSED, f"The address {why}")
+        return left_out

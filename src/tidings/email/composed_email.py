@@ -1,14 +1,15 @@
 """The parts of an email, before it becomes MIME or a provider's JSON."""
 
 import asyncio
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import Final, TypeVar
 
 from msgspec import structs
 
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.delivery.channel import OutboundMessage, Provider
+from tidings.delivery.outcome import Failed
 from tidings.email.senders.sender import EmailSender
 from tidings.kit.mail.addresses import NamedAddress
 
@@ -37,14 +38,14 @@ class AttachedFile:
 class ComposedEmail:
     """A rendered email with its sender and its files.
 
-    `left_out` are requested copies that must not be sent.
+    `left_out` are requested copies that must not be sent, each with its outcome.
     """
 
     email: RenderedEmail
     sender: EmailSender
     files: tuple[AttachedFile, ...] = ()
     category: str | None = None
-    left_out: frozenset[str] = frozenset()
+    left_out: Mapping[str, Failed] = field(default_factory=dict)
 
 
 OutboundEmail = OutboundMessage[ComposedEmail, str]

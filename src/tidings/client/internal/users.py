@@ -294,11 +294,11 @@ class UsersClient:
             if entry.source.startswith(source):
                 await self._http.call("DELETE", f"/suppressions/{entry.id}", attempts=3)
 
-    async def suppressed(self, emails: Sequence[str]) -> frozenset[str]:
-        """The addresses that are on the suppression list, for any reason, out of at most 100."""
+    async def check_addresses(self, emails: Sequence[str]) -> SuppressionFindings:
+        """Which of at most 100 addresses are on the suppression list, for any reason, or have opt-outs."""
         query = SuppressionCheck(emails=list(emails))
         answer = await self._http.call("POST", "/suppressions/check", body=query, attempts=3)
-        return frozenset(answer.read(SuppressionFindings).suppressed)
+        return answer.read(SuppressionFindings)
 
     async def succeeded(self, **address: str | None) -> None:
         """Report that an address got a message. This ends a suppression that was only presumed."""

@@ -11,6 +11,7 @@ from tidings.contracts.base import Incoming, Outgoing
 from tidings.contracts.channels import WithAddresses
 from tidings.contracts.users.destinations import WrittenDestination
 from tidings.contracts.users.fields import EmailAddress, PhoneNumber
+from tidings.contracts.users.preferences import OptOut
 
 
 class SuppressionReason(StrEnum):
@@ -76,7 +77,11 @@ class SuppressionCheck(Incoming, frozen=True, kw_only=True):
     phones: Annotated[list[PhoneNumber], Meta(max_length=100)] = []
 
 
-class SuppressionFindings(Outgoing, frozen=True, kw_only=True):
-    """The suppressed addresses and phone numbers, as you wrote them."""
+class SuppressionFindings(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
+    """The suppressed addresses and phone numbers, as you wrote them.
+
+    `opt_outs` has those of each email address that has any.
+    """
 
     suppressed: list[str]
+    opt_outs: dict[str, list[OptOut]] = {}

@@ -4,7 +4,9 @@ from collections.abc import Awaitable, Callable, Collection, Sequence
 from uuid import UUID
 
 from tidings.contracts.channels import SINGLE_KINDS, channels_with, kind_of
+from tidings.contracts.decoding import convert
 from tidings.contracts.definitions import AddressKind
+from tidings.contracts.users import OptOut
 from tidings.kit.database import Connection, Database
 from tidings.users.addresses import address_columns, is_address
 from tidings.users.opt_outs.rules import DIGEST, Choice, padded_keys, refusals, staying_with
@@ -37,6 +39,14 @@ _READ = f"""
     select {REFUSED % "$2"} as refused,
         array(select encode(token_sha256, 'hex') from push_tokens where user_id = users.id) as devices
     from users where id = $1
+"""
+
+_AT_ADDRESSES = f"""
+    select address, channel, nullif(category, '') as category, min(said_at) as since
+    from unnest($1::text[]) as address join opt_outs on subject = any(array(
+        select {DIGEST.format(pads="pads", address="address")} from unnest($2::bytea[]) as pads
+    ))
+    group by 1, 2, 3 order by 1, 2, 3
 """
 
 _REFUSE = """
@@ -161,6 +171,13 @@ class OptOuts:
         """The opt-outs that apply to a user."""
         row = await connection.fetchrow(_READ, user_id, self.keys)
         return [] if row is None else refusals(row["refused"], row["devices"])
+
+    async def at_addresses(self, database: Database, addresses: Sequence[str]) -> dict[str, list[OptOut]]:
+        """The opt-outs of each address that has any, even if no user has the address."""
+        found: dict[str, list[OptOut]] = {}
+        for row in await database.fetch(_AT_ADDRESSES, addresses, self.keys):
+            found.setdefault(row["address"], []).append(convert(dict(row), OptOut))
+        return found
 
     async def note(
         self, connection: Connection, user_id: UUID, choices: Collection[Choice], address: str | None = None

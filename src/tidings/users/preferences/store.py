@@ -9,7 +9,7 @@ import msgspec
 from tidings.contracts.decoding import convert
 from tidings.contracts.digests import Frequency
 from tidings.contracts.senders import DEFAULT_SENDER
-from tidings.contracts.users import Category, NewPreferences, Preferences, sender_key
+from tidings.contracts.users import Category, NewPreferences, OptOut, Preferences, sender_key
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.http.entity_tags import require_tag, tag_of
@@ -35,6 +35,10 @@ class PreferencesStore:
         self._database = database
         self._forget = forget
         self._opt_outs = opt_outs
+
+    async def opt_outs_at(self, addresses: Sequence[str]) -> dict[str, list[OptOut]]:
+        """The opt-outs that stay with these addresses."""
+        return await self._opt_outs.at_addresses(self._database, addresses)
 
     async def read(self, user_id: UUID) -> Preferences:
         """The preferences of a user.

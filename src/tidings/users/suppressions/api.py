@@ -29,6 +29,7 @@ from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
 from tidings.users.phone_numbers import PhoneNumbers, escaped
+from tidings.users.preferences.store import PreferencesStore
 from tidings.users.suppressions.rules import checked_suppression, with_normal_address
 from tidings.users.suppressions.store import SuppressionFilter, SuppressionStore
 from tidings.users.validation import refuse, unstorable
@@ -85,7 +86,10 @@ routes = Routes(
     errors={422: INVALID},
 )
 async def check_suppressions(
-    data: JSONBody[SuppressionCheck], suppression_store: Store, phone_numbers: Phones
+    data: JSONBody[SuppressionCheck],
+    suppression_store: Store,
+    preferences_store: NamedDependency[PreferencesStore],
+    phone_numbers: Phones,
 ) -> SuppressionFindings:
     """Returns the suppressed addresses and phone numbers, as you wrote them. Case does not matter."""
     refuse(unstorable(data))
@@ -93,7 +97,10 @@ async def check_suppressions(
     for phone in data.phones:
         with suppress(ValueError):  # an invalid number is not on the list
             written[phone] = phone_numbers.normal(phone)
-    return SuppressionFindings(suppressed=await suppression_store.among(written))
+    return SuppressionFindings(
+        suppressed=await suppression_store.among(written),
+        opt_outs=await preferences_store.opt_outs_at(data.emails),
+    )
 
 
 @routes.get(
