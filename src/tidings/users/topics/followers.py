@@ -17,6 +17,7 @@ from tidings.contracts.topics import prefixes_of
 from tidings.kit.audit.store import record
 from tidings.kit.database import Database
 from tidings.kit.errors import Conflict
+from tidings.users.pairs import paired_with
 from tidings.users.people.erasures import hold_erasures
 from tidings.users.people.names import find_users, ids_of
 from tidings.users.people.placeholders import end_placeholders
@@ -120,9 +121,11 @@ class FollowerStore:
             found = await find_users(connection, names) if names else {}
             actor_id = found.get(query.actor or "")
             named = {name: user_id for name in query.names if (user_id := found[name])}
+            paired = await paired_with(connection, actor_id) if actor_id else []
+            known = Participants(actor_id=actor_id, paired_with_actor=paired, named=named)
             if query.topic is None:
-                return Participants(actor_id=actor_id, named=named)
+                return known
             ((followers, muting),) = await connection.fetch(
                 _ALL, query.topic, [query.topic, *prefixes_of(query.topic)]
             )
-        return Participants(actor_id=actor_id, followers=followers, muting=muting, named=named)
+        return msgspec.structs.replace(known, followers=followers, muting=muting)

@@ -46,7 +46,7 @@ class FanOut:
         self._finder = finder
         self._request = request
         self._category_id = category_id
-        self._common = [replace(one, actor_id=people.actor_id) for one in common]
+        self._common = [replace(one, actor_id=next(iter(people.actor_ids), None)) for one in common]
         self._may_have_muted = people.may_have_muted
         self._numbers = count()
         self.group_id = group_id_of(common[0].notification_id)
@@ -55,7 +55,7 @@ class FanOut:
         def reason_for(one: ResolvedRecipient) -> LeftOutReason | None:
             if not one.user_id:
                 return "unknown_user"
-            if one.user_id == people.actor_id:
+            if one.user_id in people.actor_ids:
                 return "actor"
             return None if firsts.setdefault(one.user_id, one) is one else "repeated"
 

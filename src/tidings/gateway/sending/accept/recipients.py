@@ -45,12 +45,12 @@ log = structlog.get_logger(__name__)
 class People(NamedTuple):
     """The people of an event: everyone that it names, in order, and its actor.
 
-    `may_have_muted` has the ids of those whose contacts have to be read for their mutes. `warnings` are
-    about the entries of `to`.
+    `actor_ids` has the actor's id first, then those of paired users. `may_have_muted` has the ids of those
+    whose contacts have to be read for their mutes. `warnings` are about the entries of `to`.
     """
 
     named: Sequence[ResolvedRecipient]
-    actor_id: str | None
+    actor_ids: Sequence[str]
     may_have_muted: Container[str]
     warnings: Sequence[RequestWarning] = ()
 
@@ -258,8 +258,8 @@ class RecipientFinder:
         return [found[distinct.index(one)] for one in actors]
 
 
-def _actor_in(found: Participants) -> str | None:
-    return str(found.actor_id) if found.actor_id else None
+def _actor_in(found: Participants) -> list[str]:
+    return [str(one) for one in (found.actor_id, *found.paired_with_actor) if one]
 
 
 def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient]:

@@ -145,7 +145,7 @@ class RequestResolver:
         common = _messages(request, content, caller, key=key, user_id="", named=FoundRecipient())
         people = await self.recipients.find_people(request, caller, dry_run=dry_run)
         warnings += people.warnings
-        if request.actor is not None and people.actor_id is None:
+        if request.actor is not None and not people.actor_ids:
             warnings.append(UNKNOWN_ACTOR)
         event = FanOut(self.recipients, request, content.template.category, common, people)
         if room is not None:
