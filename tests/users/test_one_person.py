@@ -258,6 +258,28 @@ async def test_erasure_of_a_pair(users, pair, name, path, both):
     assert [bool((await person(users, one))["erased_at"]) for one in (own, alone)] == [True, both]
 
 
+@pytest.mark.parametrize("store", [by_put, by_to, by_import])
+@BY_ADDRESS
+async def test_users_at_former_addresses(users, store, name, field, address):
+    """A confirmation goes to each new address and a notice to each old one. The erasure covers them all."""
+    addresses = [address() for _ in range(3)]
+    await by_put(users, name, **{field: addresses[0]})
+    (confirmed,) = await ids_of(users, addresses[1])
+    for one in addresses[1:]:
+        await store(users, name, **{field: one})
+    (told,) = await ids_of(users, addresses[0])
+    stranger = (await by_put(users, f"{name}-2")).json()["id"]
+    await by_put(users, f"{name}-2", **{field: addresses[0]})
+
+    export = (await users.get(f"/users/{name}/export?include_paired=true")).json()
+    await users.delete(f"/users/{name}", params={"include_paired": True})
+
+    assert export["former_addresses"] == addresses[1::-1]
+    assert {one["user"]["id"] for one in export["paired"]} == {confirmed, told}
+    assert [one["id"] for address in addresses for one in await people_at(users, address)] == [stranger]
+    assert (await users.get(f"/users/{export['user']['id']}/export")).json()["former_addresses"] == []
+
+
 @pytest.mark.parametrize("own_id", ["4711", "team/4 ü", "export", "0b9e5a52-6c1e-4a53-9d4b-0d7e6f1c2a10"])
 async def test_external_id_in_paths(users, own_id):
     """Every operation on a user accepts it. After the erasure, it is unknown."""

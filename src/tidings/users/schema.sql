@@ -334,6 +334,7 @@ CREATE TABLE users (
     readings jsonb DEFAULT '{}'::jsonb NOT NULL,
     taken_over_at timestamptz,
     set_at jsonb,
+    former_addresses text[],
     CONSTRAINT users_external_id_key UNIQUE (external_id),
     CONSTRAINT users_pkey PRIMARY KEY (id)
 );
@@ -652,6 +653,14 @@ begin
                 times := times || jsonb_build_object(key, clock_timestamp());
             end if;
         end loop;
+        foreach key in array array[nullif(lower(old.email), lower(new.email)), nullif(old.phone, new.phone)] loop
+            if key is not null then
+                new.former_addresses := (key || array_remove(new.former_addresses, key))[:10];
+            end if;
+        end loop;
+    end if;
+    if new.erased_at is not null then
+        new.former_addresses := null;
     end if;
     if old.attributes <> new.attributes then
         for key in select jsonb_object_keys(old.attributes || new.attributes) loop

@@ -53,6 +53,7 @@ class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
     """A user with preferences, devices and destinations. After `erased_at`, no personal data is left.
 
     `paired_with` lists other users with the same address, if either they or this user have no `external_id`.
+    It includes users without an `external_id` who have a former address of this user.
     """
 
     id: UUID
@@ -174,6 +175,7 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
     """
 
     user: User
+    former_addresses: list[str] = []
     removed_tokens: list[dict[str, Any]] = []
     removed_destinations: list[RemovedDestination] = []
     suppressions: list[Suppression] = []

@@ -25,7 +25,7 @@ from tidings.kit.ids import new_id, now, uuid_of
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FIELDS, is_address
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
-from tidings.users.pairs import PAIRED, paired_with
+from tidings.users.pairs import EVER_PAIRED, paired_with
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.erasures import add_erasure
 from tidings.users.people.identities import LOCK, attach_ids, find_ids, taken_ids
@@ -55,7 +55,7 @@ _USER = f"""
         (select json_agg({DEVICE_AS_JSON} order by id) from push_tokens where user_id = users.id), '[]'
     ) as tokens,
     {DESTINATIONS_AS_JSON} as destinations,
-    {PAIRED} as paired_with,
+    {EVER_PAIRED} as paired_with,
     {REFUSED % "$2"} as refused
 """
 
@@ -107,6 +107,7 @@ SELECT_LISTS = """
     where user_id = $1 order by audiences.id
 """
 _MUTES = f"select {MUTES_AS_JSON} from users where id = $1"
+_FORMER_ADDRESSES = "select coalesce(former_addresses, '{}') from users where id = $1"
 _IS_ERASED = "select erased_at is not null from users where id = $1"
 _EXTERNAL_ID = "select external_id from users where id = $1"
 _FILTERS_WITH_ID = """
@@ -304,7 +305,7 @@ class UserStore:
         that nothing is sent to the address if it is imported again.
         """
         async with self._database.transaction() as connection:
-            paired = await paired_with(connection, user_id)
+            paired = await paired_with(connection, user_id, EVER_PAIRED)
             rows = await connection.fetch(LOCK, [user_id, *paired] if include_paired else [user_id])
             erased = [row["id"] for row in rows]
             for one in erased:
@@ -336,9 +337,11 @@ class UserStore:
             lists = await connection.fetch(SELECT_LISTS, user_id)
             topics = await topics_of(connection, user_id)
             mutes = await connection.fetchval(_MUTES, user_id)
+            former_addresses = await connection.fetchval(_FORMER_ADDRESSES, user_id)
             replies = await replies_of(connection, user_id, user.phone) if with_replies else []
         found = {
             "user": user,
+            "former_addresses": former_addresses,
             "removed_tokens": removed,
             "removed_destinations": [dict(row) for row in destinations],
             "suppressions": [dict(row) for row in suppressions],
