@@ -12,6 +12,7 @@ import aiohttp
 import msgspec
 import stamina
 
+from tidings.client.numbers import with_numbers
 from tidings.contracts.base import given
 from tidings.contracts.decoding import decode
 from tidings.kit.breaker import CallBreaker
@@ -100,6 +101,8 @@ class ServiceHttp:
 
     With `patience`, a retry waits as long as the service asks for (`Retry-After`). If that is longer than
     `patience` seconds, there is no retry. Without `patience`, `Retry-After` is ignored.
+
+    With `checks_numbers`, bodies pass through `sendable`. Services do not need that for values from JSON.
     """
 
     def __init__(
@@ -111,12 +114,14 @@ class ServiceHttp:
         seconds: float = 2.0,
         rest_seconds: float = BREAKER_SECONDS,
         patience: float | None = None,
+        checks_numbers: bool = False,
     ) -> None:
         self._session = session
         self._base_url = base_url.rstrip("/")
         self._credential = credential
         self._timeout = aiohttp.ClientTimeout(total=seconds)
         self._patience = patience
+        self._checks_numbers = checks_numbers
         self._breaker = CallBreaker(failures=BREAKER_FAILURES, seconds=rest_seconds)
 
     async def call(
@@ -135,6 +140,7 @@ class ServiceHttp:
             RemoteProblem: rejected (4xx).
             RemoteUnavailable: no response, a 5xx, 429, or an earlier attempt is still running.
         """
+        body = sendable(body) if self._checks_numbers else body
         content = None if body is None else encode_json(given(body))
         async for attempt in stamina.retry_context(
             on=self._is_worth_repeating, attempts=attempts, wait_initial=0.05, wait_max=0.5, timeout=None
@@ -263,6 +269,18 @@ class ServiceHttp:
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise RemoteUnavailable(f"{self._base_url} is not responding: {_reason(error)}") from error
         return _checked(answer, self._base_url)
+
+
+def sendable(body: object) -> object:
+    """An application's request, with its numbers in the form that templates need.
+
+    Raises:
+        Unsendable: a value is NaN or infinite, or contains itself.
+    """
+    try:
+        return with_numbers(body)
+    except (ValueError, RecursionError) as error:
+        raise Unsendable(f"This cannot be sent: {error}") from error
 
 
 def _reason(error: Exception) -> str:

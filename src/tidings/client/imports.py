@@ -6,7 +6,7 @@ from typing import Any, Literal, TypedDict
 
 import msgspec
 
-from tidings.client.http import Params, RemoteUnavailable, ServiceHttp
+from tidings.client.http import Params, RemoteUnavailable, ServiceHttp, sendable
 from tidings.client.paging import query
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportOutline
@@ -133,7 +133,8 @@ def _requests(things: Iterable[msgspec.Struct]) -> Iterator[bytes]:
 
 def _given_fields(thing: msgspec.Struct) -> dict[str, object]:
     # Fields that a line leaves out do not change, so leave out fields without a value.
-    return {name: value for name, value in msgspec.to_builtins(thing).items() if value not in (None, {})}
+    fields = msgspec.to_builtins(sendable(thing))
+    return {name: value for name, value in fields.items() if value not in (None, {})}
 
 
 def _added(total: Imported, events: list[ImportEvent]) -> Imported:

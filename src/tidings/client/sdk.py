@@ -78,7 +78,12 @@ class Tidings:
         def http() -> ServiceHttp:
             # Each part has its own breaker, so a service that is down behind the gateway does not stop sends.
             return ServiceHttp(
-                session, self._url, lambda: self._api_key, seconds=self._seconds, patience=PATIENCE
+                session,
+                self._url,
+                lambda: self._api_key,
+                seconds=self._seconds,
+                patience=PATIENCE,
+                checks_numbers=True,
             )
 
         self.notifications = NotificationsClient(http())

@@ -51,12 +51,13 @@ def as_filters(filters: Mapping[str, object], *, cancels: bool = False) -> dict[
 
 
 def as_json(body: object) -> bytes:
-    """The JSON of a request. Half a character becomes U+FFFD.
+    """The JSON of a request. Half a character becomes U+FFFD, and `attributes` get numbers as variables do.
 
     Raises:
         Refused: `invalid_request`: JSON has no form for one of its values.
     """
     try:
+        body = _with_numbers(body, inside=False)
         try:
             content = msgspec.json.encode(body, enc_hook=_text)
         except UnicodeEncodeError:
@@ -75,7 +76,7 @@ def with_numbers(variables: object) -> object:
         Refused: `invalid_request`: the variables contain themselves.
     """
     try:
-        return _with_numbers(variables)
+        return _with_numbers(variables, inside=True)
     except RecursionError as error:
         raise invalid(f"This cannot be sent: {error}") from error
 
@@ -85,12 +86,14 @@ def well_formed(text: str) -> str:
     return text if text.isascii() else text.encode("utf-16", "surrogatepass").decode("utf-16", "replace")
 
 
-def _with_numbers(value: object) -> object:
+def _with_numbers(value: object, *, inside: bool) -> object:
     if isinstance(value, dict):
-        return {name: _with_numbers(one) for name, one in value.items()}
+        return {
+            name: _with_numbers(one, inside=inside or name == "attributes") for name, one in value.items()
+        }
     if isinstance(value, list | tuple | set | frozenset):
-        return [_with_numbers(one) for one in value]
-    if isinstance(value, Decimal) and value.is_finite() and abs(value.adjusted()) < _MOST_DIGITS:
+        return [_with_numbers(one, inside=inside) for one in value]
+    if inside and isinstance(value, Decimal) and value.is_finite() and abs(value.adjusted()) < _MOST_DIGITS:
         digits = f"{value:f}"
         return int(value) if digits == str(int(value)) and abs(int(value)) <= _LARGEST_SAFE else digits
     return value

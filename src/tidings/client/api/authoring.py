@@ -64,7 +64,7 @@ class AuthoringClient:
     async def open(cls, url: str, api_key: str) -> "AsyncIterator[AuthoringClient]":
         """A client with kept connections to the gateway at `url`."""
         async with open_session() as session:
-            yield cls(ServiceHttp(session, url, lambda: api_key, seconds=SECONDS))
+            yield cls(ServiceHttp(session, url, lambda: api_key, seconds=SECONDS, checks_numbers=True))
 
     async def templates(
         self,

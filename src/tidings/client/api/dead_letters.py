@@ -46,7 +46,7 @@ class DeadLettersClient:
     async def open(cls, url: str, api_key: str) -> "AsyncIterator[DeadLettersClient]":
         """A client with kept connections to the gateway at `url`."""
         async with open_session() as session:
-            yield cls(ServiceHttp(session, url, lambda: api_key, seconds=SECONDS))
+            yield cls(ServiceHttp(session, url, lambda: api_key, seconds=SECONDS, checks_numbers=True))
 
     def find(self, wanted: DeadLetterFilter | None = None) -> Listing[DeadLetter, DeadLetters]:
         """All matching dead letters, newest first. Pages are requested as you iterate."""
