@@ -146,7 +146,10 @@ async def sent(remote: Remote, message: mail.EmailMessage, backend: type = Email
         ),
         ({"headers": {"Reply-To": "a@example.com, b@example.com"}}, ["a@example.com", "b@example.com"]),
         ({"headers": {"From": "Shop <shop@example.com>"}}, "shop@example.com"),
-        ({"reply_to": ["nobody"]}, "nobody"),  # the gateway rejects it and names it
+        ({"reply_to": ["nobody", "Ada <ada@example.com>"]}, "ada@example.com"),
+        ({"reply_to": ["ada@example.com <ada@example.com>"]}, "ada@example.com"),
+        ({"reply_to": ["root@localhost"], "from_email": "shop@example.com"}, "shop@example.com"),
+        ({"from_email": "app@localhost"}, None),
         ({"from_email": "webmaster@localhost"}, None),
     ],
 )

@@ -142,6 +142,34 @@ async def test_repeated_message_arrives_once(site: Site, backend, option) -> Non
     assert [len(await site.emails(address)) for address in recipients] == [1, 1, 1]
 
 
+@both_backends
+async def test_message_for_a_mail_server(site: Site, backend) -> None:
+    """What the API would reject is repaired, and the header's key applies to each recipient separately."""
+    ada, bob, cy = addresses("ada", "bob", "cy")
+    headers = {"Idempotency-Key": str(uuid4()), "X-Tidings-Confidential": "true", "Content-Language": "de"}
+    for to in ([ada, bob], [cy], [ada, bob]):
+        message = EmailMessage(
+            "x" * 2_400, "b7c\0f0", "app@localhost", to, headers=headers, reply_to=["a@db1"]
+        )
+        assert await site.send(backend, message) == 1
+    for address in (ada, bob, cy):
+        (email,) = await site.emails(address)
+        assert (email.get_body().get_content().strip(), email["Reply-To"]) == ("b7cf0", None)
+    (notification,) = await site.notifications(cy)
+    shown = await site.stack.http.get(f"{site.stack.gateway}/v1/notifications/{notification['id']}/content")
+    assert (shown.status_code, "b7cf0" in shown.text) == (200, False)
+
+
+async def test_dedupe_key_of_another_recipient(site: Site, caplog) -> None:
+    """The logger reports the recipient who gets nothing."""
+    key = str(uuid4())
+    for address in addresses("ada", "bob"):
+        message = EmailMessage("Hi", "Hi", to=[address])
+        message.tidings = {"dedupe_key": key}
+        await site.send(EmailBackend, message)
+    assert "not sent to b…@example.com, because" in caplog.text
+
+
 @pytest.mark.parametrize("copies", ["cc", "bcc"])
 async def test_repeat_of_what_an_earlier_release_sent(site: Site, copies) -> None:
     """The message counts as sent. Another message with its `request_id` is rejected."""

@@ -21,6 +21,10 @@ _BLANKS = re.compile(r"[\s\x00-\x1f\x7f<>]+")
 _NEEDS_QUOTES = re.compile(r'[()\[\]:;@\\,"]')
 _WRITABLE = re.compile(r'(?:[^ "(),:;<>@\[\\\]]+|"[^"\\]*")@[A-Za-z0-9_-]+(?:\.[A-Za-z0-9_-]+)*')
 """Addresses that the API can show in a header. It rejects the whole email if it cannot show one."""
+_ATOM = r'[^ "(),.:;<>@\[\\\]]+'
+_LABEL = r"(?!-)[a-z0-9-]{1,63}(?<!-)"
+_PUBLIC = re.compile(rf"{_ATOM}(?:\.{_ATOM})*@(?:{_LABEL}\.)+{_LABEL}(?<![0-9])")
+_PRIVATE = re.compile(r"\.(?:arpa|invalid|local|localhost|onion|(?<!@simulator\.tidings\.)test)$")
 
 
 class Mailbox(NamedTuple):
@@ -64,6 +68,13 @@ def mailbox_of(written: str) -> Mailbox:
         with suppress(HeaderParseError, LookupError, ValueError):
             name = str(make_header(decode_header(name)))
     return Mailbox(_BLANKS.sub(" ", name).strip()[:MAX_NAME_CHARS], address, written)
+
+
+def is_public(address: str) -> bool:
+    """Whether an address can get emails from Tidings. In case of doubt it can, and the gateway decides."""
+    plain = _with_ascii_domain(address.replace("\u3002", ".").replace("\uff61", ".")).lower()
+    fits = plain.isprintable() and len(address.encode(errors="replace")) <= MAX_ADDRESS_BYTES
+    return bool(fits and _PUBLIC.fullmatch(plain) and not _PRIVATE.search(plain))
 
 
 def masked(written: str) -> str:

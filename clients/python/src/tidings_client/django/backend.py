@@ -1,7 +1,8 @@
 """The email backend that sends each message to Tidings immediately, and the base of all backends."""
 
 import logging
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 from functools import cache
 from typing import Any, cast
 
@@ -40,6 +41,16 @@ class TidingsBackend(BaseEmailBackend):
         """The client for the mailer's gateway, optionally with another `patience`."""
         return _client(self._url, self._api_key, self._patience if patience is None else patience)
 
+    @contextmanager
+    def _one_message(self) -> Iterator[None]:
+        """Log the error of a message instead of raising it, if the backend should `fail_silently`."""
+        try:
+            yield
+        except TidingsError as error:
+            if not self.fail_silently:
+                raise
+            _log.warning("Tidings has not accepted an email: %s", error.code)
+
 
 class EmailBackend(TidingsBackend):
     """Sends emails to the gateway. Once `send_messages` returns, they will not be lost."""
@@ -52,12 +63,8 @@ class EmailBackend(TidingsBackend):
         """
         sent = 0
         for message in email_messages:
-            try:
+            with self._one_message():
                 sent += self._send(message)
-            except TidingsError as error:
-                if not self.fail_silently:
-                    raise
-                _log.warning("Tidings has not accepted an email: %s", error.code)
         return sent
 
     def _send(self, message: EmailMessage) -> bool:

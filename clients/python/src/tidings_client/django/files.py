@@ -7,10 +7,12 @@ from typing import Any
 
 from django.core.mail import EmailMessage
 
+from tidings_client.django.headers import CONTROLS
 from tidings_client.options import Attachment
 from tidings_client.values import well_formed
 
 ANY_BYTES = "application/octet-stream"
+MAX_NAME_CHARS = 255
 
 _TOKEN = re.compile(r"[\w!#$&^.+-]{1,127}", re.ASCII)
 _QUOTABLE = re.compile(r"[ !#-:<-\[\]-~]{0,200}")
@@ -42,7 +44,9 @@ def file_of(name: str | None, content: Any, kind: str | None) -> Attachment:  # 
     if not isinstance(content, bytes | bytearray | memoryview):
         content, kind = _encoded(well_formed(str(content)), kind)
     extension = guess_extension(kind.partition(";")[0].strip()) or ""
-    return {"filename": name or f"attachment{extension}", "content": bytes(content), "content_type": kind}
+    name = CONTROLS.sub(" ", str(name or ""))[-MAX_NAME_CHARS:]  # the ending tells the type
+    name = name if name.strip() else f"attachment{extension}"
+    return {"filename": name, "content": bytes(content), "content_type": kind}
 
 
 def _encoded(text: str, kind: str) -> tuple[bytes, str]:

@@ -7,38 +7,32 @@ import msgspec
 from django.conf import settings
 from django.core.mail import EmailMessage
 
-from tidings_client.django.addresses import Mailbox, mailbox_of
+from tidings_client.django.addresses import Mailbox, is_public, mailbox_of
 from tidings_client.django.files import attachment_of, file_of
-from tidings_client.django.parts import first_key
+from tidings_client.django.headers import accepted, on_one_line, options_in
+from tidings_client.django.parts import first_key, recipients_of
 from tidings_client.django.senders import addresses_in, one_or_all, with_from
 from tidings_client.options import Attachment, EmailOptions, NewNotification, ShownAddress
 from tidings_client.values import as_json
 
 MAX_SHOWN = 1_000
-OWN_HEADERS = {
-    "bcc",
-    "cc",
-    "date",
-    "from",
-    "list-unsubscribe",
-    "list-unsubscribe-post",
-    "message-id",
-    "mime-version",
-    "reply-to",
-    "return-path",
-    "sender",
-    "subject",
-    "to",
-}
-"""Headers that Tidings writes itself, or takes from elsewhere in the message."""
+MAX_SUBJECT_CHARS = 2_000
+MAX_TEXT_CHARS = 500_000
+MAX_FILES = 20
+MAX_FILE_BYTES = 10 * 1024 * 1024
+MAX_REPLY_TO = 20
 
 
 def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotification:
-    """The options of a message. Its own override those of its mailer, and these override the setting."""
+    """The options of a message. Its own override those of its mailer, and these override the setting.
+
+    Raises:
+        Refused: `invalid_request`: a header for Tidings is not valid.
+    """
     options: NewNotification = {"category": "transactional"}
     for given in (getattr(settings, "TIDINGS_EMAIL", None), of_mailer, getattr(message, "tidings", None)):
         options.update(given or NewNotification())
-    return options
+    return options_in(message.extra_headers, options)
 
 
 def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotification:
@@ -74,6 +68,20 @@ def earlier_form(message: EmailMessage, email: NewNotification) -> tuple[NewNoti
     return _with_from(email | {"to": first.written, "email": options}, message), list(map(str, to))
 
 
+def can_arrive(email: NewNotification) -> bool:
+    """Whether an email has a valid recipient and is within the limits, for backends that cannot ask."""
+    options = email["email"]
+    files, replies = options["attachments"], options.get("reply_to") or ""
+    return (
+        any(is_public(mailbox_of(one).address) for one in recipients_of(email))
+        and max(len(email.get("text") or ""), len(email.get("html") or "")) <= MAX_TEXT_CHARS
+        and len(files) <= MAX_FILES
+        and sum(len(one["content"]) for one in files if isinstance(one.get("content"), bytes))
+        <= MAX_FILE_BYTES
+        and (isinstance(replies, str) or len(replies) <= MAX_REPLY_TO)
+    )
+
+
 def as_row(request: object) -> str:
     """The JSON for a table. Values that JSON does not have, such as lazy translations, become text."""
     return as_json(msgspec.to_builtins(request, enc_hook=lambda value: str.__str__(str(value)))).decode()
@@ -98,30 +106,38 @@ def _shown(message: EmailMessage, name: str, recipients: list[Mailbox]) -> list[
 
 def _content(message: EmailMessage) -> tuple[NewNotification, list[Attachment]]:
     """The text and the html, and all that goes along."""
-    text: NewNotification = {"subject": str(message.subject).strip() or "(no subject)"}
+    subject = str(message.subject).strip()
+    if len(subject) > MAX_SUBJECT_CHARS or "\0" in subject or not on_one_line(subject):
+        subject = on_one_line(subject)  # other subjects stay as they are, for the fingerprint
+    text: NewNotification = {"subject": subject[:MAX_SUBJECT_CHARS] or "(no subject)"}
     files = [attachment_of(one) for one in message.attachments]
     body = (message.body, "text/html" if message.content_subtype == "html" else "text/plain")
     for content, given in (body, *(getattr(message, "alternatives", None) or ())):
         kind = given.partition(";")[0].strip().lower()
         if kind == "text/html":
-            text.setdefault("html", str(content))
+            text.setdefault("html", str(content).replace("\0", ""))
         elif kind == "text/plain":
-            text.setdefault("text", str(content))
+            text.setdefault("text", str(content).replace("\0", ""))
         elif kind == "text/calendar" or not kind.startswith("text/"):  # others say the same for few programs
             files.append(file_of(None, content, given))
     if text.get("html") and not text.get("text"):
         text.pop("text", None)  # Tidings makes one
+    if len(subject) > MAX_SUBJECT_CHARS:
+        files.append(file_of("subject.txt", subject, "text/plain"))
     return text, files
 
 
 def _options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
-    headers = {name: str(value) for name, value in message.extra_headers.items()}
+    entries = list(map(str, message.reply_to or ()))
+    if "reply-to" in map(str.lower, message.extra_headers):
+        entries = [_header(message, "reply-to", "")]
+    named = [mailbox_of(one).address for entry in entries for one in addresses_in(entry.strip(" ,"))]
+    unusable = [("X-Unusable-Addresses", f"Reply-To: {one}") for one in named if not is_public(one)]
     options: EmailOptions = {
-        "headers": {name: value for name, value in headers.items() if name.lower() not in OWN_HEADERS},
+        "headers": accepted([*unusable, *message.extra_headers.items()]),
         "attachments": files,
     }
-    reply_to = _header(message, "reply-to", ", ".join(map(str, message.reply_to or ())))
-    if replies := addresses_in(reply_to):
+    if replies := list(filter(is_public, named)):
         options["reply_to"] = one_or_all(replies)
     return options
 

@@ -21,7 +21,7 @@ from django.utils import timezone
 
 from tidings_client.django import parts
 from tidings_client.django.backend import TidingsBackend
-from tidings_client.django.messages import as_row, email_of, options_of
+from tidings_client.django.messages import as_row, can_arrive, email_of, options_of
 from tidings_client.django.senders import MAILER
 from tidings_client.errors import Refused, TidingsError
 from tidings_client.options import NewNotification
@@ -45,15 +45,18 @@ class OutboxEmailBackend(TidingsBackend):
     """
 
     def send_messages(self, email_messages: Sequence[mail.EmailMessage]) -> int:
-        """Write messages into the table, in the current transaction."""
-        emails = [self._rows(message) for message in email_messages]
-        rows = [row for email in emails for row in email]
+        """Write messages into the table, in the current transaction. Count those that can arrive."""
+        rows, count = [], 0
+        for message in email_messages:
+            with self._one_message():
+                email = email_of(message, self.options)
+                rows += self._rows(message, email)
+                count += can_arrive(email)
         _model().objects.bulk_create(rows)
         transaction.on_commit(partial(send_waiting, rows, self.client(PATIENCE_AFTER_COMMIT)))
-        return sum(map(bool, emails))
+        return count
 
-    def _rows(self, message: mail.EmailMessage) -> "list[WaitingEmail]":
-        email = email_of(message, self.options)
+    def _rows(self, message: mail.EmailMessage, email: NewNotification) -> "list[WaitingEmail]":
         if (alias := getattr(self, "alias", None)) not in {None, "default"}:
             email["metadata"] = {**email["metadata"], MAILER: str(alias)}
         has_key = bool(options_of(message, self.options).get("request_id"))

@@ -5,8 +5,10 @@ recipients. The first of them has the `request_id` as its idempotency key.
 
 The first address that the email shows gets the key of the message, so that the application can find it. Each
 other key is the XOR of the message's key and a hash of the address. So a part can compute all its keys.
+With the header `Idempotency-Key`, the first key has that hash too, so that it applies to each recipient.
 """
 
+import logging
 import re
 from contextlib import suppress
 from typing import Any, cast
@@ -15,7 +17,7 @@ from uuid import NAMESPACE_URL, UUID, uuid5
 import msgspec
 
 from tidings_client.django.addresses import mailbox_of, masked
-from tidings_client.django.senders import selection
+from tidings_client.django.senders import KEY_FOR_EACH, selection
 from tidings_client.errors import Fault, Refused, TidingsError
 from tidings_client.options import NewNotification
 from tidings_client.sync import Tidings
@@ -26,6 +28,8 @@ MAX_TOGETHER = 100
 REUSED = "idempotency_key_reused"
 
 _RECIPIENT = re.compile(r"\$(?:\.notifications\[(\d+)\])?\.(?:to|user_id)\b")
+
+_log = logging.getLogger("tidings_client")
 
 
 def recipients_of(part: NewNotification) -> list[str]:
@@ -77,9 +81,14 @@ def send(part: NewNotification, tidings: Tidings) -> None:
     common, notifications = selection.apply(part, tidings), notifications_of(part)
     if len(notifications) == 1:
         try:
-            tidings.send(**(common | notifications[0]))
+            accepted = tidings.send(**(common | notifications[0]))
         except Refused as refused:
             raise _explained(refused, recipients_of(part)[0]) from None
+        if any(warning.code == "deduplicated_for_other_recipient" for warning in accepted.warnings):
+            _log.warning(
+                "An email is not sent to %s, because an email to another recipient has its dedupe_key",
+                masked_recipients(part),
+            )
     else:
         defaults = {name: value for name, value in common.items() if name not in notifications[0]}
         tidings.send_many(notifications, all_or_nothing=True, **cast("NewNotification", defaults))
@@ -122,7 +131,8 @@ def _key_of(part: NewNotification, recipient: str) -> str:
 def _hash_of(part: NewNotification, recipient: str) -> int:
     options, key = part.get("email", {}), mailbox_of(recipient).key
     shown = [*options.get("shown_to", ()), *options.get("shown_cc", ())]
-    return 0 if shown and mailbox_of(shown[0]["address"]).key == key else uuid5(NAMESPACE_URL, key).int
+    is_first = shown and mailbox_of(shown[0]["address"]).key == key
+    return 0 if is_first and KEY_FOR_EACH not in part.get("metadata", {}) else uuid5(NAMESPACE_URL, key).int
 
 
 def _xor(key: str, number: int) -> str:

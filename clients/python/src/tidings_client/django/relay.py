@@ -8,10 +8,10 @@ from django.core.mail import EmailMessage
 from django.db import connection
 
 from tidings_client.django.backend import TidingsBackend
-from tidings_client.django.messages import as_row, email_of, options_of
+from tidings_client.django.messages import as_row, can_arrive, email_of, options_of
 from tidings_client.django.parts import notifications_of, parts_of
-from tidings_client.django.senders import as_sent
-from tidings_client.options import as_notification
+from tidings_client.django.senders import KEY_FOR_EACH, as_sent
+from tidings_client.options import NewNotification, as_notification
 
 _NUL = re.compile(r"(\\\\)|\\u0000")
 """U+0000 in JSON, which `jsonb` rejects. The group keeps an escaped backslash, which `u0000` may follow."""
@@ -21,21 +21,33 @@ class RelayEmailBackend(TidingsBackend):
     """Emails are sent if and only if their transaction commits. The application never calls Tidings."""
 
     def send_messages(self, email_messages: Sequence[EmailMessage]) -> int:
-        """Insert a row for each recipient, in the current transaction."""
-        emails = [self._requests(message) for message in email_messages]
+        """Insert a row for each recipient, in the current transaction. Count the messages that can arrive."""
+        requests, count = [], 0
+        for message in email_messages:
+            with self._one_message():
+                email = email_of(message, self.options)
+                # The relay creates the idempotency keys, and rejects a row that has its own.
+                key = (
+                    None
+                    if KEY_FOR_EACH in email["metadata"]
+                    else options_of(message, self.options).get("request_id")
+                )
+                requests += _requests(email, key)
+                count += can_arrive(email) and not key
         name = getattr(settings, "TIDINGS_OUTBOX_TABLE", "tidings_outbox")
         table = ".".join(map(connection.ops.quote_name, name.split(".")))
-        if requests := [request for email in emails for request in email]:
+        if requests:
             rows = ", ".join(["(%s)"] * len(requests))
             with connection.cursor() as cursor:
                 cursor.execute(f"insert into {table} (request) values {rows}", requests)  # noqa: S608 - a setting
-        return sum(map(bool, emails))
+        return count
 
-    def _requests(self, message: EmailMessage) -> list[str]:
-        # The relay creates the idempotency keys, and rejects a row that has its own.
-        key = {"request_id": options_of(message, self.options).get("request_id")}
-        return [
-            _NUL.sub(r"\1", as_row(as_notification({**as_sent(part), **own, **key}, {})))
-            for part in parts_of(email_of(message, self.options))
-            for own in notifications_of(part)
-        ]
+
+def _requests(email: NewNotification, key: str | None) -> list[str]:
+    requests = []
+    for part in parts_of(email):
+        for own in notifications_of(part):
+            once = {"dedupe_key": own["request_id"]} if KEY_FOR_EACH in email["metadata"] else {}
+            request = as_notification({**as_sent(part), **once, **own, "request_id": key}, {})
+            requests.append(_NUL.sub(r"\1", as_row(request)))
+    return requests

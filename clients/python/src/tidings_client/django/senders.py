@@ -7,7 +7,7 @@ from typing import Final, cast
 
 from django.conf import settings
 
-from tidings_client.django.addresses import masked
+from tidings_client.django.addresses import is_public, masked
 from tidings_client.errors import Refused
 from tidings_client.options import EmailOptions, NewNotification
 from tidings_client.sync import Tidings
@@ -16,6 +16,7 @@ from tidings_client.sync import Tidings
 # release may find them. It sends them too, and the address gets the replies.
 FROM: Final = "tidings_client.from"
 GETS_REPLIES: Final = "tidings_client.from_gets_replies"
+KEY_FOR_EACH: Final = "tidings_client.key_for_each"
 MAILER: Final = "tidings_client.mailer"
 
 KEPT_SECONDS: Final = 60.0
@@ -32,7 +33,7 @@ def with_from(notification: NewNotification, from_email: str) -> NewNotification
     addresses = addresses_in(from_email)
     if len(addresses) == 1 and "@" in addresses[0]:
         noted[FROM] = addresses[0]
-    replies = [address for address in addresses if address not in _usual()]
+    replies = [address for address in addresses if is_public(address) and address not in _usual()]
     if replies and "reply_to" not in options:
         options["reply_to"] = one_or_all(replies)
         noted[GETS_REPLIES] = "yes"
@@ -45,13 +46,13 @@ def as_sent(notification: NewNotification) -> NewNotification:
     options = plain.get("email", EmailOptions()).items()
     kept = {name: value for name, value in options if value or not name.startswith("shown_")}
     plain["email"] = cast("EmailOptions", kept)
-    notes = {FROM, GETS_REPLIES, MAILER}
+    notes = {FROM, GETS_REPLIES, KEY_FOR_EACH, MAILER}
     own = {name: text for name, text in plain.pop("metadata", {}).items() if name not in notes}
     return plain | {"metadata": own} if own else plain
 
 
 def addresses_in(header: str) -> list[str]:
-    """The addresses in a header. An unreadable header stays as it is, so that the gateway names it."""
+    """The addresses in a header. An unreadable header stays as it is."""
     found = [address for _, address in getaddresses([header]) if address]
     return found or list(filter(None, [header.strip()]))
 

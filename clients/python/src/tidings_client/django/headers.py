@@ -1,0 +1,97 @@
+"""The headers of Django's messages, which mean what they mean to the SMTP intake.
+
+The API rejects a whole email for one header, so this file repeats its rules. A header that the API accepts
+must stay unchanged, because it is part of the fingerprint of a repeated message.
+"""
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Final, cast
+from uuid import NAMESPACE_URL, uuid5
+
+from tidings_client.django.senders import KEY_FOR_EACH
+from tidings_client.errors import invalid
+from tidings_client.options import NewNotification
+
+MAX_HEADERS: Final = 50
+MAX_VALUE_CHARS: Final = 2_000
+MAX_WORD_CHARS: Final = 900
+CONTROLS: Final = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]+")
+
+_STRUCTURED = re.compile(
+    "archived-at|auto-submitted|feedback-id|importance|in-reply-to|list-(archive|help|id|owner|post|subscribe)"
+    "|precedence|priority|references|sensitivity|thread-index"
+)
+"""Headers for programs, in ASCII. `List-Unsubscribe` is missing, because Tidings writes its own."""
+_OTHERS = re.compile(
+    "comments|keywords|organization|thread-topic|x-(?!amz|authentic|envelope|forwarded|google|mailgun|mailin"
+    "|mc-|mj-|ms-exchange|msys|original|pm-|received|sender|ses-|sg-|sib-|smtp|spam|tidings)"
+    "[a-z0-9][a-z0-9_-]{0,73}"
+)
+
+
+def options_in(headers: Mapping[str, object], options: NewNotification) -> NewNotification:
+    """The options, with those that headers set. `X-Tidings-Confidential: false` takes nothing back.
+
+    Raises:
+        Refused: `invalid_request`: a header for Tidings is misspelt, or its value is not valid.
+    """
+    found: dict[str, object] = {}
+    for name, written in headers.items():
+        value = on_one_line(str(written))
+        match name.lower(), value.lower():
+            case ("x-tidings-category" | "x-tidings-priority", "") | ("x-tidings-confidential", "false"):
+                pass
+            case "x-tidings-category", _ if re.fullmatch("[a-z0-9][a-z0-9_.-]{0,99}", value):
+                found["category"] = value
+            case "x-tidings-priority", "critical" | "normal" | "bulk":
+                found["priority"] = value.lower()
+            case "x-tidings-confidential", "true":
+                found["confidential"] = True
+            case "idempotency-key", _ if value and not options.get("request_id"):
+                found["request_id"] = str(uuid5(NAMESPACE_URL, ascii(value)))
+                found["metadata"] = {**options.get("metadata", {}), KEY_FOR_EACH: "yes"}
+            case known, _ if known.startswith("x-tidings-"):
+                raise invalid(
+                    f"The header `{name}: {value}` is not valid. Use X-Tidings-Category (the id of a "
+                    "category), X-Tidings-Priority (critical, normal, bulk) or X-Tidings-Confidential "
+                    "(true, false)"
+                )
+    return options | cast("NewNotification", found)
+
+
+def accepted(headers: Iterable[tuple[str, object]]) -> dict[str, str]:
+    """The headers that the API accepts, or accepts once they are repaired. It takes each name only once."""
+    kept: dict[str, str] = {}
+    spellings: dict[str, str] = {}
+    for written_name, written in headers:
+        name, value = spellings.setdefault(written_name.lower(), written_name), str(written)
+        if not _is_accepted(name, value):
+            value = _shortened(value.split()) if name.lower() == "references" else on_one_line(value)
+        if name in kept:
+            if _STRUCTURED.fullmatch(name.lower()) or not value:
+                continue
+            value = f"{kept[name]}, {value}"
+        if _is_accepted(name, value):
+            kept[name] = value
+    return dict(list(kept.items())[:MAX_HEADERS])
+
+
+def on_one_line(text: str) -> str:
+    """A text with spaces for line breaks and other control characters."""
+    return CONTROLS.sub(" ", text).strip()
+
+
+def _is_accepted(name: str, value: str) -> bool:
+    if not name.isascii() or not value.strip() or len(value) > MAX_VALUE_CHARS or CONTROLS.search(value):
+        return False
+    if value.isascii() and max(map(len, value.split())) > MAX_WORD_CHARS:
+        return False
+    return bool(_OTHERS.fullmatch(name.lower()) or (value.isascii() and _STRUCTURED.fullmatch(name.lower())))
+
+
+def _shortened(references: list[str]) -> str:
+    """A long thread keeps its first email and the newest ones."""
+    while len(" ".join(references)) > MAX_VALUE_CHARS and len(references) > 1:
+        del references[1]
+    return " ".join(references)
