@@ -109,8 +109,9 @@ async def test_participants(users: httpx.AsyncClient, add_user: AddUser) -> None
     await users.post(f"/users/{ada}/mutes", json={"add": [{"topic": topic}]})
     known = await users.post("/participants", json={"actor": external, "topic": topic})
     unknown = await users.post("/participants", json={"actor": "no\0one", "topic": fresh()})
-    assert known.json() == {"actor_id": ada, "followers": [ada], "muting": [ada], "named": {}}
-    assert unknown.json() == {"actor_id": None, "followers": [], "muting": [], "named": {}}
+    unused = {"named": {}, "paired_with_actor": []}
+    assert known.json() == {"actor_id": ada, "followers": [ada], "muting": [ada], **unused}
+    assert unknown.json() == {"actor_id": None, "followers": [], "muting": [], **unused}
 
 
 async def test_limit(users: httpx.AsyncClient, users_settings: UsersSettings, add_user: AddUser) -> None:

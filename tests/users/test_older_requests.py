@@ -99,7 +99,8 @@ async def test_waiting_rows_apply_as_written(users, name, order, together, is_st
     if is_stored:
         await by_put(users, name, email=last)
     details = [{"email": fresh(), "locale": "en", "name": "Ada"}, {"email": fresh(), "locale": "de"}]
-    rows = [(now(), one) for one in [*details, {"email": last}]]
+    # Two readings of the clock can be equal.
+    rows = [(now() + timedelta(microseconds=n), one) for n, one in enumerate([*details, {"email": last}])]
 
     for some in [order] if together else [[place] for place in order]:
         await send(users, name, *(rows[place] for place in some))
