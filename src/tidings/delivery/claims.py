@@ -8,7 +8,7 @@ from msgspec import structs
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
 from tidings.contracts.messages import SENT_AGAIN
 from tidings.delivery.channel import OutboundMessage, Provider
-from tidings.delivery.ledger import Change, Ledger, LedgerUnavailable, WantedClaim, place_of
+from tidings.delivery.ledger import COPIES_FOLLOW, Change, Ledger, LedgerUnavailable, WantedClaim, place_of
 from tidings.delivery.ledger_entries import Abandoned, Claim, ClaimResponse, UnconfirmedSend, entry_name
 from tidings.delivery.outcome import (
     Cancelled,
@@ -52,7 +52,7 @@ class SendClaim:
         when_ambiguous: WhenAmbiguous,
     ) -> None:
         self._ledger = ledger
-        self._id, self._key, self._apart = outbound.message.notification_id, key, outbound.apart
+        self._id, self._key, self._outbound = outbound.message.notification_id, key, outbound
         self.place = place_of(self._id, key)
         self.policy = when_ambiguous
         self._expires_at = outbound.message.expires_at
@@ -131,7 +131,15 @@ class SendClaim:
         if self._sent_again:
             remark = f"{SENT_AGAIN}{self._sent_again}, so it may have arrived before]"
             detail = f"{detail or ''} {remark}".strip()
-        return structs.replace(answer, detail=detail, attempt=self._attempt, apart=self._apart)
+        return structs.replace(answer, detail=detail, attempt=self._attempt, apart=self._outbound.apart)
+
+    def changes_for(self, record: ProviderAccepted) -> list[Change]:
+        """The entries that store a record in the ledger."""
+        changes = [Change(self.place, record)]
+        if due := [key for key in record.apart if not isinstance(self._outbound.copies[key], Failed)]:
+            second = structs.replace(record, deferred=tuple(due))
+            changes.append(Change(place_of(self._id, COPIES_FOLLOW), second))
+        return changes
 
     async def settle(self, answer: Refused | Held) -> ProviderAccepted | Refused | Held:
         """End the claim of a message that no provider has accepted. A receipt may prove that one has."""

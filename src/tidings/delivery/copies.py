@@ -20,7 +20,7 @@ def open_copies(
     # A record that a receipt has written lists no copies.
     for key in taken.apart if taken.attempt else outbound.apart:
         yield key, outbound.copies[key]
-    for key in taken.deferred:
+    for key in (one for one in taken.deferred if one not in taken.apart):
         wait = Retry(Reason.PROVIDER_THROTTLED, "The provider rejected this copy temporarily", taken.provider)
         yield key, outbound.copies.get(key, wait) if sent.repeated else wait
     for key in taken.rejected:

@@ -61,6 +61,11 @@ REMEMBERED = 10_000
 """Entries that a process remembers, which takes 5 MB. While Redis is down, sends exist only there."""
 MOST_STEPS = 100
 """Steps in one call. More would block Redis for too long."""
+COPIES_FOLLOW: Final = "to"
+"""The field of a second record of an email, for workers that know no `apart` and would drop those copies.
+
+It lists them as deferred. Such a worker finds no address for this field, so it retries and sends nothing.
+"""
 _UNREACHABLE = (RedisError, OSError, TimeoutError)
 _SILENT = (RedisTimeoutError, TimeoutError)
 _AWAY = (RedisConnectionError, OSError)
@@ -127,6 +132,7 @@ class Ledger:
         """All confirmed and unconfirmed sends, by the key of the address or device; or `Cancelled`."""
         answer = await self._ask(lambda: self._histories.add(notification_id))
         fields = {field.decode(): state for field, state in answer.items()}
+        fields.pop(COPIES_FOLLOW, None)
         cancelled = fields.pop(CANCELLED, None)
         # A send without a claim may have been missed by a cancel. In that case, the message was sent.
         return Cancelled() if cancelled and not fields else {key: send_in(one) for key, one in fields.items()}

@@ -114,7 +114,7 @@ class Turns:
             if send.claim is not None and isinstance(answer, ProviderAccepted):
                 self.are_slow = at - send.claimed_at > SLOW_SECONDS
                 own.accepted[send] = record = send.claim.record_of(answer)
-                own.changes.append(Change(send.claim.place, record))
+                own.changes += send.claim.changes_for(record)
             else:
                 self.resume()  # the breaker counts failures in a row
                 send.end(answer)

@@ -26,9 +26,12 @@ _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f]+")
 
 
 def accepted(
-    provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply]
+    provider: str, reply: SmtpReply, envelope: Envelope, replies: Sequence[SmtpReply], apart: Sequence[str]
 ) -> ProviderAccepted:
-    """The answer for an accepted body. `replies` are those to RCPT; the detail names rejected copies."""
+    """The answer for an accepted body. `replies` are those to RCPT; the detail names rejected copies.
+
+    Copies that go `apart` also count as deferred, so that workers which know only that list send them.
+    """
     detail, recipients, deferred, refused = str(reply), envelope.recipients, [], []
     # Without copies, the only recipient was accepted.
     copies = zip(recipients[1:], replies[1:], strict=True) if len(recipients) > 1 else None
@@ -40,7 +43,11 @@ def accepted(
         deferred = [envelope.copies[to] for to, one in rejected if defers_recipient(one.code, one.text)]
         refused = [key for to, _ in rejected if (key := envelope.copies[to]) not in deferred]
     return ProviderAccepted(
-        provider=provider, detail=words(detail), at=now(), deferred=tuple(deferred), rejected=tuple(refused)
+        provider=provider,
+        detail=words(detail),
+        at=now(),
+        deferred=(*deferred, *apart),
+        rejected=tuple(refused),
     )
 
 

@@ -185,7 +185,7 @@ class Line:
         following = self._following = self._take_next(session)
         reply = await session.body(mail, self._data_seconds, following.mail if following else None)
         self._scheduler.took(self._lane, monotonic() - since)
-        return accepted(self._pool.name, reply, mail.envelope, replies)
+        return accepted(self._pool.name, reply, mail.envelope, replies, email.send.outbound.apart)
 
     async def _turn(self, email: QueuedEmail | None = None) -> bool:
         """Record the last answer, if there is one, and claim `email`. Returns whether it may be sent."""
