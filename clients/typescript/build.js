@@ -27,11 +27,13 @@ for (const [path, methods] of Object.entries(description.paths)) {
     else if (requestBody) uploads.push(name);
   }
 }
+const fields = Object.keys(description.components.schemas.NotificationRequest.properties);
 mkdirSync("src/generated", { recursive: true });
 writeFileSync(
   "src/generated/writes.ts",
   `export const KEYS: Record<string, { overrides?: string; bytes?: number } | null> = ${JSON.stringify(keys)};
-export const UPLOADS: string[] = ${JSON.stringify(uploads)};\n`,
+export const UPLOADS: string[] = ${JSON.stringify(uploads)};
+export const FIELDS: string[] = ${JSON.stringify(fields)};\n`,
 );
 writeFileSync(
   "src/generated/bodies.ts",

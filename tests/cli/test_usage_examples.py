@@ -48,6 +48,11 @@ curl() {{
 }}
 """
 
+PUSHED = """
+from tidings_client import tidings
+print(tidings.wait(tidings.find(request_id="ride-52-arrived").notifications[0].id).status)
+"""
+
 TYPED = [
     pytest.param(line.removeprefix("$ "), id=f"{page.name}: {line}")
     for page in sorted(DOCS.rglob("*.md"))
@@ -97,6 +102,8 @@ async def test_guides(started: Stack, page: Path, language: str) -> None:
         before += await waiting_work(started)
     known = {READER: user_id, SIMULATOR: started.simulator}
     run(page, folder_for(language, started), language, before=before, known=known)
+    if page == DOCS / "push.md":  # A provider rejects a token only after the 202.
+        assert _python(PUSHED, started.home.parent).strip() == "sent"
 
 
 @pytest.mark.parametrize("command", TYPED)

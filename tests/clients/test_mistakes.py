@@ -2,10 +2,11 @@
 
 from decimal import Decimal
 from math import nan
+from uuid import uuid4
 
 import pytest
 
-from client.remote import Remote, problem
+from client.remote import Remote, Reply, problem
 from clients.conftest import KEY, Both
 from tidings_client import Refused, Tidings, tidings
 from tidings_client.testing import fake_tidings
@@ -28,6 +29,45 @@ async def test_invalid_values_are_not_sent(ask: Both, remote: Remote) -> None:
         with pytest.raises(Refused, match=r"\$\.variables\.prices\[0\]"):
             await ask("send", "ada@example.com", "welcome", {"prices": [value]})
     assert not remote.asked
+
+
+@pytest.mark.parametrize("channel", ["inbox", "push", "chat"])
+def test_own_id_without_a_value(channel: str) -> None:
+    """An own id that is None is refused on a channel that uses no address. Guests get emails."""
+    to = {"external_id": None, "email": "ada@example.com"}
+    ways = [{"channel": channel}, {"also": [channel]}, {"fallback": {"channel": channel}}]
+    with fake_tidings() as fake:
+        for way in [*({"template": "news", **one} for one in ways), {"content": {channel: {"title": "Hi"}}}]:
+            for recipients in (to, [7, to]):
+                with pytest.raises(Refused, match="`external_id` is None"):
+                    tidings.send(recipients, **way)
+            assert (
+                tidings.send_many([{"to": to}], **way).refused == tidings.send_many([way], to=to).refused == 1
+            )
+        assert not fake.calls
+        tidings.send(to, "news", also=["sms"])
+        tidings.send({**to, "device": {"provider": "fcm", "token": "t"}}, "news", channel="push")
+
+
+def test_options_that_would_reach_others() -> None:
+    """Misspelt recipients do not reach the followers, and options do not contradict the arguments."""
+    with fake_tidings():
+        items = [{"external_id": None}, {"to": 7, "userId": None}, {"locale": None}]
+        batch = tidings.send_many(items, topic="issue:17", template="news")
+        assert [one.problem is None for one in batch.items] == [False, True, True]
+        for option in ("topic", "to", "user_id"):
+            with pytest.raises(Refused, match=f"no option `{option}`"):
+                tidings.send_to_followers("issue:17", "news", **{option: "ada"})
+        with pytest.raises(Refused, match="not both"):
+            tidings.send(uuid4(), "news", user_id=uuid4())
+
+
+async def test_erasure_returns_paired_users(ask: Both, remote: Remote) -> None:
+    """The caller learns who remains."""
+    left = [uuid4(), uuid4()]
+    link = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left)
+    remote.replies(Reply(b"", 204, headers={"Link": link}), Reply(b"", 204))
+    assert [await ask("erase_user", 7), await ask("erase_user", 7)] == [left, []]
 
 
 def test_users_by_external_id() -> None:
@@ -95,7 +135,10 @@ def test_half_an_emoji_is_replaced() -> None:
     ],
 )
 def test_decimals_keep_their_digits(digits: str, sent: object) -> None:
-    """A `Decimal` among the variables is a number if that has the same digits, and otherwise text."""
+    """A `Decimal` in variables or attributes is a number if that has the same digits, and otherwise text."""
     with fake_tidings() as fake:
+        tidings.put_user(7, attributes={"due": Decimal(digits)})
+        tidings.send([{"external_id": 7, "attributes": {"due": Decimal(digits)}}], "invoice")
+        assert fake.calls[0].body["attributes"] == fake.sent.pop()["to"][0]["attributes"] == {"due": sent}
         tidings.send("ada@example.com", "invoice", {"lines": [{"price": Decimal(digits)}]})
     assert fake.sent[0]["variables"] == {"lines": [{"price": sent}]}

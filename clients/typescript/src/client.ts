@@ -1,7 +1,7 @@
 import { readSecret, type Settings } from "./configuration.js";
 import { Refused } from "./errors.js";
 import { type Gateway, HttpGateway, replaced } from "./gateway.js";
-import { asNotifications, guardArguments } from "./guards.js";
+import { asNotifications, guardArguments, guardFollowers, withArguments } from "./guards.js";
 import {
   asBroadcast,
   asDefaults,
@@ -65,12 +65,14 @@ export class Tidings {
    * With your own `request_id`, you can call it again, even after a crash: it is sent once.
    */
   async send(to: Recipients, ...what: What): Promise<Accepted> {
-    return await this.#send({ ...asItem(what), to });
+    return await this.#send(withArguments(asItem(what), { to }));
   }
 
   /** Notify the followers of a topic, except the `actor` and those who have muted it. */
   async sendToFollowers(topic: string, ...what: What): Promise<Accepted> {
-    return await this.#send({ ...asItem(what), topic });
+    const item = withArguments(asItem(what), { topic });
+    guardFollowers(item);
+    return await this.#send(item);
   }
 
   /**
@@ -124,7 +126,7 @@ export class Tidings {
 
   /** Send a notification to everyone in an audience. With the same `request_id`, you get the same broadcast. */
   async sendBroadcast(audience: string, ...what: WhatToBroadcast): Promise<Broadcast> {
-    return await this.#ask("POST /v1/broadcasts", { body: { ...asBroadcast(asItem(what)), audience } });
+    return await this.#ask("POST /v1/broadcasts", { body: withArguments(asBroadcast(asItem(what)), { audience }) });
   }
 
   /** A broadcast with its progress. */
@@ -148,7 +150,7 @@ export class Tidings {
 
   /** Store or replace a user under your own id. */
   async putUser(externalId: UserName, details: Body<"PUT /v1/users/external/{external_id}">): Promise<User> {
-    const path = { external_id: asUser(externalId) };
+    const path = { external_id: asUser(externalId, "externalId") };
     return await this.#ask("PUT /v1/users/external/{external_id}", { path, body: details });
   }
 
@@ -159,14 +161,19 @@ export class Tidings {
 
   /** The user with your own id, if there is one. */
   async findUser(externalId: UserName): Promise<User | undefined> {
-    return (await this.#ask("GET /v1/users", { query: { external_id: asUser(externalId) } })).users[0];
+    const query = { external_id: asUser(externalId, "externalId") };
+    return (await this.#ask("GET /v1/users", { query })).users[0];
   }
 
-  /** Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone. */
-  async eraseUser(user: UserName, { include_paired }: { include_paired?: boolean } = {}): Promise<void> {
+  /**
+   * Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone.
+   * Returns the ids of the paired users who remain.
+   */
+  async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<string[]> {
     // The look-up also works with a gateway that takes only its own ids in this path.
     const path = { user_id: typeof user === "object" || isReserved(user) ? await this.#lookUp(user) : user };
-    await this.#ask("DELETE /v1/users/{user_id}", { path, query: { include_paired: include_paired || null } }, ONCE);
+    const parts = { path, query: { include_paired: options.include_paired || null }, signal: options.signal };
+    return await this.#ask("DELETE /v1/users/{user_id}", parts, { once: true, related: true }) ?? [];
   }
 
   /** A user's choices and opt-outs. */
@@ -225,13 +232,13 @@ export class Tidings {
 
   /** Send a user nothing about a topic or a prefix. `category` and `channel` narrow the mute. */
   async mute(user: UserName, topic: string, options: Mute = {}): Promise<void> {
-    const body = { add: [{ ...options, topic }] };
+    const body = { add: [withArguments(options, { topic })] };
     await this.#ask("POST /v1/users/{user_id}/mutes", { path: await this.#pathOf(user), body });
   }
 
   /** Remove the mute with these arguments. */
   async unmute(user: UserName, topic: string, options: Mute = {}): Promise<void> {
-    const body = { remove: [{ ...options, topic }] };
+    const body = { remove: [withArguments(options, { topic })] };
     await this.#ask("POST /v1/users/{user_id}/mutes", { path: await this.#pathOf(user), body });
   }
 
@@ -249,7 +256,8 @@ export class Tidings {
     options: { seconds?: number; preferences?: boolean } = {},
   ): Promise<Result<"POST /v1/tokens">> {
     // Without a `recipient`, the token would have all scopes of the API key.
-    return await this.#ask("POST /v1/tokens", { body: { ...options, recipient: asUser(externalId) } });
+    const body = withArguments(options, { recipient: asUser(externalId, "externalId") });
+    return await this.#ask("POST /v1/tokens", { body });
   }
 
   /** Add or update the endpoint with this name. Its `secret` is TIDINGS_CALLBACK_SECRET unless given. */
@@ -258,7 +266,8 @@ export class Tidings {
     url: string,
     options: Omit<Body<"PUT /v1/callback-endpoints/named/{name}">, "url"> = {},
   ): Promise<Result<"PUT /v1/callback-endpoints/named/{name}">> {
-    const body = { ...options, url, secret: options.secret || readSecret("TIDINGS_CALLBACK_SECRET") || null };
+    const secret = options.secret || readSecret("TIDINGS_CALLBACK_SECRET") || null;
+    const body = { ...withArguments(options, { url }), secret };
     return await this.#ask("PUT /v1/callback-endpoints/named/{name}", { path: { name }, body }, ONCE);
   }
 
@@ -288,14 +297,14 @@ export class Tidings {
   async #ask<O extends Operation>(
     operation: O,
     parts: Parts,
-    { once = false, anyResponse = false } = {},
+    { once = false, anyResponse = false, related = false } = {},
   ): Promise<Result<O>> {
     // A test may remove its double before a blob has been read.
     const gateway = replaced.__tidingsFake ?? this.#gateway;
     const { refused, ...draft } = draftCall(operation, parts);
     const body = draft.body instanceof Promise ? await draft.body : draft.body;
     if (once && takesKey(operation, body)) draft.headers["idempotency-key"] ??= crypto.randomUUID();
-    const result = await gateway.ask({ ...draft, body, anyResponse });
+    const result = await gateway.ask({ ...draft, body, anyResponse, related });
     for (const [index, { problem }] of refused) {
       Object.assign((result as Batch).items?.[index]?.problem ?? {}, { ...problem, errors: [] });
     }

@@ -1,6 +1,7 @@
 // Refuses calls that would silently do more or less than their caller meant. No guard relies on types.
 import type { Tidings } from "./client.js";
 import { invalid } from "./errors.js";
+import { FIELDS } from "./generated/writes.js";
 import { type Json, kindOf } from "./values.js";
 
 /** The arguments of each method. Those in braces must be objects, because the client reads their fields. */
@@ -36,6 +37,12 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   putCallbackEndpoint: "name, url, {options}",
   call: "operation, {input}",
 };
+/** The options of the methods that do not pass theirs on. The gateway rejects the unknown options of the others. */
+const OPTIONS: Record<string, string[]> = {
+  read: ["signal"],
+  wait: ["seconds", "signal"],
+  eraseUser: ["include_paired", "signal"],
+};
 const RECIPIENTS = ["to", "user_id"];
 const IDENTIFYING = /(^|_)id$|^(email|phone|address)$/;
 
@@ -54,6 +61,9 @@ export function guardArguments(methods: Tidings): void {
       const checked = names.map((one, at) =>
         one.startsWith("{") ? asObject(given[at], `${one} of ${name}`) : given[at]
       );
+      for (const [option, value] of Object.entries(OPTIONS[name] ? checked.at(-1) as Json : {})) {
+        if (value != null && !OPTIONS[name]?.includes(option)) throw invalid(`\`${name}\` has no option \`${option}\``);
+      }
       return await method.apply(this, checked);
     });
   }
@@ -63,6 +73,21 @@ export function guardArguments(methods: Tidings): void {
 export function asObject(value: unknown, name: string): Json {
   if (value == null || kindOf(value) === "Object") return (value ?? {}) as Json;
   throw invalid(`\`${name}\` must be an object with fields, but its type is ${kindOf(value)}`);
+}
+
+/** Options together with the arguments of their method. An option that contradicts an argument is refused. */
+export function withArguments<O extends object, A extends object>(options: O, given: A): O & A {
+  for (const [name, value] of Object.entries(given)) {
+    if (((options as Json)[name] ?? value) !== value) throw invalid(`\`${name}\` is given twice`);
+  }
+  return { ...options, ...given };
+}
+
+/** Refuse a recipient among the options of `sendToFollowers`, who would get the notification in their place. */
+export function guardFollowers({ to, user_id }: { to?: unknown; user_id?: unknown }): void {
+  if (user_id != null || (to != null && Object(to).followers !== true)) {
+    throw invalid("`sendToFollowers` takes no recipient. Use `send` with a `topic`");
+  }
 }
 
 /** The notifications of a batch. Any other value could become an empty notification, which reaches the followers. */
@@ -75,6 +100,11 @@ export function asNotifications(value: unknown): unknown[] {
 export function guardRequest(operation: string, query: Json, given: unknown): void {
   const body: Json = Object(given);
   if (/^POST \/v1\/notifications(\/dry-run)?$/.test(operation)) guardRecipient(body);
+  if (operation === "POST /v1/schedules") guardOwnIds(Object(body.notification));
+  for (const mute of operation.endsWith("/mutes") ? [body.add, body.remove].flat().map(Object) : []) {
+    const name = ["category", "channel"].find((one) => one in mute && mute[one] === undefined);
+    if (name) throw invalid(`\`${name}\` is undefined. For a mute that applies to all, leave it out or use \`null\``);
+  }
   if (operation === "POST /v1/tokens" && body.recipient == null) {
     const name = given == null ? "body" : lacking(body, ["recipient", "scopes"]);
     if (name) throw invalid(`\`${name}\` has no value. For a token with all scopes of the API key, leave it out`);
@@ -91,12 +121,36 @@ export function guardRequest(operation: string, query: Json, given: unknown): vo
 
 /** Refuse a notification whose recipient has no value, if the followers or the default recipient would get it. */
 export function guardRecipient(own: Json, defaults: Json = {}): void {
-  if (RECIPIENTS.some((name) => own[name] != null)) return;
+  const isNamed = RECIPIENTS.some((name) => own[name] != null);
+  const given = Object.fromEntries(Object.entries(own).filter(([, value]) => value !== undefined));
+  guardOwnIds({
+    ...defaults,
+    ...(isNamed && { to: null }),
+    ...(own.template_id != null && { content: null }),
+    ...given,
+  });
+  if (isNamed) return;
   const hasDefault = RECIPIENTS.some((name) => defaults[name] != null);
-  const name = lacking(own, RECIPIENTS) ?? (hasDefault ? undefined : lacking(defaults, RECIPIENTS));
+  const name = lackingRecipient(own) ?? (hasDefault ? undefined : lackingRecipient(defaults));
   if (name && (hasDefault || (own.topic ?? defaults.topic))) {
     throw invalid(`\`${name}\` has no value. For the followers of a topic, use \`to: { followers: true }\``);
   }
+}
+
+/** Refuse an own id without a value on a channel that uses no address. Another user may have the same address. */
+function guardOwnIds({ to, channel, also, fallback, content }: Json): void {
+  const parts = Object.keys(Object(content)).filter((name) => Object(content)[name] != null);
+  const channels = [channel, also, Object(fallback).channel, parts].flat();
+  for (const one of [to].flat().map(Object).filter((one) => lacking(one, ["external_id"]))) {
+    const name = ["inbox", "chat", ...one.device ? [] : ["push"]].find((name) => channels.includes(name));
+    if (name) throw invalid(`\`external_id\` has no value. On the channel \`${name}\`, another user could get this`);
+  }
+}
+
+/** An unknown field may be a misspelt recipient. The gateway would reject it if it had a value. */
+function lackingRecipient(fields: Json): string | undefined {
+  const unknown = Object.keys(fields).filter((name) => name !== "signal" && !FIELDS.includes(name));
+  return lacking(fields, [...RECIPIENTS, ...unknown]);
 }
 
 function isEmpty(value: unknown): boolean {

@@ -57,7 +57,7 @@ export interface Parts extends Abortable {
 }
 
 /** A call whose JSON may still wait for its blobs. */
-export interface Draft extends Omit<Call, "body" | "anyResponse"> {
+export interface Draft extends Omit<Call, "body" | "anyResponse" | "related"> {
   body: Call["body"] | Promise<string>;
   /** The notifications of a batch that the client refuses, by index. */
   refused: Map<number, Refused>;
@@ -132,7 +132,8 @@ function asBatch({ notifications, ...rest }: Fields, blobs: Blob[], refused: Dra
       guardRecipient(Object(item), Object(batch.defaults));
       return item;
     } catch (error) {
-      if (batch.all_or_nothing || !(error instanceof Refused)) throw error;
+      if (!(error instanceof Refused)) throw error;
+      if (batch.all_or_nothing) throw invalid(`$.notifications[${index}]: ${error.problem.detail}`);
       refused.set(index, error);
       return null;
     }

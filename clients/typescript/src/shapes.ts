@@ -26,7 +26,7 @@ export function checkRecipient({ to, user_id, topic }: Json): void {
     typeof one === "string" ? one.trim() : one.external_id ?? one.email ?? one.phone ?? one.device ?? one.destinations;
   const named = [to ?? user_id ?? []].flat() as Json[];
   const isForFollowers = (to ?? user_id) == null || Object(to).followers;
-  if (isForFollowers ? !topic : !named.length || !named.every(isNamed)) reject("$.to", "Name a recipient");
+  if (isForFollowers ? !topic : !named.every(isNamed)) reject("$.to", "Name a recipient");
 }
 
 /** Throw `Refused` unless a notification has either a template, or content for each of its channels. */
@@ -42,6 +42,13 @@ export function checkContent({ template_id, variables, content, category, channe
     if (name && !parts[name]) reject(`$.content.${name}`, "This part is missing");
   }
   if (parts.email && !parts.email.text && !parts.email.html) reject("$.content.email", "Give `text` or `html`");
+}
+
+/** Throw `Refused` unless a notification has at most one time to be sent, and a local one has no offset. */
+export function checkTime({ send_at, send_at_local }: Json): void {
+  if (send_at_local == null) return;
+  if (send_at != null) reject("$.send_at_local", "Give either `send_at` or `send_at_local`, not both");
+  if (/:\d\d(\.\d+)?[Z+-]/i.test(`${send_at_local}`)) reject("$.send_at_local", "A local time has no offset");
 }
 
 /** `isPart`: the shape adds rules to another one, which knows all fields. */

@@ -2,7 +2,7 @@
 import { Refused, type TidingsError, Unavailable } from "./errors.js";
 import { type Call, type Gateway, replaced } from "./gateway.js";
 import type { Operation, Schemas } from "./operations.js";
-import { checkBody, checkContent, checkRecipient } from "./shapes.js";
+import { checkBody, checkContent, checkRecipient, checkTime } from "./shapes.js";
 import { type Json, kindOf } from "./values.js";
 
 type Request = Schemas["NotificationRequest"];
@@ -107,7 +107,7 @@ class FakeTidings {
     };
     const id = crypto.randomUUID();
     const created_at = new Date().toISOString();
-    if (is(SEND)) return this.#accept(this.#checked(body));
+    if (`${method} ${path}` === SEND) return this.#accept(this.#checked(body));
     if (`${method} ${path}` === "POST /v1/notifications/batch") return this.#acceptBatch(body);
     if (is("GET /v1/notifications/{notification_id}")) return this.#find(name, "notification");
     if (is("POST /v1/notifications/{notification_id}/cancel")) {
@@ -164,8 +164,10 @@ class FakeTidings {
   }
 
   #checked(request: Fields): Fields {
+    checkBody(SEND, kindOf(request) === "Object" ? withoutNull(request) : request);
     checkRecipient(request);
     checkContent(request);
+    checkTime(request);
     if (request.request_id) this.#earlier(`notification ${request.request_id}`, request);
     return request;
   }
@@ -198,11 +200,8 @@ class FakeTidings {
     const defaults = withoutNull(batch.defaults ?? {});
     // An invalid notification does not make the batch invalid.
     checkBody("POST /v1/notifications/batch", { ...batch, defaults, notifications: notifications.map(() => ({})) });
-    const read = (own: unknown): Fields => {
-      const request = kindOf(own) === "Object" ? withDefaults(own as Json, defaults) : own;
-      checkBody(SEND, request);
-      return this.#checked(request as Fields);
-    };
+    const read = (own: unknown) =>
+      this.#checked((kindOf(own) === "Object" ? withDefaults(own as Json, defaults) : own) as Fields);
     if (batch.all_or_nothing) notifications.forEach(read);
     const items = notifications.map((own, index) => {
       try {

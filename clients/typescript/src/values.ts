@@ -6,10 +6,12 @@ export type Json = Record<string, unknown>;
 
 /** The paths at which a number is the id of a user, such as `$.to[2].external_id`. */
 const OF_USER = /^\$(\.(notification|defaults|filter|to|recipient|add|remove|user_id|external_id|actor)|\[\d+])+$/;
-const IN_VARIABLES = /^\$(\.notification|\.defaults)?\.variables\./;
+/** The paths of the values that templates use. */
+const OF_TEMPLATES = /^\$(\.notification|\.defaults)?(\.variables|(\.to(\[\d+])?)?\.attributes)\./;
 
 /** An id as text. With `String`, all invalid ids would name the same user, such as "undefined" or "NaN". */
 export function asId(value: unknown, name: string): string {
+  if (Object(value)._bsontype === "ObjectId") return String(value);
   // A larger number has lost its last digits, and may be the id of another user.
   const isExact = typeof value === "number" && Math.abs(value) <= Number.MAX_SAFE_INTEGER;
   if (isExact || typeof value === "bigint" || (typeof value === "string" && value)) return wellFormed(String(value));
@@ -47,7 +49,9 @@ export function asBytes(value: unknown): Uint8Array | undefined {
 export function asPlain(given: unknown, blobs: Blob[], path = "$", parents: unknown[] = []): unknown {
   const bytes = asBytes(given);
   if (bytes) return toBase64(bytes);
-  const value = convert(given, path);
+  // A condition of an audience must match the attribute as it was stored.
+  const isCompared = path.startsWith("$.filter.") && parents.some((one) => /^attributes\./.test(Object(one).field));
+  const value = convert(isCompared || OF_TEMPLATES.test(path) ? withDigits(given) : given, path);
   if (typeof value !== "object" || value === null) return value;
   if (isBlob(value)) {
     blobs.push(value);
@@ -68,13 +72,16 @@ export async function withBlobs(plain: unknown, blobs: Blob[]): Promise<string> 
   return JSON.stringify(plain, (_, value) => texts.get(value) ?? value);
 }
 
+/** A BigInt, or the number of a library, as a number if that has the same digits, and otherwise as its digits. */
+function withDigits(value: unknown): unknown {
+  const { toFixed, toJSON, _bsontype } = Object(value);
+  const isDecimal = typeof toFixed === "function" && toJSON && kindOf(value) !== "Number";
+  if (!isDecimal && !/^(BigInt|Decimal|BigNumber|Long|Decimal128)$/.test(_bsontype ?? kindOf(value))) return value;
+  const digits: string = toFixed?.call(value) ?? String(value);
+  return /^-?\d+$/.test(digits) && Number.isSafeInteger(Number(digits)) || !/\d/.test(digits) ? Number(digits) : digits;
+}
+
 function convert(given: unknown, path: string): unknown {
-  if (/^(BigInt|Decimal|BigNumber)$/.test(kindOf(given)) && IN_VARIABLES.test(path)) {
-    const digits = (given as { toFixed?(): string }).toFixed?.() ?? String(given);
-    return /^-?\d+$/.test(digits) && Number.isSafeInteger(Number(digits)) || !/\d/.test(digits)
-      ? convert(Number(digits), path)
-      : digits;
-  }
   const { toJSON } = Object(given);
   const value = typeof toJSON === "function" ? toJSON.call(given) : given;
   const kind = kindOf(value);

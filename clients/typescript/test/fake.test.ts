@@ -81,9 +81,10 @@ withFake("The fake rejects what the gateway rejects", async (fake) => {
   const hello = { subject: "Hi", text: "Hello" };
   for (
     const wrong of [
-      ...["", {}, [], [null], { external_id: null }, { externalId: "7" }].map((to) => ({ ...hello, to })),
+      ...["", {}, [null], { external_id: null }, { externalId: "7" }].map((to) => ({ ...hello, to })),
       ...[{ email: { replyTo: ADA } }, { priority: "high" }, { text: "\0" }, { metadata: { a: 1 } }],
       ...[{ also: ["push"] }, { template_id: "t" }, { variables: { a: 1 } }, { user_id: "7" }],
+      ...[{ send_at_local: new Date() }, { send_at: new Date(), send_at_local: "2027-01-31T09:00:00" }],
       ...[{ subject: undefined }, { text: undefined }, { subject: undefined, text: undefined }],
     ]
   ) {
@@ -95,6 +96,7 @@ withFake("The fake rejects what the gateway rejects", async (fake) => {
   assert.deepEqual(fake.sent, []);
   await tidings.send({ external_id: 7, locale: "en_GB" }, "t", {}, { actor: 8, send_at: "2027-01-31 09:00Z" });
   await tidings.send({ followers: true }, "t", {}, { topic: "issue:17" });
+  await tidings.send([], "t", {}, { priority: null as never, send_at_local: "2027-01-31T09:00:00" });
 });
 
 withFake("An invalid notification fails its batch only with `all_or_nothing`", async (fake) => {

@@ -56,6 +56,77 @@ test("A batch that is not a list of objects does not reach the followers", async
   }
 });
 
+test("An own id without a value is refused on a channel that does not use the address", async () => {
+  const { client, asked } = remote();
+  const ways = (
+    channel,
+  ) => [{ channel }, { also: [channel] }, { fallback: { channel } }, { content: { [channel]: {} } }];
+  for (const external_id of [undefined, null]) {
+    const to = { external_id, email: ADA };
+    for (const way of ["inbox", "push", "chat"].flatMap(ways)) {
+      for (
+        const call of [
+          () => client.send(to, HELLO, way),
+          () => client.send([ADA, to], HELLO, way),
+          () => client.sendMany([{ to }], { ...way, all_or_nothing: true }),
+          () => client.sendMany([way], { to, all_or_nothing: true }),
+          () => client.call("POST /v1/notifications", { body: { to, ...way } }),
+          () => client.call("POST /v1/schedules", { body: { notification: { to, ...way } } }),
+        ]
+      ) await assert.rejects(call(), { ...INVALID, message: /`external_id` has no value/ });
+    }
+    assert.deepEqual(asked, []);
+    await client.send(to, HELLO, { also: ["sms"] });
+    await client.send({ ...to, device: { provider: "fcm", token: "t" } }, "t", {}, { channel: "push" });
+    await client.sendMany([{ to: 7 }, { user_id: ID }], { to, channel: "inbox", all_or_nothing: true });
+    assert.equal(asked.splice(0).length, 3);
+  }
+});
+
+test("A misspelt recipient without a value does not reach the followers", async () => {
+  const { client, asked } = remote();
+  const items = [{ external_id: undefined }, { userId: null }, { to: ADA, userId: undefined }, { locale: undefined }];
+  await client.sendMany(items, { topic: "t", template_id: "t" });
+  assert.deepEqual(asked[0].body.notifications, [null, null, { to: ADA }, {}]);
+  const whole = client.sendMany(items.toReversed(), { topic: "t", all_or_nothing: true });
+  await assert.rejects(whole, { message: /^\$\.notifications\[2]: `userId`/ });
+});
+
+test("A mute is not widened by an undefined option", async () => {
+  const { client, asked } = remote();
+  await assert.rejects(client.mute(7, "acme/", { category: undefined }), INVALID);
+  await assert.rejects(client.unmute(7, "acme/", { channel: undefined }), INVALID);
+  await client.unmute(7, "acme/", { topic: "acme/", category: null });
+  assert.deepEqual(asked.map((one) => one.body), [{ remove: [{ topic: "acme/", category: null }] }]);
+});
+
+test("An erasure returns the paired users who remain", async () => {
+  const erased = (headers) => () => new Response(null, { status: 204, headers });
+  const link = `</v1/users/${ID}>; rel="related"`;
+  const { client } = remote([erased({ link: `${link}, ${link}` }), erased({})]);
+  assert.deepEqual([await client.eraseUser(7), await client.eraseUser(7)], [[ID, ID], []]);
+});
+
+test("Numbers in attributes and in conditions on them follow the rule for variables", async () => {
+  const { client, asked } = remote();
+  const big = { toFixed: () => "5", toJSON: () => "5" };
+  const long = { _bsontype: "Long", toString: () => "7" };
+  const attributes = { values: [0n, 2n ** 53n, big, long] };
+  const to = { external_id: 7n, attributes };
+  await client.putUser(7, { attributes });
+  await client.updateUser({ _bsontype: "ObjectId", toString: () => "65af" }, { attributes });
+  await client.send(to, "t");
+  await client.sendMany([{ to: [to] }], { to });
+  const [put, patch, one, { notifications, defaults }] = asked.map((one) => one.body);
+  for (const user of [put, patch, one.to, notifications[0].to[0], defaults.to]) {
+    assert.deepEqual(user.attributes, { values: [0, "9007199254740992", 5, 7] });
+  }
+  assert.equal(asked[1].line, "PATCH /v1/users/65af");
+  const body = { filter: { all: [{ field: "attributes.seats", in: [5n] }, { field: "external_id", is: 5n }] } };
+  await client.call("PUT /v1/audiences/{audience_id}", { path: { audience_id: "a" }, body });
+  assert.deepEqual(asked.pop().body.filter.all.map((one) => one.in ?? one.is), [[5], "5"]);
+});
+
 test("A recipient in a getter is sent", async () => {
   const { client, asked } = remote();
   class Row {
@@ -108,6 +179,16 @@ test("An argument that would be ignored is refused", async () => {
       () => client.sendMany([{ to: ADA }], "welcome"),
       () => client.sendMany([{ to: ADA }], {}, { template_id: "t" }),
       () => client.inboxToken(7, 60),
+      () => client.eraseUser(7, { includePaired: true }),
+      () => client.wait(ID, { timeout: 5 }),
+      () => client.read(ID, { content: true }),
+      () => client.send(ADA, HELLO, { to: ID }),
+      () => client.sendToFollowers("a", HELLO, { topic: "b" }),
+      () => client.sendToFollowers("a", HELLO, { to: ADA }),
+      () => client.sendToFollowers("a", HELLO, { user_id: ID }),
+      () => client.sendBroadcast("a", HELLO, { audience: "b" }),
+      () => client.mute(7, "a", { topic: "b" }),
+      () => client.inboxToken(7, { recipient: "8" }),
       () => client.changeFollowers("t", ["17"]),
     ]
   ) await assert.rejects(call(), INVALID);

@@ -42,11 +42,11 @@ NEW_ADA = NewUser(
 )
 ADA_BY_PATH = msgspec.structs.replace(NEW_ADA, external_id=None)
 MOVED = UserPatch(time_zone="America/Sao_Paulo", attributes={"plan": "silver"})
-NEW_DEVICE = NewPushToken(provider="fcm", token="fGx3:APA91bExample", platform="android")  # noqa: S106 - no secret
+NEW_DEVICE = NewPushToken(provider="fcm", token="fGx3:APA91bExampleKey", platform="android")  # noqa: S106 - no secret
 DEVICE = PushToken(
     id=UUID("01990c3e-6a10-7b21-9c44-02f6b1a3c5d7"),
     provider="fcm",
-    token="fGx3:APA91bExample",  # noqa: S106 - the same
+    token="fGx3:APA91bExampleKey",  # noqa: S106 - the same
     platform="android",
     created_at=_AT,
     last_seen=_AT,

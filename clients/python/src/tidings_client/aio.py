@@ -34,7 +34,7 @@ from tidings_client.answers import (
     Users,
 )
 from tidings_client.batches import BatchRequest
-from tidings_client.calls import make_call, read_answer
+from tidings_client.calls import RELATED, make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Problem, Refused, Unavailable
 from tidings_client.options import (
@@ -51,10 +51,11 @@ from tidings_client.options import (
     UserName,
     as_broadcast,
     as_notification,
+    for_followers,
     needs_channel,
 )
 from tidings_client.repeating import Attempts, Outage
-from tidings_client.values import as_filters, as_id
+from tidings_client.values import as_filters, as_id, with_numbers
 
 if TYPE_CHECKING:
     from tidings_client.connections import AsyncConnections
@@ -102,7 +103,8 @@ class AsyncTidings:
         **options: Unpack[Options],
     ) -> Accepted:
         """Notify the followers of a topic, except the `actor` and those who have muted it."""
-        return await self._send({"template": template, "variables": variables, **options, "topic": topic})
+        fields = {"template": template, "variables": variables, **options}
+        return await self._send(for_followers(topic, fields))
 
     async def send_many(
         self,
@@ -265,17 +267,21 @@ class AsyncTidings:
 
     async def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
         """Store or replace a user under the id that your own system has for them."""
-        return await self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
+        path = f"/v1/users/external/{_in_path(external_id)}"
+        return await self._call(User, "PUT", path, with_numbers(details))
 
     async def find_user(self, external_id: UserName) -> User | None:
         """The user with this id from your own system, if there is one."""
         found = await self._call(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
         return next(iter(found.users), None)
 
-    async def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> None:
-        """Erase a user's personal data. `include_paired` also erases the users in `paired_with`."""
+    async def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
+        """Erase a user's personal data, and return the ids of the paired users who remain.
+
+        `include_paired` also erases the users in `paired_with`.
+        """
         query = _query(include_paired="true" if include_paired else None)
-        await self._call(type(None), "DELETE", await self._path_of(user_id, by_id=True) + query)
+        return await self._call(RELATED, "DELETE", await self._path_of(user_id, by_id=True) + query)
 
     async def add_device(
         self, user_id: UserName, provider: str, token: str | None = None, **details: object
@@ -338,7 +344,7 @@ class AsyncTidings:
         filter: Mapping[str, Any] | None = None,  # noqa: A002 - its name in the API
     ) -> Audience:
         """Store or replace a group of users: everyone who matches the `filter` or, without one, a list."""
-        fields = {"name": name, **({} if filter is None else {"filter": filter})}
+        fields = {"name": name, **({} if filter is None else {"filter": with_numbers(filter)})}
         return await self._call(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
 
     async def change_members(

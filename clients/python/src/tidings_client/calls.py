@@ -1,5 +1,6 @@
 """Calls as data: what goes to the gateway, and what its answer means."""
 
+import re
 from typing import TypeVar
 from uuid import UUID, uuid4
 
@@ -14,6 +15,8 @@ T = TypeVar("T")
 PASSING = {408, 429}
 STILL_RUNNING = "idempotency_in_progress"
 """The one 409 that goes away by itself: an earlier attempt is still being worked on."""
+RELATED = list[UUID]
+"""The kind of a result that is in the `Link` header: the ids of users."""
 
 
 class Call(msgspec.Struct, frozen=True):
@@ -56,6 +59,9 @@ def read_answer(target: Target, answer: Answer, kind: type[T]) -> T:
         Refused: the gateway said so.
         Unavailable: it cannot now, or something else answered in its place.
     """
+    if answer.status == 204 and kind is RELATED:  # noqa: PLR2004 - no content
+        ids = re.findall(r"</v1/users/([\da-f-]{36})>", answer.headers.get("link", ""))
+        return msgspec.convert(ids, kind)
     if answer.status < 300:  # noqa: PLR2004 - done
         try:
             return msgspec.json.decode(answer.body or b"null", type=kind)

@@ -189,6 +189,7 @@ class BroadcastOptions(TypedDict, total=False):
 
 _ID = re.compile(r"[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}", re.IGNORECASE)
 _NAMING = frozenset({"to", "user_id"})
+_KNOWN = {*NewNotification.__annotations__, "user_id", "template_id"}
 _OF_EMAIL = ("subject", "text", "html")
 _TEMPLATE = ("template", "template_id")
 _CONTENT = ("content", *_OF_EMAIL)
@@ -222,15 +223,29 @@ def as_broadcast(fields: Mapping[str, Any]) -> dict[str, Any]:
     return {**own, "notification": as_request({"channel": "email", **notification})}
 
 
+def for_followers(topic: str, options: Mapping[str, Any]) -> dict[str, Any]:
+    """The options of a notification to the followers of a topic.
+
+    Raises:
+        Refused: `invalid_request`: the options name a recipient or another topic.
+    """
+    for name, meant in (("topic", topic), ("to", {"followers": True}), ("user_id", None)):
+        if options.get(name) not in (None, meant):
+            raise invalid(f"`send_to_followers` has no option `{name}`")
+    return {**options, "topic": topic}
+
+
 def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict[str, Any]:
     """A whole notification as fields of the API, with its channel. `defaults` are those of its batch.
 
     Raises:
-        Refused: `invalid_request`: `to` is None, so the gateway would send it to all followers of its topic.
+        Refused: `invalid_request`: the recipient or its own id is None, so others could get it.
     """
     fields = with_defaults(own, _fitting(defaults, own))
     if "topic" in fields and _NAMING.isdisjoint(fields) and not _NAMING.isdisjoint({*own, *defaults}):
         raise invalid("`to` is None. For the followers of a topic, use `send_to_followers`")
+    _check_unknown(own, defaults)
+    _check_own_ids(fields)
     if "template" not in fields or "also" in fields or "fallback" in fields:
         fields.setdefault("channel", "email")
     return as_request(fields)
@@ -268,7 +283,9 @@ def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
     if "variables" in fields:
         fields["variables"] = with_numbers(fields["variables"])
     if "to" in fields:
-        fields |= _addressed(fields.pop("to"))
+        to = fields.pop("to")
+        # Beside another `user_id`, it stays in `to`, so that the gateway rejects the pair.
+        fields |= _addressed(to) if fields.get("user_id", to) == to else {"to": to}
     fields |= {name: as_id(fields[name]) for name in ("actor", "user_id") if name in fields}
     if fields.get("channel") == "sms" and "text" in fields:
         fields["content"] = {**_inner(fields, "content"), "sms": {"text": fields.pop("text")}}
@@ -277,6 +294,30 @@ def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
     if "sender" in fields:
         fields["email"] = {"sender": fields.pop("sender"), **_inner(fields, "email")}
     return fields
+
+
+def _check_unknown(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
+    """Refuse an unknown option that is None and may be a misspelt recipient. The gateway would not see it."""
+    for options in (own, defaults):
+        if not _NAMING.isdisjoint(_given(options)):
+            return
+        for name in options.keys() - _KNOWN - _given(options).keys():
+            raise invalid(f"`{name}` is not an option. Name the recipient in `to`")
+
+
+def _check_own_ids(fields: Mapping[str, Any]) -> None:
+    """Refuse an own id that is None on a channel that uses no address. Another user may have the address."""
+    for one in _listed(fields.get("to")):
+        if not isinstance(one, Mapping) or one.get("external_id", "") is not None:
+            continue
+        further = [*_listed(fields.get("also")), _inner(fields, "fallback").get("channel")]
+        for name in (fields.get("channel"), *further, *_given(_inner(fields, "content"))):
+            if name in ("inbox", "chat") or (name == "push" and not one.get("device")):
+                raise invalid(f"`external_id` is None. On the channel `{name}`, another user could get this")
+
+
+def _listed(value: object) -> list[object]:
+    return list(value) if isinstance(value, list | tuple | set | frozenset) else [value]
 
 
 def _fitting(defaults: Mapping[str, Any], own: Mapping[str, Any]) -> dict[str, Any]:
@@ -309,6 +350,8 @@ def _addressed(to: object) -> dict[str, object]:
 
 
 def _as_recipient(one: object) -> object:
+    if isinstance(one, Mapping) and "attributes" in one:
+        one = {**one, "attributes": with_numbers(one["attributes"])}
     if isinstance(one, Mapping) and isinstance(one.get("external_id"), int):
         return {**one, "external_id": as_id(one)}
     return as_id(one) if isinstance(one, int) else one

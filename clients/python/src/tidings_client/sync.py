@@ -34,7 +34,7 @@ from tidings_client.answers import (
     Users,
 )
 from tidings_client.batches import BatchRequest
-from tidings_client.calls import make_call, read_answer
+from tidings_client.calls import RELATED, make_call, read_answer
 from tidings_client.configuration import Target, find_target, read_patience, read_secret
 from tidings_client.errors import Problem, Refused, Unavailable
 from tidings_client.options import (
@@ -51,10 +51,11 @@ from tidings_client.options import (
     UserName,
     as_broadcast,
     as_notification,
+    for_followers,
     needs_channel,
 )
 from tidings_client.repeating import Attempts, Outage
-from tidings_client.values import as_filters, as_id
+from tidings_client.values import as_filters, as_id, with_numbers
 
 if TYPE_CHECKING:
     from tidings_client.connections import Connections
@@ -102,7 +103,8 @@ class Tidings:
         **options: Unpack[Options],
     ) -> Accepted:
         """Notify the followers of a topic, except the `actor` and those who have muted it."""
-        return self._send({"template": template, "variables": variables, **options, "topic": topic})
+        fields = {"template": template, "variables": variables, **options}
+        return self._send(for_followers(topic, fields))
 
     def send_many(
         self,
@@ -263,17 +265,21 @@ class Tidings:
 
     def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
         """Store or replace a user under the id that your own system has for them."""
-        return self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
+        path = f"/v1/users/external/{_in_path(external_id)}"
+        return self._call(User, "PUT", path, with_numbers(details))
 
     def find_user(self, external_id: UserName) -> User | None:
         """The user with this id from your own system, if there is one."""
         found = self._call(Users, "GET", f"/v1/users?external_id={_in_path(external_id)}")
         return next(iter(found.users), None)
 
-    def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> None:
-        """Erase a user's personal data. `include_paired` also erases the users in `paired_with`."""
+    def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
+        """Erase a user's personal data, and return the ids of the paired users who remain.
+
+        `include_paired` also erases the users in `paired_with`.
+        """
         query = _query(include_paired="true" if include_paired else None)
-        self._call(type(None), "DELETE", self._path_of(user_id, by_id=True) + query)
+        return self._call(RELATED, "DELETE", self._path_of(user_id, by_id=True) + query)
 
     def add_device(
         self, user_id: UserName, provider: str, token: str | None = None, **details: object
@@ -336,7 +342,7 @@ class Tidings:
         filter: Mapping[str, Any] | None = None,  # noqa: A002 - its name in the API
     ) -> Audience:
         """Store or replace a group of users: everyone who matches the `filter` or, without one, a list."""
-        fields = {"name": name, **({} if filter is None else {"filter": filter})}
+        fields = {"name": name, **({} if filter is None else {"filter": with_numbers(filter)})}
         return self._call(Audience, "PUT", f"/v1/audiences/{_in_path(audience_id)}", fields)
 
     def change_members(

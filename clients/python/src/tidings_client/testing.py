@@ -1,5 +1,6 @@
 """A test double for your unit tests: `with fake_tidings() as fake:` replaces the gateway for all clients."""
 
+import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
@@ -14,7 +15,7 @@ import msgspec
 
 from tidings_client.aio import AsyncTidings
 from tidings_client.batches import of_whole_batch
-from tidings_client.calls import make_call
+from tidings_client.calls import RELATED, make_call
 from tidings_client.configuration import Target
 from tidings_client.errors import Fault, Problem, Refused, Unavailable
 from tidings_client.known_fields import unknown_fields
@@ -82,6 +83,7 @@ class FakeTidings:
                 response = self._responses[method, call.path]
             else:
                 response = self._usual(kind, call, path, dict(parse_qsl(query)))
+            response = (response or []) if kind is RELATED else response
             return msgspec.json.decode(msgspec.json.encode(response), type=kind)
 
     def _usual(self, kind: type, call: RecordedCall, path: str, query: Mapping[str, str]) -> object:
@@ -206,6 +208,10 @@ def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
             yield f"$.{name}", f"{request[name]!r} is not one of {', '.join(choices)}"
     if b"\\u0000" in msgspec.json.encode(request).replace(b"\\\\", b""):
         yield "$", "The request contains the character U+0000, which cannot be stored"
+    if "send_at" in request and "send_at_local" in request:
+        yield "$.send_at_local", "Give either `send_at` or `send_at_local`, not both"
+    if re.search(r":\d\d(\.\d+)?[Z+-]", str(request.get("send_at_local"))):
+        yield "$.send_at_local", "A local time has no offset"
     yield from _faults_of_recipients(request)
     if ("template_id" in request) == ("content" in request):
         yield "$.template_id", "Give either `template_id` or `content`"

@@ -11,7 +11,7 @@ from tidings.gateway.access.idempotency.rules import FirstCaller
 from tidings.kit.encryption import Unsealable, seal, unseal
 
 MAX_BODY_BYTES = 256 * 1024
-KEPT_HEADERS = ("cache-control", "content-type", "etag", "location", "vary")
+KEPT_HEADERS = ("cache-control", "content-type", "etag", "link", "location", "vary")
 REPLAYED_HEADER = "Idempotent-Replayed"
 PURPOSE = "tidings kept answers"
 
