@@ -164,7 +164,11 @@ class FakeTidings {
   }
 
   #checked(request: Fields): Fields {
-    checkBody(SEND, kindOf(request) === "Object" ? withoutNull(request) : request);
+    // In these fields, null stands for the default.
+    for (const name of ["priority", "variables", "metadata"] as const) {
+      if (request?.[name] === null) delete request[name];
+    }
+    checkBody(SEND, request);
     checkRecipient(request);
     checkContent(request);
     checkTime(request);

@@ -267,8 +267,7 @@ class AsyncTidings:
 
     async def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
         """Store or replace a user under the id that your own system has for them."""
-        path = f"/v1/users/external/{_in_path(external_id)}"
-        return await self._call(User, "PUT", path, with_numbers(details))
+        return await self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
 
     async def find_user(self, external_id: UserName) -> User | None:
         """The user with this id from your own system, if there is one."""

@@ -350,8 +350,6 @@ def _addressed(to: object) -> dict[str, object]:
 
 
 def _as_recipient(one: object) -> object:
-    if isinstance(one, Mapping) and "attributes" in one:
-        one = {**one, "attributes": with_numbers(one["attributes"])}
     if isinstance(one, Mapping) and isinstance(one.get("external_id"), int):
         return {**one, "external_id": as_id(one)}
     return as_id(one) if isinstance(one, int) else one

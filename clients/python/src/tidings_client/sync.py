@@ -265,8 +265,7 @@ class Tidings:
 
     def put_user(self, external_id: UserName, **details: Unpack[UserDetails]) -> User:
         """Store or replace a user under the id that your own system has for them."""
-        path = f"/v1/users/external/{_in_path(external_id)}"
-        return self._call(User, "PUT", path, with_numbers(details))
+        return self._call(User, "PUT", f"/v1/users/external/{_in_path(external_id)}", details)
 
     def find_user(self, external_id: UserName) -> User | None:
         """The user with this id from your own system, if there is one."""

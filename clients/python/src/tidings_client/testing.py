@@ -1,12 +1,11 @@
 """A test double for your unit tests: `with fake_tidings() as fake:` replaces the gateway for all clients."""
 
-import re
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from datetime import UTC, datetime
 from threading import Lock
-from typing import Any, TypeVar, get_args, get_origin
+from typing import Annotated, Any, TypeVar, get_args, get_origin
 from unittest.mock import patch
 from urllib.parse import parse_qsl, unquote
 from uuid import UUID, uuid4
@@ -36,6 +35,22 @@ class RecordedCall(msgspec.Struct, frozen=True):
     method: str
     path: str
     body: Any
+
+
+class _TypedEmail(msgspec.Struct):
+    cc: list[str] = []
+    bcc: list[str] = []
+    headers: dict[str, str] = {}
+
+
+class _Typed(msgspec.Struct):
+    """The fields of a notification whose types are easy to get wrong."""
+
+    email: _TypedEmail | None = None
+    metadata: dict[str, str] = {}
+    send_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
+    expires_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
+    send_at_local: Annotated[datetime, msgspec.Meta(tz=False)] | None = None
 
 
 class FakeTidings:
@@ -210,8 +225,11 @@ def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
         yield "$", "The request contains the character U+0000, which cannot be stored"
     if "send_at" in request and "send_at_local" in request:
         yield "$.send_at_local", "Give either `send_at` or `send_at_local`, not both"
-    if re.search(r":\d\d(\.\d+)?[Z+-]", str(request.get("send_at_local"))):
-        yield "$.send_at_local", "A local time has no offset"
+    try:
+        msgspec.convert(request, _Typed)
+    except msgspec.ValidationError as error:
+        message, _, field = str(error).partition(" - at ")
+        yield field.strip("`").removesuffix("[...]"), message
     yield from _faults_of_recipients(request)
     if ("template_id" in request) == ("content" in request):
         yield "$.template_id", "Give either `template_id` or `content`"
