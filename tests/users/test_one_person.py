@@ -2,19 +2,23 @@
 
 import asyncio
 import json
+import re
 from urllib.parse import quote
 from uuid import uuid4
 
+import asyncpg
 import msgspec
 import pytest
 
 from support.answering import answering
+from support.polling import eventually
 from support.ports import free_port
 from support.servers import client_of
 from tidings.users.app import open_app
 from users.conftest import fresh_phone
 from users.test_recipients import BY_ADDRESS, fresh, ids_of, people_at, person
 
+IS_AWAITED = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
 ROOM = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 
 
@@ -189,12 +193,15 @@ async def test_third_id_splits_no_pair(users, pair, store, name):
     assert (await person(users, own))["paired_with"] == [alone]
 
 
-async def test_pair_without_external_ids(users, add_user):
-    """An application that only knows our ids can erase both users too."""
+async def test_users_without_external_ids_are_only_related(users, add_user):
+    """They may be a family. So they share no mutes, and an erasure only names the other user."""
     address = fresh()
-    (first,) = await ids_of(users, address)
-    await users.delete(f"/users/{await add_user(email=address)}", params={"include_paired": True})
-    assert (await person(users, first))["erased_at"]
+    first, second = await add_user(email=address), await add_user(email=address)
+    await users.post(f"/users/{first}/mutes", json={"add": [{"topic": "a"}]})
+    assert await mutes_of(users, second) == []
+    answer = await users.delete(f"/users/{second}", params={"include_paired": True})
+    assert answer.links["related"]["url"] == f"/v1/users/{first}"
+    assert not (await person(users, first))["erased_at"]
 
 
 @pytest.mark.parametrize("order", [1, -1])
@@ -261,23 +268,40 @@ async def test_erasure_of_a_pair(users, pair, name, path, both):
 @pytest.mark.parametrize("store", [by_put, by_to, by_import])
 @BY_ADDRESS
 async def test_users_at_former_addresses(users, store, name, field, address):
-    """A confirmation goes to each new address and a notice to each old one. The erasure covers them all."""
-    addresses = [address() for _ in range(3)]
-    await by_put(users, name, **{field: addresses[0]})
-    (confirmed,) = await ids_of(users, addresses[1])
-    for one in addresses[1:]:
+    """A confirmation goes to a new address and a notice to the old one. These users are named, no more."""
+    old, second, mistyped, last = addresses = [address() for _ in range(4)]
+    await by_put(users, name, **{field: old})
+    confirmed, _ = await ids_of(users, second, mistyped)
+    await by_put(users, f"{name}-2")
+    await by_put(users, f"{name}-2", **{field: mistyped})
+    for one in (second, mistyped, last):
         await store(users, name, **{field: one})
-    (told,) = await ids_of(users, addresses[0])
-    stranger = (await by_put(users, f"{name}-2")).json()["id"]
-    await by_put(users, f"{name}-2", **{field: addresses[0]})
+    (told,) = await ids_of(users, old)
 
     export = (await users.get(f"/users/{name}/export?include_paired=true")).json()
-    await users.delete(f"/users/{name}", params={"include_paired": True})
+    answer = await users.delete(f"/users/{name}", params={"include_paired": True})
 
-    assert export["former_addresses"] == addresses[1::-1]
-    assert {one["user"]["id"] for one in export["paired"]} == {confirmed, told}
-    assert [one["id"] for address in addresses for one in await people_at(users, address)] == [stranger]
+    assert export["former_addresses"] == addresses[2::-1]
+    assert (export["related"], export["paired"]) == ([confirmed, told], [])
+    assert re.findall(r"users/(.+?)>", answer.headers["Link"]) == [confirmed, told]
+    assert [len(await people_at(users, one)) for one in addresses] == [1, 1, 2, 0]
     assert (await users.get(f"/users/{export['user']['id']}/export")).json()["former_addresses"] == []
+
+
+async def test_erasure_during_a_takeover(users, users_settings, name):
+    """A paired user whom another id takes over before the lock is not erased."""
+    address = fresh()
+    (alone,) = await ids_of(users, address)
+    await by_put(users, name)
+    await by_put(users, name, email=address)
+    other = await asyncpg.connect(users_settings.database_url)
+    async with other.transaction():
+        await other.execute("update users.users set external_id = $2 where id = $1", alone, f"{name}-2")
+        erasing = asyncio.create_task(users.delete(f"/users/{name}", params={"include_paired": True}))
+        await eventually(lambda: other.fetchval(IS_AWAITED))
+    await other.close()
+    assert (await erasing).status_code == 204
+    assert not (await person(users, alone))["erased_at"]
 
 
 @pytest.mark.parametrize("own_id", ["4711", "team/4 ü", "export", "0b9e5a52-6c1e-4a53-9d4b-0d7e6f1c2a10"])

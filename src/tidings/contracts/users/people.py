@@ -53,7 +53,6 @@ class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
     """A user with preferences, devices and destinations. After `erased_at`, no personal data is left.
 
     `paired_with` lists other users with the same address, if either they or this user have no `external_id`.
-    It includes users without an `external_id` who have a former address of this user.
     """
 
     id: UUID
@@ -171,11 +170,13 @@ class UserExport(Outgoing, frozen=True, kw_only=True):
     `audiences` contains the ids of the lists that the user is on. With the scope to read notifications, you
     also get `notifications`, `schedules` and `inbox_messages`, in the formats of their lists, the
     `contents` of the notifications, and the `broadcasts` that have not reached the user yet. With
-    `include_paired`, `paired` contains an export for each user in `user.paired_with`.
+    `include_paired`, `paired` contains an export for each user in `user.paired_with`. `related` names other
+    users who may be the same person, such as those at `former_addresses`.
     """
 
     user: User
     former_addresses: list[str] = []
+    related: list[UUID] = []
     removed_tokens: list[dict[str, Any]] = []
     removed_destinations: list[RemovedDestination] = []
     suppressions: list[Suppression] = []

@@ -41,6 +41,9 @@ UserInPath = Annotated[
     ),
 ]
 ExternalIdInPath = Annotated[str, PathParameter(min_length=1, max_length=200)]
+MOST_LINKS = 20
+"""Proxies reject a response whose headers have more than a few KiB."""
+
 IncludePaired = Annotated[bool, QueryParameter(description="Also cover the users in `paired_with`")]
 Text = Annotated[str | None, QueryParameter(max_length=254)]
 Moment = Annotated[datetime | None, QueryParameter(description="A time with a UTC offset (RFC 3339)")]
@@ -195,7 +198,7 @@ async def erase_user(
     """Erases all personal data immediately.
 
     The id remains, so that past notifications can still be read. The `external_id` can be used again. The
-    suppression list does not change. The header `Link` names paired users who remain.
+    suppression list does not change. The header `Link` names up to 20 paired or related users who remain.
     """
     return await _erase(await store.named(user_id), store, request, include_paired=include_paired)
 
@@ -242,7 +245,7 @@ async def _erase(
     user_id: UUID, store: UserStore, request: AuthenticatedRequest, *, include_paired: bool
 ) -> Response[None]:
     left = await store.erase_user(user_id, actor=request.user.owner, include_paired=include_paired)
-    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left)
+    links = ", ".join(f'</v1/users/{one}>; rel="related"' for one in left[:MOST_LINKS])
     return Response(None, headers={"Link": links} if links else {})
 
 

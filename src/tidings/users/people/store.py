@@ -25,7 +25,7 @@ from tidings.kit.ids import new_id, now, uuid_of
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FIELDS, is_address
 from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
-from tidings.users.pairs import EVER_PAIRED, paired_with
+from tidings.users.pairs import PAIRED, paired_with, related_to
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
 from tidings.users.people.erasures import add_erasure
 from tidings.users.people.identities import LOCK, attach_ids, find_ids, taken_ids
@@ -55,7 +55,7 @@ _USER = f"""
         (select json_agg({DEVICE_AS_JSON} order by id) from push_tokens where user_id = users.id), '[]'
     ) as tokens,
     {DESTINATIONS_AS_JSON} as destinations,
-    {EVER_PAIRED} as paired_with,
+    {PAIRED} as paired_with,
     {REFUSED % "$2"} as refused
 """
 
@@ -299,15 +299,17 @@ class UserStore:
         return await self._read(connection, user_id)
 
     async def erase_user(self, user_id: UUID, *, actor: str, include_paired: bool = False) -> list[UUID]:
-        """Erase all personal data, and keep the id with `erased_at`; returns the paired users who remain.
+        """Erase all personal data, and keep the id with `erased_at`; returns paired and related users.
 
-        Repeating it is harmless. The suppression list keeps the address, and opt-outs keep its digest, so
-        that nothing is sent to the address if it is imported again.
+        Only those who remain are returned. Repeating it is harmless. The suppression list keeps the address,
+        and opt-outs keep its digest, so that nothing is sent to the address if it is imported again.
         """
         async with self._database.transaction() as connection:
-            paired = await paired_with(connection, user_id, EVER_PAIRED)
-            rows = await connection.fetch(LOCK, [user_id, *paired] if include_paired else [user_id])
-            erased = [row["id"] for row in rows]
+            others = await paired_with(connection, user_id) if include_paired else []
+            rows = await connection.fetch(LOCK, [user_id, *others])
+            # Read again, because another external id may have taken over a user before the lock.
+            paired, related = await paired_with(connection, user_id), await related_to(connection, user_id)
+            erased = [row["id"] for row in rows if row["id"] in {user_id, *paired}]
             for one in erased:
                 await self._opt_outs.outlive(connection, one)
                 await _remove_from_filters(connection, one)
@@ -318,7 +320,7 @@ class UserStore:
             await self._forget([*erased, *paired])
             for one in erased:
                 await add_erasure(connection, one)
-        return [] if include_paired else paired
+        return [one for one in (*paired, *related) if one not in erased]
 
     async def export_user(self, user_id: UUID, *, with_replies: bool = True) -> UserExport:
         """All data about a user.
@@ -338,10 +340,12 @@ class UserStore:
             topics = await topics_of(connection, user_id)
             mutes = await connection.fetchval(_MUTES, user_id)
             former_addresses = await connection.fetchval(_FORMER_ADDRESSES, user_id)
+            related = await related_to(connection, user_id)
             replies = await replies_of(connection, user_id, user.phone) if with_replies else []
         found = {
             "user": user,
             "former_addresses": former_addresses,
+            "related": related,
             "removed_tokens": removed,
             "removed_destinations": [dict(row) for row in destinations],
             "suppressions": [dict(row) for row in suppressions],

@@ -14,17 +14,13 @@ from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.users import NewUser
 from tidings.kit.database import DATABASE_TIMEOUT, Connection
 from tidings.kit.ids import now
-from tidings.users.pairs import PAIRED
+from tidings.users.pairs import paired_with
 
 CLOSING_SECONDS: Final = 2.0
 """How long the gateway may take to close an inbox."""
 TAKEOVER_SECONDS: Final = CLOSING_SECONDS + DATABASE_TIMEOUT
 """The limit for a transaction that waits for that."""
 
-_IS_CLAIMED = f"""
-    select exists (select from users own where own.id = any({PAIRED}) and own.external_id is not null)
-    from users where id = $1
-"""  # noqa: S608 - a constant of ours
 _CLOSE = """
     with devices as (
         delete from push_tokens where user_id = $1 returning *
@@ -58,7 +54,7 @@ class Takeovers:
         """
         user_id = user["id"]
         known_by = next((kind for kind in SINGLE_KINDS if user[kind.name]), None)
-        if known_by not in new.addresses or await connection.fetchval(_IS_CLAIMED, user_id):
+        if known_by not in new.addresses or await paired_with(connection, user_id):
             return False
         try:
             if self.gateway is not None:
