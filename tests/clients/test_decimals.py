@@ -63,7 +63,7 @@ async def test_decimals_in_the_small_client(remote):
     assert sent["metadata"] == {"n": "1"}
 
 
-@pytest.mark.parametrize("number", [Decimal("NaN"), Decimal("sNaN"), Decimal("-Infinity"), float("nan")])
+@pytest.mark.parametrize("number", [Decimal("NaN"), Decimal("sNaN"), Decimal("-Infinity")])
 async def test_typed_client_refuses_nan(remote, number):
     """Nothing is sent."""
     async with Tidings(remote.url, KEY) as tidings:
@@ -71,3 +71,13 @@ async def test_typed_client_refuses_nan(remote, number):
             with pytest.raises(Unsendable):
                 await call()
     assert remote.asked == []
+
+
+async def test_typed_client_sends_a_float_nan_as_null(remote):
+    """Data frames use NaN for a missing value."""
+    remote.replies(problem(422, "invalid_request"))
+    async with Tidings(remote.url, KEY) as tidings:
+        for call, places in calls(tidings, {"n": float("nan")}):
+            with pytest.raises(RemoteProblem):
+                await call()
+            assert all(one == {"n": None} for one in places(remote.asked[-1].body))

@@ -1,6 +1,7 @@
 """The Django backends repeat rules of the API and the SMTP intake. These tests compare them."""
 
 from base64 import b64decode
+from uuid import uuid4
 
 import email_validator
 import msgspec
@@ -107,6 +108,17 @@ def test_same_subject(subject):
     assert ours == theirs
 
 
+def test_headers_that_are_none():
+    """They count as missing, so two such emails share no key."""
+    names = ("Idempotency-Key", "X-Tidings-Category", "X-Order", "From", "To", "Reply-To")
+    first, second, plain = (
+        through_django(EmailMessage("Hi", "Hi", to=[ADA], reply_to=[ADA], headers=dict.fromkeys(one)))
+        for one in (names, names, ())
+    )
+    assert len({one.pop("request_id") for one in (first, second, plain)}) == 3
+    assert first | {"id": None} == plain | {"id": None}
+
+
 def test_headers_for_tidings():
     """They override the options, except that a confidential email stays confidential."""
     headers = {"x-tidings-category": "news", "X-Tidings-Priority": "Bulk", "X-Tidings-Confidential": "True"}
@@ -147,6 +159,7 @@ def test_outbox_counts_only_emails_that_can_arrive(backend, over, count):
     """The limits are those of the API."""
     for fields in (
         {"to": ["root@localhost", "nobody" if over else ADA]},
+        {"to": ["7" if over else str(uuid4())]},
         {"body": "a" * (limits.MAX_TEXT_CHARS + over)},
         {"attachments": [("a.txt", "a")] * (limits.MAX_FILES + over)},
         {"attachments": [("a.pdf", bytes(limits.MAX_FILE_BYTES + over))]},
@@ -164,3 +177,13 @@ def test_idempotency_key_in_the_relay(relay_table):
     ada, bob, again = requests = [msgspec.json.decode(text) for (text,) in rows]
     assert ada["dedupe_key"] == again["dedupe_key"] != bob["dedupe_key"]
     assert not any({"request_id", "metadata"} & set(one) for one in requests)
+
+
+def test_other_email_with_a_used_key_in_the_relay(relay_table):
+    """An email with other content is not deduplicated."""
+    files = ({"attachments": [("a.txt", text)]} for text in "ab")
+    for fields in ({}, {"subject": "Other"}, {"body": "Other"}, *files):
+        common = {"subject": "Hi", "body": "Hi", "to": [ADA], "headers": {"Idempotency-Key": "order-17"}}
+        assert RelayEmailBackend().send_messages([EmailMessage(**common | fields)]) == 1
+    rows = relay_table.execute("select request from tidings_outbox").fetchall()
+    assert len({msgspec.json.decode(text)["dedupe_key"] for (text,) in rows}) == 5

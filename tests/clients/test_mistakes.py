@@ -33,11 +33,11 @@ async def test_invalid_values_are_not_sent(ask: Both, remote: Remote) -> None:
 
 @pytest.mark.parametrize("channel", ["inbox", "push", "chat"])
 def test_own_id_without_a_value(channel: str) -> None:
-    """An own id that is None is refused on a channel that uses no address. Guests get emails."""
+    """An own id that is None is refused if no channel uses the address. Guests get emails."""
     to = {"external_id": None, "email": "ada@example.com"}
-    ways = [{"channel": channel}, {"also": [channel]}, {"fallback": {"channel": channel}}]
+    ways = [{}, {"also": ["sms"]}, {"channel": "sms", "fallback": {"channel": channel}}]
     with fake_tidings() as fake:
-        for way in [*({"template": "news", **one} for one in ways), {"content": {channel: {"title": "Hi"}}}]:
+        for way in ({"template": "news", "channel": channel, **one} for one in ways):
             for recipients in (to, [7, to]):
                 with pytest.raises(Refused, match="`external_id` is None"):
                     tidings.send(recipients, **way)
@@ -45,21 +45,30 @@ def test_own_id_without_a_value(channel: str) -> None:
                 tidings.send_many([{"to": to}], **way).refused == tidings.send_many([way], to=to).refused == 1
             )
         assert not fake.calls
-        tidings.send(to, "news", also=["sms"])
+        tidings.send([7, to], "news", also=[channel])
+        tidings.send(to, "news", channel=channel, fallback={"channel": "email"})
+        tidings.send({"external_id": None, "phone": "+4915112345678"}, "news", channel="sms", also=[channel])
         tidings.send({**to, "device": {"provider": "fcm", "token": "t"}}, "news", channel="push")
 
 
 def test_options_that_would_reach_others() -> None:
-    """Misspelt recipients do not reach the followers, and options do not contradict the arguments."""
+    """Misspelt recipients do not reach the followers, and `send_to_followers` takes no recipient."""
     with fake_tidings():
         items = [{"external_id": None}, {"to": 7, "userId": None}, {"locale": None}]
         batch = tidings.send_many(items, topic="issue:17", template="news")
         assert [one.problem is None for one in batch.items] == [False, True, True]
-        for option in ("topic", "to", "user_id"):
+        for option in ("to", "user_id"):
             with pytest.raises(Refused, match=f"no option `{option}`"):
                 tidings.send_to_followers("issue:17", "news", **{option: "ada"})
-        with pytest.raises(Refused, match="not both"):
-            tidings.send(uuid4(), "news", user_id=uuid4())
+
+
+def test_argument_overrides_option() -> None:
+    """Calls can share options that name another user or topic."""
+    user_id = uuid4()
+    with fake_tidings() as fake:
+        tidings.send(user_id, "news", user_id=uuid4())
+        tidings.send_to_followers("issue:17", "news", topic="issue:18")
+    assert (fake.calls[0].body["user_id"], fake.calls[1].body["topic"]) == (str(user_id), "issue:17")
 
 
 async def test_erasure_returns_paired_users(ask: Both, remote: Remote) -> None:

@@ -1,7 +1,7 @@
 import { readSecret, type Settings } from "./configuration.js";
 import { Refused } from "./errors.js";
 import { type Gateway, HttpGateway, replaced } from "./gateway.js";
-import { asNotifications, guardArguments, guardFollowers, withArguments } from "./guards.js";
+import { asNotifications, guardArguments, guardErasure, guardFollowers } from "./guards.js";
 import {
   asBroadcast,
   asDefaults,
@@ -65,12 +65,12 @@ export class Tidings {
    * With your own `request_id`, you can call it again, even after a crash: it is sent once.
    */
   async send(to: Recipients, ...what: What): Promise<Accepted> {
-    return await this.#send(withArguments(asItem(what), { to }));
+    return await this.#send({ ...asItem(what), to });
   }
 
   /** Notify the followers of a topic, except the `actor` and those who have muted it. */
   async sendToFollowers(topic: string, ...what: What): Promise<Accepted> {
-    const item = withArguments(asItem(what), { topic });
+    const item = { ...asItem(what), topic };
     guardFollowers(item);
     return await this.#send(item);
   }
@@ -126,7 +126,7 @@ export class Tidings {
 
   /** Send a notification to everyone in an audience. With the same `request_id`, you get the same broadcast. */
   async sendBroadcast(audience: string, ...what: WhatToBroadcast): Promise<Broadcast> {
-    return await this.#ask("POST /v1/broadcasts", { body: withArguments(asBroadcast(asItem(what)), { audience }) });
+    return await this.#ask("POST /v1/broadcasts", { body: { ...asBroadcast(asItem(what)), audience } });
   }
 
   /** A broadcast with its progress. */
@@ -167,9 +167,11 @@ export class Tidings {
 
   /**
    * Erase all personal data of a user. `include_paired` also erases a user who is stored by the address alone.
-   * Returns the ids of the paired users who remain.
+   * Returns the ids of users who remain and may be the same person, even with that option
+   * (docs/reference/users.md#pairs).
    */
   async eraseUser(user: UserName, options: { include_paired?: boolean } & Abortable = {}): Promise<string[]> {
+    guardErasure(options);
     // The look-up also works with a gateway that takes only its own ids in this path.
     const path = { user_id: typeof user === "object" || isReserved(user) ? await this.#lookUp(user) : user };
     const parts = { path, query: { include_paired: options.include_paired || null }, signal: options.signal };
@@ -232,13 +234,13 @@ export class Tidings {
 
   /** Send a user nothing about a topic or a prefix. `category` and `channel` narrow the mute. */
   async mute(user: UserName, topic: string, options: Mute = {}): Promise<void> {
-    const body = { add: [withArguments(options, { topic })] };
+    const body = { add: [{ ...options, topic }] };
     await this.#ask("POST /v1/users/{user_id}/mutes", { path: await this.#pathOf(user), body });
   }
 
   /** Remove the mute with these arguments. */
   async unmute(user: UserName, topic: string, options: Mute = {}): Promise<void> {
-    const body = { remove: [withArguments(options, { topic })] };
+    const body = { remove: [{ ...options, topic }] };
     await this.#ask("POST /v1/users/{user_id}/mutes", { path: await this.#pathOf(user), body });
   }
 
@@ -256,7 +258,7 @@ export class Tidings {
     options: { seconds?: number; preferences?: boolean } = {},
   ): Promise<Result<"POST /v1/tokens">> {
     // Without a `recipient`, the token would have all scopes of the API key.
-    const body = withArguments(options, { recipient: asUser(externalId, "externalId") });
+    const body = { ...options, recipient: asUser(externalId, "externalId") };
     return await this.#ask("POST /v1/tokens", { body });
   }
 
@@ -266,8 +268,7 @@ export class Tidings {
     url: string,
     options: Omit<Body<"PUT /v1/callback-endpoints/named/{name}">, "url"> = {},
   ): Promise<Result<"PUT /v1/callback-endpoints/named/{name}">> {
-    const secret = options.secret || readSecret("TIDINGS_CALLBACK_SECRET") || null;
-    const body = { ...withArguments(options, { url }), secret };
+    const body = { ...options, url, secret: options.secret || readSecret("TIDINGS_CALLBACK_SECRET") || null };
     return await this.#ask("PUT /v1/callback-endpoints/named/{name}", { path: { name }, body }, ONCE);
   }
 

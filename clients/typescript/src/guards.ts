@@ -37,13 +37,8 @@ const ARGUMENTS: Record<keyof Tidings, string> = {
   putCallbackEndpoint: "name, url, {options}",
   call: "operation, {input}",
 };
-/** The options of the methods that do not pass theirs on. The gateway rejects the unknown options of the others. */
-const OPTIONS: Record<string, string[]> = {
-  read: ["signal"],
-  wait: ["seconds", "signal"],
-  eraseUser: ["include_paired", "signal"],
-};
 const RECIPIENTS = ["to", "user_id"];
+const ADDRESSES = { email: "email", sms: "phone", push: "device" };
 const IDENTIFYING = /(^|_)id$|^(email|phone|address)$/;
 
 /** Let each method check its arguments first. Its errors then reject its promise. */
@@ -61,9 +56,6 @@ export function guardArguments(methods: Tidings): void {
       const checked = names.map((one, at) =>
         one.startsWith("{") ? asObject(given[at], `${one} of ${name}`) : given[at]
       );
-      for (const [option, value] of Object.entries(OPTIONS[name] ? checked.at(-1) as Json : {})) {
-        if (value != null && !OPTIONS[name]?.includes(option)) throw invalid(`\`${name}\` has no option \`${option}\``);
-      }
       return await method.apply(this, checked);
     });
   }
@@ -75,12 +67,13 @@ export function asObject(value: unknown, name: string): Json {
   throw invalid(`\`${name}\` must be an object with fields, but its type is ${kindOf(value)}`);
 }
 
-/** Options together with the arguments of their method. An option that contradicts an argument is refused. */
-export function withArguments<O extends object, A extends object>(options: O, given: A): O & A {
-  for (const [name, value] of Object.entries(given)) {
-    if (((options as Json)[name] ?? value) !== value) throw invalid(`\`${name}\` is given twice`);
+/** Refuse an unknown option of `eraseUser`. A misspelt `include_paired` would leave personal data stored. */
+export function guardErasure(options: object): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (value != null && !/^(include_paired|signal)$/.test(name)) {
+      throw invalid(`\`eraseUser\` has no option \`${name}\``);
+    }
   }
-  return { ...options, ...given };
 }
 
 /** Refuse a recipient among the options of `sendToFollowers`, who would get the notification in their place. */
@@ -137,13 +130,14 @@ export function guardRecipient(own: Json, defaults: Json = {}): void {
   }
 }
 
-/** Refuse an own id without a value on a channel that uses no address. Another user may have the same address. */
+/** Refuse an own id without a value if no channel uses the given address. Another user may have the same address. */
 function guardOwnIds({ to, channel, also, fallback, content }: Json): void {
   const parts = Object.keys(Object(content)).filter((name) => Object(content)[name] != null);
-  const channels = [channel, also, Object(fallback).channel, parts].flat();
-  for (const one of [to].flat().map(Object).filter((one) => lacking(one, ["external_id"]))) {
-    const name = ["inbox", "chat", ...one.device ? [] : ["push"]].find((name) => channels.includes(name));
-    if (name) throw invalid(`\`external_id\` has no value. On the channel \`${name}\`, another user could get this`);
+  const channels = [channel ?? (also || fallback ? "email" : parts), also, Object(fallback).channel].flat();
+  const name = ["inbox", "chat", "push"].find((name) => channels.includes(name));
+  for (const one of [to].flat().map(Object).filter((one) => name && lacking(one, ["external_id"]))) {
+    if (Object.entries(ADDRESSES).some(([used, field]) => channels.includes(used) && one[field])) continue;
+    throw invalid(`\`external_id\` has no value. On the channel \`${name}\`, another user could get this`);
   }
 }
 

@@ -147,7 +147,7 @@ function asFields(item: BatchItem): Json {
   const { to, actor, subject, text, html, sender, ...rest } = item;
   const fields: Json = rest;
   // A `to` without a value stays a field, so that the guards see it.
-  if (typeof to === "string" && ID.test(to) && (fields.user_id ?? to) === to) fields.user_id = to;
+  if (typeof to === "string" && ID.test(to)) fields.user_id = to;
   else if (typeof to === "number" || typeof to === "bigint") fields.to = { external_id: to };
   else if (/^(Array|Set|Generator)$|Iterator$/.test(kindOf(to))) fields.to = asList<unknown>(to);
   else if ("to" in item) fields.to = to;

@@ -75,7 +75,9 @@ export async function withBlobs(plain: unknown, blobs: Blob[]): Promise<string> 
 /** A BigInt, or the number of a library, as a number if that has the same digits, and otherwise as its digits. */
 function withDigits(value: unknown): unknown {
   const { toFixed, toJSON, _bsontype } = Object(value);
-  const isDecimal = typeof toFixed === "function" && toJSON && kindOf(value) !== "Number";
+  // An amount of money may have `toFixed` too, but its JSON also contains the currency.
+  const json = typeof toFixed === "function" && typeof toJSON === "function" && toJSON.call(value);
+  const isDecimal = typeof json === "string" && /^-?(\d[\d.e+-]*|NaN|Infinity)$/.test(json);
   if (!isDecimal && !/^(BigInt|Decimal|BigNumber|Long|Decimal128)$/.test(_bsontype ?? kindOf(value))) return value;
   const digits: string = toFixed?.call(value) ?? String(value);
   return /^-?\d+$/.test(digits) && Number.isSafeInteger(Number(digits)) || !/\d/.test(digits) ? Number(digits) : digits;

@@ -56,11 +56,9 @@ test("A batch that is not a list of objects does not reach the followers", async
   }
 });
 
-test("An own id without a value is refused on a channel that does not use the address", async () => {
+test("An own id without a value is refused if no channel uses the address", async () => {
   const { client, asked } = remote();
-  const ways = (
-    channel,
-  ) => [{ channel }, { also: [channel] }, { fallback: { channel } }, { content: { [channel]: {} } }];
+  const ways = (channel) => [{ channel }, { channel, also: ["sms"] }, { channel: "sms", fallback: { channel } }];
   for (const external_id of [undefined, null]) {
     const to = { external_id, email: ADA };
     for (const way of ["inbox", "push", "chat"].flatMap(ways)) {
@@ -76,10 +74,14 @@ test("An own id without a value is refused on a channel that does not use the ad
       ) await assert.rejects(call(), { ...INVALID, message: /`external_id` has no value/ });
     }
     assert.deepEqual(asked, []);
-    await client.send(to, HELLO, { also: ["sms"] });
+    await assert.rejects(client.call("POST /v1/notifications", { body: { to, content: { inbox: {} } } }), INVALID);
+    await client.send(to, HELLO, { also: ["inbox"] });
+    await client.send([ADA, to], "t", {}, { channel: "push", fallback: { channel: "email" } });
+    await client.send({ external_id, phone: "+4915112345678" }, "t", {}, { channel: "sms", also: ["chat"] });
+    await client.call("POST /v1/notifications", { body: { to, also: ["inbox"] } });
     await client.send({ ...to, device: { provider: "fcm", token: "t" } }, "t", {}, { channel: "push" });
     await client.sendMany([{ to: 7 }, { user_id: ID }], { to, channel: "inbox", all_or_nothing: true });
-    assert.equal(asked.splice(0).length, 3);
+    assert.equal(asked.splice(0).length, 6);
   }
 });
 
@@ -100,7 +102,7 @@ test("A mute is not widened by an undefined option", async () => {
   assert.deepEqual(asked.map((one) => one.body), [{ remove: [{ topic: "acme/", category: null }] }]);
 });
 
-test("An erasure returns the paired users who remain", async () => {
+test("An erasure returns the users who remain", async () => {
   const erased = (headers) => () => new Response(null, { status: 204, headers });
   const link = `</v1/users/${ID}>; rel="related"`;
   const { client } = remote([erased({ link: `${link}, ${link}` }), erased({})]);
@@ -125,6 +127,34 @@ test("Numbers in attributes and in conditions on them follow the rule for variab
   const body = { filter: { all: [{ field: "attributes.seats", in: [5n] }, { field: "external_id", is: 5n }] } };
   await client.call("PUT /v1/audiences/{audience_id}", { path: { audience_id: "a" }, body });
   assert.deepEqual(asked.pop().body.filter.all.map((one) => one.in ?? one.is), [[5], "5"]);
+});
+
+test("An amount of money keeps its own JSON", async () => {
+  const { client, asked } = remote();
+  const forms = [{ amount: "19.90", currency: "EUR" }, "19.90 EUR", 1990];
+  await client.send(ADA, "t", { prices: forms.map((form) => ({ toFixed: () => "19.90", toJSON: () => form })) });
+  assert.deepEqual(asked[0].body.variables.prices, forms);
+});
+
+test("Calls can share their options", async () => {
+  const { client } = remote([() => Response.json({ id: ID, settled: true })]);
+  const options = { seconds: 5, signal: new AbortController().signal, label: "ours" };
+  assert.deepEqual([(await client.read(ID, options)).id, (await client.wait(ID, options)).id], [ID, ID]);
+});
+
+test("An argument overrides the option with its name", async () => {
+  const { client, asked } = remote();
+  await client.send(ADA, { ...HELLO, to: "bob@example.com" });
+  await client.send([ADA], HELLO, { to: [ADA] });
+  await client.send(ID, HELLO, { user_id: "7" });
+  await client.sendToFollowers("a", HELLO, { topic: "b" });
+  await client.sendBroadcast("a", HELLO, { audience: "b", request_id: "r" });
+  await client.mute(7, "a", { topic: "b" });
+  await client.inboxToken(7, { recipient: "8" });
+  const named = asked.map(({ body }) =>
+    body.to ?? body.user_id ?? body.topic ?? body.audience ?? body.add ?? body.recipient
+  );
+  assert.deepEqual(named, [ADA, [ADA], ID, "a", "a", [{ topic: "a" }], "7"]);
 });
 
 test("A recipient in a getter is sent", async () => {
@@ -180,15 +210,8 @@ test("An argument that would be ignored is refused", async () => {
       () => client.sendMany([{ to: ADA }], {}, { template_id: "t" }),
       () => client.inboxToken(7, 60),
       () => client.eraseUser(7, { includePaired: true }),
-      () => client.wait(ID, { timeout: 5 }),
-      () => client.read(ID, { content: true }),
-      () => client.send(ADA, HELLO, { to: ID }),
-      () => client.sendToFollowers("a", HELLO, { topic: "b" }),
       () => client.sendToFollowers("a", HELLO, { to: ADA }),
       () => client.sendToFollowers("a", HELLO, { user_id: ID }),
-      () => client.sendBroadcast("a", HELLO, { audience: "b" }),
-      () => client.mute(7, "a", { topic: "b" }),
-      () => client.inboxToken(7, { recipient: "8" }),
       () => client.changeFollowers("t", ["17"]),
     ]
   ) await assert.rejects(call(), INVALID);

@@ -275,7 +275,7 @@ def sendable(body: object) -> object:
     """An application's request, with its numbers in the form that templates need.
 
     Raises:
-        Unsendable: a value is NaN or infinite, or contains itself.
+        Unsendable: a `Decimal` is NaN or infinite, or a value contains itself.
     """
     try:
         return with_numbers(body)

@@ -1,7 +1,6 @@
 """Numbers in `variables` and `attributes`, in the form that the package `tidings_client` sends too."""
 
 from decimal import Decimal
-from math import isfinite
 
 from msgspec import Struct, structs
 
@@ -17,7 +16,7 @@ def with_numbers(value: object, *, inside: bool = False) -> object:
     Only values `inside` variables and attributes change, because other fields, such as `metadata`, take text.
 
     Raises:
-        ValueError: a value is NaN or infinite, and would become null or a word.
+        ValueError: a `Decimal` is NaN or infinite, and would become a word.
     """
     if isinstance(value, Struct):
         fields = dict(zip(value.__struct_fields__, structs.astuple(value), strict=True))
@@ -26,17 +25,17 @@ def with_numbers(value: object, *, inside: bool = False) -> object:
         return _by_name(value, inside=inside)
     if isinstance(value, list | tuple | set | frozenset):
         return [with_numbers(one, inside=inside) for one in value]
-    return _number(value) if inside and isinstance(value, Decimal | float) else value
+    return _number(value) if inside and isinstance(value, Decimal) else value
 
 
 def _by_name(values: dict[str, object], *, inside: bool) -> dict[str, object]:
     return {name: with_numbers(one, inside=inside or name in _FIELDS) for name, one in values.items()}
 
 
-def _number(value: Decimal | float) -> object:
-    if not (value.is_finite() if isinstance(value, Decimal) else isfinite(value)):
+def _number(value: Decimal) -> object:
+    if not value.is_finite():
         raise ValueError(f"A variable or an attribute is {value}")
-    if isinstance(value, float) or abs(value.adjusted()) >= _MOST_DIGITS:
+    if abs(value.adjusted()) >= _MOST_DIGITS:
         return value
     digits = f"{value:f}"
     return int(value) if digits == str(int(value)) and abs(int(value)) <= _LARGEST_SAFE else digits

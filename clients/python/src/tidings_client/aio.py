@@ -275,9 +275,10 @@ class AsyncTidings:
         return next(iter(found.users), None)
 
     async def erase_user(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
-        """Erase a user's personal data, and return the ids of the paired users who remain.
+        """Erase a user's personal data, and with `include_paired` that of the users in `paired_with`.
 
-        `include_paired` also erases the users in `paired_with`.
+        Returns the ids of users who remain and may be the same person, even with `include_paired`
+        (docs/reference/users.md#pairs).
         """
         query = _query(include_paired="true" if include_paired else None)
         return await self._call(RELATED, "DELETE", await self._path_of(user_id, by_id=True) + query)

@@ -187,8 +187,9 @@ class BroadcastOptions(TypedDict, total=False):
     confirm_required: bool
 
 
-_ID = re.compile(r"[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}", re.IGNORECASE)
+TIDINGS_ID = re.compile(r"[0-9a-f]{8}(-?[0-9a-f]{4}){3}-?[0-9a-f]{12}", re.IGNORECASE)
 _NAMING = frozenset({"to", "user_id"})
+_ADDRESSES = {"email": "email", "sms": "phone", "push": "device"}
 _KNOWN = {*NewNotification.__annotations__, "user_id", "template_id"}
 _OF_EMAIL = ("subject", "text", "html")
 _TEMPLATE = ("template", "template_id")
@@ -227,9 +228,9 @@ def for_followers(topic: str, options: Mapping[str, Any]) -> dict[str, Any]:
     """The options of a notification to the followers of a topic.
 
     Raises:
-        Refused: `invalid_request`: the options name a recipient or another topic.
+        Refused: `invalid_request`: the options name a recipient.
     """
-    for name, meant in (("topic", topic), ("to", {"followers": True}), ("user_id", None)):
+    for name, meant in (("to", {"followers": True}), ("user_id", None)):
         if options.get(name) not in (None, meant):
             raise invalid(f"`send_to_followers` has no option `{name}`")
     return {**options, "topic": topic}
@@ -245,9 +246,9 @@ def as_notification(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> dict
     if "topic" in fields and _NAMING.isdisjoint(fields) and not _NAMING.isdisjoint({*own, *defaults}):
         raise invalid("`to` is None. For the followers of a topic, use `send_to_followers`")
     _check_unknown(own, defaults)
-    _check_own_ids(fields)
     if "template" not in fields or "also" in fields or "fallback" in fields:
         fields.setdefault("channel", "email")
+    _check_own_ids(fields)
     return as_request(fields)
 
 
@@ -283,9 +284,7 @@ def as_request(notification: Mapping[str, Any]) -> dict[str, Any]:
     if "variables" in fields:
         fields["variables"] = with_numbers(fields["variables"])
     if "to" in fields:
-        to = fields.pop("to")
-        # Beside another `user_id`, it stays in `to`, so that the gateway rejects the pair.
-        fields |= _addressed(to) if fields.get("user_id", to) == to else {"to": to}
+        fields |= _addressed(fields.pop("to"))
     fields |= {name: as_id(fields[name]) for name in ("actor", "user_id") if name in fields}
     if fields.get("channel") == "sms" and "text" in fields:
         fields["content"] = {**_inner(fields, "content"), "sms": {"text": fields.pop("text")}}
@@ -306,13 +305,19 @@ def _check_unknown(own: Mapping[str, Any], defaults: Mapping[str, Any]) -> None:
 
 
 def _check_own_ids(fields: Mapping[str, Any]) -> None:
-    """Refuse an own id that is None on a channel that uses no address. Another user may have the address."""
+    """Refuse an own id that is None if no channel uses the given address, which another user may have."""
     for one in _listed(fields.get("to")):
         if not isinstance(one, Mapping) or one.get("external_id", "") is not None:
             continue
-        further = [*_listed(fields.get("also")), _inner(fields, "fallback").get("channel")]
-        for name in (fields.get("channel"), *further, *_given(_inner(fields, "content"))):
-            if name in ("inbox", "chat") or (name == "push" and not one.get("device")):
+        named = [
+            fields.get("channel"),
+            *_listed(fields.get("also")),
+            _inner(fields, "fallback").get("channel"),
+        ]
+        if any(name in named and one.get(field) for name, field in _ADDRESSES.items()):
+            continue
+        for name in named:
+            if name in ("inbox", "chat", "push"):
                 raise invalid(f"`external_id` is None. On the channel `{name}`, another user could get this")
 
 
@@ -342,7 +347,7 @@ def _inner(fields: Mapping[str, Any], name: str) -> Mapping[str, Any]:
 
 
 def _addressed(to: object) -> dict[str, object]:
-    if isinstance(to, UUID | str) and _ID.fullmatch(str(to)):
+    if isinstance(to, UUID | str) and TIDINGS_ID.fullmatch(str(to)):
         return {"user_id": to}
     if isinstance(to, list | tuple | set | frozenset):
         return {"to": [_as_recipient(one) for one in to]}

@@ -12,7 +12,7 @@ from tidings_client.django.files import attachment_of, file_of
 from tidings_client.django.headers import accepted, on_one_line, options_in
 from tidings_client.django.parts import first_key, recipients_of
 from tidings_client.django.senders import addresses_in, one_or_all, with_from
-from tidings_client.options import Attachment, EmailOptions, NewNotification, ShownAddress
+from tidings_client.options import TIDINGS_ID, Attachment, EmailOptions, NewNotification, ShownAddress
 from tidings_client.values import as_json
 
 MAX_SHOWN = 1_000
@@ -32,7 +32,7 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
     options: NewNotification = {"category": "transactional"}
     for given in (getattr(settings, "TIDINGS_EMAIL", None), of_mailer, getattr(message, "tidings", None)):
         options.update(given or NewNotification())
-    return options_in(message.extra_headers, options)
+    return options_in(_headers(message), options)
 
 
 def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotification:
@@ -73,7 +73,7 @@ def can_arrive(email: NewNotification) -> bool:
     options = email["email"]
     files, replies = options["attachments"], options.get("reply_to") or ""
     return (
-        any(is_public(mailbox_of(one).address) for one in recipients_of(email))
+        any(is_public(mailbox_of(one).address) or TIDINGS_ID.fullmatch(one) for one in recipients_of(email))
         and max(len(email.get("text") or ""), len(email.get("html") or "")) <= MAX_TEXT_CHARS
         and len(files) <= MAX_FILES
         and sum(len(one["content"]) for one in files if isinstance(one.get("content"), bytes))
@@ -98,7 +98,7 @@ def _recipients(message: EmailMessage) -> list[list[Mailbox]]:
 
 def _shown(message: EmailMessage, name: str, recipients: list[Mailbox]) -> list[ShownAddress]:
     """The addresses for a header. A message can hide its recipients by setting the header itself."""
-    if name in map(str.lower, message.extra_headers):
+    if name in map(str.lower, _headers(message)):
         named = getaddresses([_header(message, name, "")])
         recipients = [mailbox_of(f'"{quote(called)}" <{address}>') for called, address in named]
     return list(filter(None, (one.shown() for one in recipients)))[:MAX_SHOWN]
@@ -129,12 +129,12 @@ def _content(message: EmailMessage) -> tuple[NewNotification, list[Attachment]]:
 
 def _options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
     entries = list(map(str, message.reply_to or ()))
-    if "reply-to" in map(str.lower, message.extra_headers):
+    if "reply-to" in map(str.lower, _headers(message)):
         entries = [_header(message, "reply-to", "")]
     named = [mailbox_of(one).address for entry in entries for one in addresses_in(entry.strip(" ,"))]
     unusable = [("X-Unusable-Addresses", f"Reply-To: {one}") for one in named if not is_public(one)]
     options: EmailOptions = {
-        "headers": accepted([*unusable, *message.extra_headers.items()]),
+        "headers": accepted([*unusable, *_headers(message).items()]),
         "attachments": files,
     }
     if replies := list(filter(is_public, named)):
@@ -154,7 +154,12 @@ def _with_from(email: NewNotification, message: EmailMessage) -> NewNotification
     return with_from(email, _header(message, "from", str(message.from_email)))
 
 
+def _headers(message: EmailMessage) -> dict[str, object]:
+    """The headers that the message sets itself, without those that are None."""
+    return {name: value for name, value in message.extra_headers.items() if value is not None}
+
+
 def _header(message: EmailMessage, name: str, otherwise: str) -> str:
     """A header that the message sets itself, which has priority over the message's field."""
-    given = (str(value) for header, value in message.extra_headers.items() if header.lower() == name)
+    given = (str(value) for header, value in _headers(message).items() if header.lower() == name)
     return next(given, otherwise)

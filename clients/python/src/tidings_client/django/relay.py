@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from uuid import UUID, uuid5
 
 from django.conf import settings
 from django.core.mail import EmailMessage
@@ -44,10 +45,13 @@ class RelayEmailBackend(TidingsBackend):
 
 
 def _requests(email: NewNotification, key: str | None) -> list[str]:
+    # The relay cannot reject another email with a used `Idempotency-Key`, so that email gets another key.
+    texts = [email.get(name) for name in ("subject", "text", "html")]
+    content = as_row([texts, email["email"]["attachments"]]) if KEY_FOR_EACH in email["metadata"] else None
     requests = []
     for part in parts_of(email):
         for own in notifications_of(part):
-            once = {"dedupe_key": own["request_id"]} if KEY_FOR_EACH in email["metadata"] else {}
+            once = {"dedupe_key": str(uuid5(UUID(own["request_id"]), content))} if content else {}
             request = as_notification({**as_sent(part), **once, **own, "request_id": key}, {})
             requests.append(_NUL.sub(r"\1", as_row(request)))
     return requests
