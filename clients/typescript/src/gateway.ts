@@ -99,7 +99,7 @@ function read(target: Target, call: Call, response: Response, text: string): unk
   const body = parse(text);
   if (call.related && response.status === 204) return response.headers.get("link")?.match(RELATED);
   if (response.ok) {
-    const proof = PROOF[`${call.method} ${call.path}`];
+    const proof = /[?&]dry_run=true/.test(call.query) ? undefined : PROOF[`${call.method} ${call.path}`];
     if (proof ? body && proof in body : body || response.status === 204) return body;
     const detail = "The response is not from a gateway of Tidings. Check the URL";
     throw new Unavailable({ code: "unreadable_answer", detail });

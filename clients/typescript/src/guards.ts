@@ -99,7 +99,7 @@ export function guardRequest(operation: string, query: Json, given: unknown): vo
     if (name) throw invalid(`\`${name}\` is undefined. For a mute that applies to all, leave it out or use \`null\``);
   }
   if (operation === "POST /v1/tokens" && body.recipient == null) {
-    const name = given == null ? "body" : lacking(body, ["recipient", "scopes"]);
+    const name = given == null ? "body" : lacking(body, Object.keys(body).filter(mayNarrowToken));
     if (name) throw invalid(`\`${name}\` has no value. For a token with all scopes of the API key, leave it out`);
   }
   const isBulk = /^(?!GET ).*(cancel|dead-letters)/.test(operation);
@@ -145,6 +145,11 @@ function guardOwnIds({ to, channel, also, fallback, content }: Json): void {
 function lackingRecipient(fields: Json): string | undefined {
   const unknown = Object.keys(fields).filter((name) => name !== "signal" && !FIELDS.includes(name));
   return lacking(fields, [...RECIPIENTS, ...unknown]);
+}
+
+/** `recipient`, `scopes`, or a misspelling of one of them. */
+function mayNarrowToken(field: string): boolean {
+  return field !== "seconds" && field !== "preferences";
 }
 
 function isEmpty(value: unknown): boolean {

@@ -174,6 +174,7 @@ test("A field without a value does not widen a token or a removal", async () => 
   const { client, asked } = remote();
   for (const value of NO_VALUES) {
     await assert.rejects(client.call("POST /v1/tokens", { body: { recipient: value } }), INVALID);
+    await assert.rejects(client.call("POST /v1/tokens", { body: { recipent: value } }), INVALID);
     await assert.rejects(client.call("POST /v1/tokens", { body: value }), INVALID);
     await assert.rejects(client.call("POST /v1/tokens", { body: { scopes: value } }), INVALID);
     await assert.rejects(client.cancelMany({ filter: { topic: value, status: ["scheduled"] } }), INVALID);
@@ -186,6 +187,12 @@ test("A field without a value does not widen a token or a removal", async () => 
   await client.call("POST /v1/tokens", { body: { recipient: 7, scopes: undefined } });
   assert.deepEqual(asked[0].body, { recipient: "7" });
   await client.call("POST /v1/tokens");
+});
+
+test("A dry run by its query is a response, although it has no id", async () => {
+  const { client } = remote([() => Response.json({ would: "send" })]);
+  const input = { query: { dry_run: true }, body: { to: ADA, template_id: "t" } };
+  assert.deepEqual(await client.call("POST /v1/notifications", input), { would: "send" });
 });
 
 test("Options after your own content apply", async () => {
