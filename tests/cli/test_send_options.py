@@ -63,6 +63,7 @@ async def test_followers(remote: Remote) -> None:
     [
         (*ABOUT, "--to", ""),
         (*ABOUT, "--user", ""),
+        (*ABOUT, "--user", "ada", "--user", "bo"),
         (*ABOUT, "--external-id", ""),
         (*ABOUT, "--followers", "--to", ""),
         (*ABOUT, "--followers", "--user", ID),

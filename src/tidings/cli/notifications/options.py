@@ -147,6 +147,12 @@ def _addressed_fields(
     }
 
 
+def _only_user(_context: click.Context, _option: click.Parameter, users: tuple[str, ...]) -> str | None:
+    if len(users) > 1:  # click would keep only the last one
+        raise click.BadParameter("Give it once. For several users, repeat --to or --external-id.")
+    return next(iter(users), None)
+
+
 def _fallback(channel: str | None, after: int | None, unless: str | None) -> Fallback | None:
     terms: dict[str, Any] = {"after_seconds": after, "unless": unless and Reached(unless)}
     given = {name: term for name, term in terms.items() if term is not None}
@@ -227,7 +233,12 @@ _RECIPIENT = [
         help="Your own id of a recipient. Can be repeated.",
     ),
     click.option(
-        "--user", "user_id", metavar="ID", help="Id or external id of a stored user, instead of --to."
+        "--user",
+        "user_id",
+        multiple=True,
+        callback=_only_user,
+        metavar="ID",
+        help="Id or external id of one stored user, instead of --to.",
     ),
 ]
 _PERSONAL_CONTENT = [
