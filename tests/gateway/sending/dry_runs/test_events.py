@@ -1,5 +1,7 @@
 """Dry runs of events, whose result is that of the whole event."""
 
+from uuid import uuid4
+
 import pytest
 
 from gateway.sending.accept.crowds import PATH, add_crowd
@@ -38,3 +40,11 @@ async def test_dry_run_checks_a_limited_number_of_recipients(caller, world, keys
     batch = {"notifications": [crowd.event(to=crowd.ids), *others]}
     item = (await caller.post(f"{PATH}/batch/dry-run", json=batch)).json()["items"][0]
     assert (item["would"], item["recipients"]) == ("unknown", 3)
+
+
+async def test_dry_run_knows_an_actor_that_the_request_stores(caller, world):
+    """The actor is left out, as in the real request."""
+    crowd, name = await add_crowd(world, 1), uuid4().hex
+    body = crowd.event(to=[{"external_id": name, "email": f"{name}@example.com"}, *crowd.ids], actor=name)
+    found = (await caller.post(f"{PATH}/dry-run", json=body)).json()
+    assert (found["user_ids"], [one["reason"] for one in found["left_out"]]) == (crowd.ids, ["actor"])

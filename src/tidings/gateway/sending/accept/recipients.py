@@ -120,8 +120,9 @@ class RecipientFinder:
         actor = (
             await _asked(self._actors.submit(request.actor), "the actor") if request.actor else Participants()
         )
+        actor_ids = _actor_in(actor) or _unstored_actor(request, named)
         warnings = await self._warn_of_ids(request, named)
-        return People(named, _actor_in(actor), {one.user_id for one in named}, warnings)
+        return People(named, actor_ids, {one.user_id for one in named}, warnings)
 
     async def contacts(self, user_ids: Sequence[str]) -> dict[str, Contact | None]:
         """The contacts by id, None for unknown users. Empty if the user service is not responding."""
@@ -260,6 +261,12 @@ class RecipientFinder:
 
 def _actor_in(found: Participants) -> list[str]:
     return [str(one) for one in (found.actor_id, *found.paired_with_actor) if one]
+
+
+def _unstored_actor(request: NewNotification, named: Sequence[ResolvedRecipient]) -> list[str]:
+    """The actor among the recipients that a dry run would store."""
+    contacts = (one.named.contact for one in named if request.actor)
+    return [id_text(one.user_id) for one in contacts if one and one.external_id == request.actor]
 
 
 def _wanted(request: NewNotification, caller: Principal) -> list[WantedRecipient]:
