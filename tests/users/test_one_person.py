@@ -222,6 +222,34 @@ async def test_mutes_of_a_pair(users, pair, order):
     assert await mutes_of(users, muting) == []
 
 
+async def test_preferences_of_the_own_id_count_for_the_address(users, pair):
+    """Otherwise a broadcast would reach the address through the other user. Devices are not shared."""
+    alone, own = pair
+
+    async def switches():
+        preferences = (await users.get(f"/users/{alone}/contact")).json()["preferences"]
+        return (
+            preferences["email"],
+            preferences["push"],
+            preferences["categories"].get("general", {}).get("sms"),
+        )
+
+    off = {"email": False, "push": False, "categories": {"general": {"sms": False}}}
+    assert await switches() == (True, True, None)
+    (await users.patch(f"/users/{own}/preferences", json=off)).raise_for_status()
+    assert await switches() == (False, True, False)
+    (await users.put(f"/users/{own}/preferences", json={})).raise_for_status()
+    assert await switches() == (True, True, None)
+
+
+async def test_mutes_outlast_a_pair(users, pair):
+    """The user who remains after an erasure keeps them."""
+    alone, own = pair
+    await users.post(f"/users/{alone}/mutes", json={"add": [{"topic": "a"}]})
+    await users.delete(f"/users/{alone}")
+    assert await mutes_of(users, own) == ["a"]
+
+
 async def test_choices_before_a_pair_forms(users, name):
     """Opt-outs and mutes of a user without an address count for the address that the user gets."""
     address = fresh()

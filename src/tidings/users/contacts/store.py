@@ -9,11 +9,12 @@ import msgspec
 
 from tidings.contracts.channels import SINGLE_FIELDS, SINGLE_KINDS
 from tidings.contracts.decoding import convert
-from tidings.contracts.users import AddressedContactQuery, Contact
+from tidings.contracts.users import AddressedContactQuery, Contact, Preferences
 from tidings.kit.database import Connection, Database
 from tidings.users.addresses import is_address
-from tidings.users.opt_outs.rules import with_opt_outs
+from tidings.users.opt_outs.rules import chosen, off_at_addresses, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
+from tidings.users.pairs import PAIRED
 from tidings.users.people.destinations import SEALED_AS_JSON
 from tidings.users.people.details import DETAILS
 from tidings.users.people.placeholders import end_placeholders
@@ -56,7 +57,10 @@ _CONTACT = f"""
         ) as tokens,
         {SEALED_AS_JSON} as destinations,
         {MUTES_AS_JSON} as mutes,
-        {REFUSED % "$2"} as refused
+        {REFUSED % "$2"} as refused,
+        case when external_id is null then
+            array(select own.preferences from users own where own.id = any({PAIRED}))
+        end as paired_preferences
 """
 SELECT_CONTACTS = f"{_CONTACT} from users where id = any($1) and erased_at is null"
 SELECT_ADDRESSED = f"""
@@ -100,7 +104,9 @@ class ContactStore:
 
 def _contact(row: asyncpg.Record) -> Contact:
     contact = convert(dict(row), Contact)
-    if not row["refused"]:
+    if not (row["refused"] or row["paired_preferences"]):
         return contact
     preferences = with_opt_outs(contact.preferences, row["refused"], contact.tokens)
+    for paired in row["paired_preferences"] or ():
+        preferences = chosen(preferences, off_at_addresses(convert(paired, Preferences)))
     return msgspec.structs.replace(contact, preferences=preferences)

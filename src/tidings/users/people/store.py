@@ -107,6 +107,10 @@ SELECT_LISTS = """
     where user_id = $1 order by audiences.id
 """
 _MUTES = f"select {MUTES_AS_JSON} from users where id = $1"
+_COPY_MUTES = """
+    insert into mutes select heir, topic, category, channel from mutes, unnest($2::uuid[]) as heir
+    where user_id = $1 on conflict do nothing
+"""
 _FORMER_ADDRESSES = "select coalesce(former_addresses, '{}') from users where id = $1"
 _IS_ERASED = "select erased_at is not null from users where id = $1"
 _EXTERNAL_ID = "select external_id from users where id = $1"
@@ -310,6 +314,7 @@ class UserStore:
             # Read again, because another external id may have taken over a user before the lock.
             paired, related = await paired_with(connection, user_id), await related_to(connection, user_id)
             erased = [row["id"] for row in rows if row["id"] in {user_id, *paired}]
+            await connection.execute(_COPY_MUTES, user_id, [one for one in paired if one not in erased])
             for one in erased:
                 await self._opt_outs.outlive(connection, one)
                 await _remove_from_filters(connection, one)

@@ -16,6 +16,7 @@ from tidings.kit.http.entity_tags import require_tag, tag_of
 from tidings.users.categories.store import categories_by_id
 from tidings.users.opt_outs.rules import Choice, chosen
 from tidings.users.opt_outs.store import OptOuts
+from tidings.users.pairs import paired_with
 from tidings.users.people.store import USER, Forget, erased_user, lock_user
 from tidings.users.preferences.rules import faults_of, with_frequencies
 from tidings.users.validation import refuse
@@ -131,7 +132,7 @@ class PreferencesStore:
             noted = {"fields": changed, **(detail or {})}
             await record(connection, actor, "preferences.changed", str(user_id), noted)
         # Before the commit, so that a crash between the two leaves no outdated contact in the cache.
-        await self._forget([user_id])
+        await self._forget([user_id, *await paired_with(connection, user_id)])
 
 
 async def _checked(connection: Connection, new: NewPreferences, held: Preferences) -> Preferences:
