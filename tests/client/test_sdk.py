@@ -6,7 +6,9 @@ from uuid import UUID
 import pytest
 
 from client.remote import Remote, Reply, problem
+from support.commands import run_command
 from tidings.client import RemoteProblem, RemoteUnavailable, Tidings
+from tidings.client.http import Unsendable
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.users import NewUser, UserPatch
@@ -167,3 +169,37 @@ async def test_external_ids_are_escaped_in_paths(remote: Remote) -> None:
     async with Tidings(remote.url, "tdg_test_1") as tidings:
         await tidings.users.put("a/../b?c#d é", NewUser())
     assert remote.asked[0].path == "/v1/users/external/a%2F..%2Fb%3Fc%23d%20%C3%A9"
+
+
+async def test_number_names_a_user(remote: Remote) -> None:
+    """An own id can be a number, also 0."""
+    remote.replies(Reply(USER))
+    async with Tidings(remote.url, "tdg_test_1") as tidings:
+        await tidings.users.put(17, NewUser())
+        await tidings.users.read_external(17)
+        await tidings.users.erase_external(17)
+        await tidings.users.read(0)
+    assert [asked.path for asked in remote.asked] == ["/v1/users/external/17"] * 3 + ["/v1/users/0"]
+
+
+@pytest.mark.parametrize("missing", [None, "", False])
+async def test_missing_user_is_not_sent(remote: Remote, missing) -> None:
+    """A failed look-up does not name the user "None", in a path or in a list."""
+    async with Tidings(remote.url, "tdg_test_1") as tidings:
+        for call in (
+            tidings.users.erase(missing),
+            tidings.users.put(missing, NewUser()),
+            tidings.topics.change_followers("issue:17", add=[missing]),
+            tidings.audiences.change_members("staff", remove=[missing]),
+            tidings.audiences.check_member("staff", missing),
+        ):
+            with pytest.raises(Unsendable):
+                await call
+    assert remote.asked == []
+
+
+async def test_command_explains_an_empty_user(remote: Remote) -> None:
+    """An unset variable of the shell gives an error message, and no request."""
+    target = ("--url", remote.url, "--api-key", "tdg_test_1")
+    code, shown = await run_command("topics", "add", "issue:17", "", *target)
+    assert (code, "Error: A user's id must be" in shown, remote.asked) == (1, True, [])

@@ -15,7 +15,7 @@ from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home
 from tidings.cli.options import gateway_options
 from tidings.cli.ready_file import read_ready
-from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.http import RemoteProblem, RemoteUnavailable, Unsendable
 
 T = TypeVar("T")
 Client = TypeVar("Client")
@@ -101,6 +101,8 @@ def explained(url: str) -> Iterator[None]:
         named = (f"{fault.field}: {fault.message}" for fault in problem.errors)
         faults = "".join(f"\n  {one}" for one in named if one not in problem.detail)
         raise CannotContinue(f"{problem.detail} ({problem.code}){faults}") from error
+    except Unsendable as error:
+        raise CannotContinue(str(error)) from error
     except RemoteUnavailable as error:
         if isinstance(error.__cause__, OSError):
             raise CannotContinue(

@@ -3,8 +3,8 @@
 from collections.abc import Collection, Mapping
 from typing import Any
 from urllib.parse import quote
-from uuid import UUID
 
+from tidings.client.api.users import UserName, name_of
 from tidings.client.http import ServiceHttp
 from tidings.client.paging import Listing, each
 from tidings.contracts.audiences import (
@@ -56,16 +56,16 @@ class AudiencesClient:
         return each(self._http, Users, f"{_path(audience_id)}/members", lambda page: page.users)
 
     async def change_members(
-        self, audience_id: str, *, add: Collection[str | UUID] = (), remove: Collection[str | UUID] = ()
+        self, audience_id: str, *, add: Collection[UserName] = (), remove: Collection[UserName] = ()
     ) -> ChangedMembers:
         """Add users to a list and remove others, up to 1,000 together, by `id` or `external_id`."""
-        changes = MemberChanges(add=[str(one) for one in add], remove=[str(one) for one in remove])
+        changes = MemberChanges(add=[name_of(one) for one in add], remove=[name_of(one) for one in remove])
         path = f"{_path(audience_id)}/members"
         return (await self._http.call("POST", path, body=changes, attempts=REPEATS)).read(ChangedMembers)
 
-    async def check_member(self, audience_id: str, user_id: str | UUID) -> Membership:
+    async def check_member(self, audience_id: str, user_id: UserName) -> Membership:
         """Whether a user is in an audience, and which conditions of its filter they meet."""
-        path = f"{_path(audience_id)}/members/{quote(str(user_id), safe='')}"
+        path = f"{_path(audience_id)}/members/{quote(name_of(user_id), safe='')}"
         return await self._http.read(Membership, path)
 
     async def preview(self, filter: Mapping[str, Any]) -> FilterPreview:  # noqa: A002 - its name in the API

@@ -2,7 +2,7 @@
 
 from uuid import UUID
 
-from tidings.client.api.users import path_of
+from tidings.client.api.users import UserName, path_of
 from tidings.client.http import ServiceHttp
 from tidings.client.paging import query
 from tidings.contracts.inboxes import InboxCounts, InboxPage, Selection
@@ -18,7 +18,7 @@ class UserInboxesClient:
 
     async def read(
         self,
-        user_id: UUID | str,
+        user_id: UserName,
         *,
         status: Selection = "all",
         topic: str | None = None,
@@ -39,7 +39,7 @@ class UserInboxesClient:
 
     async def counts(
         self,
-        user_id: UUID | str,
+        user_id: UserName,
         *,
         topic: str | None = None,
         category: str | None = None,
@@ -49,6 +49,6 @@ class UserInboxesClient:
         params = query(topic=topic, category=category, sandbox=sandbox or None)
         return await self._http.read(InboxCounts, path_of(user_id, "inbox/counts"), params=params)
 
-    async def withdraw(self, user_id: UUID | str, item_id: UUID) -> None:
+    async def withdraw(self, user_id: UserName, item_id: UUID) -> None:
         """Remove a message from a user's inbox, and cancel its fallback. The notification remains."""
         await self._http.call("DELETE", path_of(user_id, f"inbox/{item_id}"), attempts=REPEATS)

@@ -2,9 +2,8 @@
 
 from collections.abc import Collection
 from urllib.parse import quote
-from uuid import UUID
 
-from tidings.client.api.users import path_of
+from tidings.client.api.users import UserName, name_of, path_of
 from tidings.client.http import ServiceHttp
 from tidings.client.paging import Listing, each
 from tidings.contracts.audiences import MemberChanges
@@ -39,35 +38,35 @@ class TopicsClient:
         return each(self._http, Followers, _followers_path(topic), lambda page: page.followers)
 
     async def change_followers(
-        self, topic: str, *, add: Collection[str | UUID] = (), remove: Collection[str | UUID] = ()
+        self, topic: str, *, add: Collection[UserName] = (), remove: Collection[UserName] = ()
     ) -> ChangedFollowers:
         """Add followers and remove others, up to 1,000 together, by `id` or `external_id`.
 
         Notifications about the topic that wait for a user in `remove` are cancelled. Mutes stay.
         """
-        changes = MemberChanges(add=[str(one) for one in add], remove=[str(one) for one in remove])
+        changes = MemberChanges(add=[name_of(one) for one in add], remove=[name_of(one) for one in remove])
         answer = await self._http.call("POST", _followers_path(topic), body=changes, attempts=REPEATS)
         return answer.read(ChangedFollowers)
 
     def followed(
-        self, user_id: UUID | str, *, topic: str | None = None
+        self, user_id: UserName, *, topic: str | None = None
     ) -> Listing[FollowedTopic, FollowedTopics]:
         """The topics that a user follows, by name. `topic` selects one, or those with a prefix."""
         path = path_of(user_id, "topics")
         return each(self._http, FollowedTopics, path, lambda page: page.topics, topic=topic)
 
-    async def unfollow(self, user_id: UUID | str, topic: str) -> ChangedFollowers:
+    async def unfollow(self, user_id: UserName, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
         path = path_of(user_id, "topics")
         answer = await self._http.call("DELETE", path, params={"topic": topic}, attempts=REPEATS)
         return answer.read(ChangedFollowers)
 
-    def mutes(self, user_id: UUID | str) -> Listing[StoredMute, Mutes]:
+    def mutes(self, user_id: UserName) -> Listing[StoredMute, Mutes]:
         """The topics and prefixes that a user has muted, by name."""
         return each(self._http, Mutes, path_of(user_id, "mutes"), lambda page: page.mutes)
 
     async def change_mutes(
-        self, user_id: UUID | str, *, add: Collection[Mute] = (), remove: Collection[Mute] = ()
+        self, user_id: UserName, *, add: Collection[Mute] = (), remove: Collection[Mute] = ()
     ) -> ChangedMutes:
         """Add mutes for a user, and remove others."""
         changes = MuteChanges(add=list(add), remove=list(remove))

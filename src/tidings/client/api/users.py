@@ -6,7 +6,7 @@ from typing import Unpack, cast
 from urllib.parse import quote
 from uuid import UUID
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import ServiceHttp, Unsendable
 from tidings.client.imports import Imported, TableOptions, follow_table, import_each, outline_table
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.users import (
@@ -34,6 +34,9 @@ from tidings.contracts.users import (
 )
 from tidings.contracts.users.choices import Choices
 
+UserName = UUID | str | int
+"""A user's `id` or `external_id`."""
+
 CATEGORIES = "/v1/categories"
 
 PATH = "/v1/users"
@@ -51,18 +54,18 @@ class PeopleClient:
         """Store a user. The call is not retried: if there is no response, check first, or use `put`."""
         return (await self._http.call("POST", PATH, body=user)).read(User)
 
-    async def put(self, external_id: str, user: NewUser) -> User:
+    async def put(self, external_id: UserName, user: NewUser) -> User:
         """Store or replace a user under the id from your own system.
 
         Fields that `user` leaves out are cleared. Preferences and devices stay.
         """
         return (await self._http.call("PUT", _external(external_id), body=user, attempts=REPEATS)).read(User)
 
-    async def read_external(self, external_id: str) -> User:
+    async def read_external(self, external_id: UserName) -> User:
         """The same as `read`, but never by the `id`."""
         return await self._http.read(User, _external(external_id))
 
-    async def erase_external(self, external_id: str, *, include_paired: bool = False) -> None:
+    async def erase_external(self, external_id: UserName, *, include_paired: bool = False) -> None:
         """The same as `erase`, but never by the `id`."""
         params = query(include_paired=include_paired or None)
         await self._http.call("DELETE", _external(external_id), params=params, attempts=REPEATS)
@@ -97,7 +100,7 @@ class PeopleClient:
         path = f"{PATH}/import/columns"
         return await outline_table(self._http, path, content, sheet=sheet, encoding=encoding)
 
-    async def read(self, user_id: UUID | str) -> User:
+    async def read(self, user_id: UserName) -> User:
         """A user with preferences and devices."""
         return await self._http.read(User, path_of(user_id))
 
@@ -134,12 +137,12 @@ class PeopleClient:
             (await self._http.call("POST", f"{PATH}/search", body=body, attempts=REPEATS)).read(Users).users
         )
 
-    async def change(self, user_id: UUID | str, patch: UserPatch) -> User:
+    async def change(self, user_id: UserName, patch: UserPatch) -> User:
         """Change a user. Fields that you leave out do not change, None clears, `attributes` are merged."""
         answer = await self._http.call("PATCH", path_of(user_id), body=patch, attempts=REPEATS)
         return answer.read(User)
 
-    async def erase(self, user_id: UUID | str, *, include_paired: bool = False) -> None:
+    async def erase(self, user_id: UserName, *, include_paired: bool = False) -> None:
         """Erase all personal data of a user. The id stays, so past notifications can still be read.
 
         With `include_paired`, the users in `paired_with` are erased too.
@@ -147,30 +150,30 @@ class PeopleClient:
         params = query(include_paired=include_paired or None)
         await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS)
 
-    async def export(self, user_id: UUID | str, *, include_paired: bool = False) -> UserExport:
+    async def export(self, user_id: UserName, *, include_paired: bool = False) -> UserExport:
         """All stored data about a user, and with `include_paired` about the users in `paired_with`."""
         params = query(include_paired=include_paired or None)
         return await self._http.read(UserExport, path_of(user_id, "export"), params=params)
 
-    async def contact(self, user_id: UUID | str) -> Contact:
+    async def contact(self, user_id: UserName) -> Contact:
         """A user's addresses, devices and preferences, as the channels request them."""
         return await self._http.read(Contact, path_of(user_id, "contact"))
 
-    async def preferences(self, user_id: UUID | str) -> Preferences:
+    async def preferences(self, user_id: UserName) -> Preferences:
         """A user's preferences."""
         return await self._http.read(Preferences, path_of(user_id, "preferences"))
 
-    async def choices(self, user_id: UUID | str, *, locale: str | None = None) -> Choices:
+    async def choices(self, user_id: UserName, *, locale: str | None = None) -> Choices:
         """A user's preferences, with the names of the channels and categories in the user's language."""
         return await self._http.read(Choices, path_of(user_id, "choices"), params=query(locale=locale))
 
-    async def set_preferences(self, user_id: UUID | str, preferences: NewPreferences) -> Preferences:
+    async def set_preferences(self, user_id: UserName, preferences: NewPreferences) -> Preferences:
         """Replace a user's preferences. Fields that you leave out return to their defaults."""
         path = path_of(user_id, "preferences")
         return (await self._http.call("PUT", path, body=preferences, attempts=REPEATS)).read(Preferences)
 
     async def change_preferences(
-        self, user_id: UUID | str, patch: PreferencesPatch, *, by_recipient: bool = False
+        self, user_id: UserName, patch: PreferencesPatch, *, by_recipient: bool = False
     ) -> Preferences:
         """Change preferences. Fields that you leave out do not change, None resets, lists are replaced.
 
@@ -182,7 +185,7 @@ class PeopleClient:
         answer = await self._http.call("PATCH", path, body=patch, params=params, attempts=REPEATS)
         return answer.read(Preferences)
 
-    async def add_device(self, user_id: UUID | str, device: NewPushToken) -> PushToken:
+    async def add_device(self, user_id: UserName, device: NewPushToken) -> PushToken:
         """Register a device, as an app does at each start.
 
         If another user had the device, it moves to this one.
@@ -190,12 +193,12 @@ class PeopleClient:
         path = path_of(user_id, "tokens")
         return (await self._http.call("POST", path, body=device, attempts=REPEATS)).read(PushToken)
 
-    async def remove_device(self, user_id: UUID | str, token_id: UUID, *, reason: str | None = None) -> None:
+    async def remove_device(self, user_id: UserName, token_id: UUID, *, reason: str | None = None) -> None:
         """Remove a device; removing it twice is not an error."""
         path = path_of(user_id, f"tokens/{token_id}")
         await self._http.call("DELETE", path, params=query(reason=reason), attempts=REPEATS)
 
-    async def add_destination(self, user_id: UUID | str, destination: NewDestination) -> AddedDestination:
+    async def add_destination(self, user_id: UserName, destination: NewDestination) -> AddedDestination:
         """Add a room or a webhook. The same address again keeps its id.
 
         The call is not retried if it generates a `secret`, because only the first response contains that.
@@ -205,14 +208,14 @@ class PeopleClient:
         answer = await self._http.call("POST", path, body=destination, attempts=attempts)
         return answer.read(AddedDestination)
 
-    def destinations(self, user_id: UUID | str) -> Listing[Destination, Destinations]:
+    def destinations(self, user_id: UserName) -> Listing[Destination, Destinations]:
         """A user's destinations, oldest first, without their addresses."""
         return each(
             self._http, Destinations, path_of(user_id, "destinations"), lambda page: page.destinations
         )
 
     async def remove_destination(
-        self, user_id: UUID | str, destination_id: UUID, *, reason: str | None = None
+        self, user_id: UserName, destination_id: UUID, *, reason: str | None = None
     ) -> None:
         """Remove a destination from this user only; removing it twice is not an error."""
         path = path_of(user_id, f"destinations/{destination_id}")
@@ -241,14 +244,21 @@ class CategoriesClient:
         await self._http.call("DELETE", _path(category_id))
 
 
-def _external(external_id: str) -> str:
-    return f"{PATH}/external/{quote(external_id, safe='')}"
+def _external(external_id: UserName) -> str:
+    return f"{PATH}/external/{quote(name_of(external_id), safe='')}"
 
 
 def _path(category_id: str) -> str:
     return f"{CATEGORIES}/{quote(category_id, safe='')}"
 
 
-def path_of(user_id: UUID | str, *parts: str) -> str:
+def path_of(user_id: UserName, *parts: str) -> str:
     """The path of a user, or of a part of their data such as the inbox, by `id` or `external_id`."""
-    return "/".join([PATH, quote(str(user_id), safe=""), *parts])
+    return "/".join([PATH, quote(name_of(user_id), safe=""), *parts])
+
+
+def name_of(user_id: UserName | None) -> str:
+    """An id as text. A missing id raises `Unsendable`, because a user can have the id "None"."""
+    if user_id is None or user_id == "" or isinstance(user_id, bool):
+        raise Unsendable(f"A user's id must be a text that is not empty, a number or a UUID, not {user_id!r}")
+    return str(user_id)
