@@ -174,6 +174,21 @@ async def test_refused_response_is_an_error(outbox):
     assert [one["severity"] for one in findings if "is sent again" in one["detail"]] == ["error"]
 
 
+async def test_error_ends_when_the_row_allows_the_change(outbox):
+    """The doctor's error outlasts the success of other rows, and ends with that of the refused row."""
+    row = await outbox.add()
+    await change(outbox, f"alter table {{}} add constraint no check (status <> 'accepted' or id <> '{row}')")
+    async with outbox.relay() as relay:
+        await relay.run("send")
+        await outbox.add()
+        await relay.run("send")
+        assert "has refused a change" in await problems(relay)
+        await change(outbox, "alter table {} drop constraint no")
+        await outbox.let_time_pass()
+        await relay.run("send")
+        assert "has refused a change" not in await problems(relay)
+
+
 async def test_constraint_that_refuses_every_row(outbox):
     """Each claim needs few transactions and one warning. Only so many rows are set aside."""
     await outbox.value("insert into {} (request) select '1' from generate_series(1, 2500)")

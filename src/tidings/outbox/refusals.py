@@ -2,7 +2,7 @@
 
 import random
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from time import monotonic
 from typing import Final, Literal, TypeVar
 from uuid import UUID
@@ -15,7 +15,7 @@ from tidings.outbox.rules import LONGEST_RETRY_SECONDS, Answer, Outcome
 Step = Literal["claim", "record", "remove", "sort", "follow", "delete"]
 
 REPORT_SECONDS: Final = 600.0
-"""For how long the doctor reports a refusal."""
+"""For how long the doctor reports a refusal, unless its row allows the change earlier."""
 MOST_ATTEMPTS: Final = 40
 """If this many transactions fail before one succeeds, about 16 single rows have refused. So will the rest."""
 MOST_ASIDE: Final = 2_000
@@ -32,11 +32,16 @@ class Refusals:
 
     def __init__(self) -> None:
         self._aside: defaultdict[Step, dict[UUID, float]] = defaultdict(dict)
-        self._last: dict[Step, tuple[str, float]] = {}
+        self._causes: defaultdict[Step, dict[UUID, tuple[str, float]]] = defaultdict(dict)
 
     def recent_cause(self, step: Step) -> str | None:
-        cause, until = self._last.get(step, ("", 0))
+        cause, until = max(self._causes[step].values(), key=lambda one: one[1], default=("", 0))
         return cause if monotonic() < until else None
+
+    def forget(self, step: Step, ids: Iterable[UUID]) -> None:
+        """Stop reporting rows that have allowed the change."""
+        for row in ids:
+            self._causes[step].pop(row, None)
 
     async def in_halves(
         self, step: Step, change: Callable[[Sequence[Item]], Awaitable[list[Result]]], items: Sequence[Item]
@@ -66,7 +71,8 @@ class Refusals:
     def note(self, step: Step, ids: Sequence[UUID], cause: str) -> None:
         """Report rows, and keep them out of the step for a while, so that other rows get their turn."""
         log.warning("change_refused", step=step, rows=len(ids), row=str(ids[0]), error=cause)
-        self._last[step] = cause, monotonic() + REPORT_SECONDS
+        causes = self._causes[step] | dict.fromkeys(ids, (cause, monotonic() + REPORT_SECONDS))
+        self._causes[step] = dict(list(causes.items())[-MOST_ASIDE:])
         rows = self._aside[step] | dict.fromkeys(ids, monotonic() + _ASIDE_SECONDS.get(step, 0))
         self._aside[step] = dict(list(rows.items())[-MOST_ASIDE:])
 

@@ -244,6 +244,7 @@ class OutboxStore:
         asked = time()
         found = {row["id"]: row for row in await connection.fetch(self._sql(_CLAIM), ids, lease)}
         answered = time()
+        self.refusals.forget("claim", found)
         rows = [dict(found[one]) for one in ids if one in found]
         for row in rows:
             row["written_at"] = written_at(row.pop("created_at"), row.pop("clock"), asked, answered)
@@ -264,7 +265,11 @@ class OutboxStore:
         """
 
         async def store(some: Sequence[Answer], *, removes_values: bool) -> list[asyncpg.Record]:
-            return await self._fetch(_RECORD, _json(some), _MAY_BE_SECRET, removes_values)
+            skipped = await self._fetch(_RECORD, _json(some), _MAY_BE_SECRET, removes_values)
+            stored = {answer.id for answer in some} - {row["id"] for row in skipped}
+            self.refusals.forget("record", stored)
+            self.refusals.forget("remove", stored if removes_values else ())
+            return skipped
 
         rows, refused = await self.refusals.in_halves("remove", partial(store, removes_values=True), answers)
         more, _ = await self.refusals.in_halves("record", partial(store, removes_values=False), refused)
