@@ -609,3 +609,14 @@ async def test_fake_gets_the_emails(remote: Remote, backend: type) -> None:
         await send(backend, message)
     assert [(one["to"], one["email"]["sender"]) for one in fake.sent] == [("bob@example.com", "shop")]
     assert "sender" not in (await sent(remote, message, backend))["email"]
+
+
+@pytest.mark.usefixtures("remote")
+@pytest.mark.parametrize(("mailer", "category"), [({}, "transactional"), ({"category": "news"}, "news")])
+async def test_category_that_is_none(mailer: dict, category: str) -> None:
+    """The email keeps the category that it would have without the option."""
+    message = mail.EmailMessage("Hello", "Hello", "shop@example.com", ["bob@example.com"])
+    message.tidings = {"category": None}
+    with fake_tidings() as fake:
+        await send(EmailBackend, message, **mailer)
+    assert [one["category"] for one in fake.sent] == [category]

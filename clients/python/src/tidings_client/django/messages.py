@@ -31,7 +31,9 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
     """
     options: NewNotification = {"category": "transactional"}
     for given in (getattr(settings, "TIDINGS_EMAIL", None), of_mailer, getattr(message, "tidings", None)):
+        category = options["category"]
         options.update(given or NewNotification())
+        options["category"] = options["category"] or category  # without one, the API would use `general`
     return options_in(_headers(message), options)
 
 
