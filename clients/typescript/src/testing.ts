@@ -7,6 +7,7 @@ import { type Json, kindOf } from "./values.js";
 
 type Request = Schemas["NotificationRequest"];
 type Fields = Partial<Pick<Request, keyof Request>>;
+type UsedKey = { key: string; name: string; until: number; response: Json };
 
 /** A call to the API. `path` has no query, and `body` is the decoded JSON. */
 export interface RecordedCall {
@@ -51,6 +52,7 @@ class FakeTidings {
   readonly #responses = new Map<string, unknown>();
   readonly #requests = new Map<string, { request: string; response: Json }>();
   readonly #stored = new Map<string, Json>();
+  readonly #keys: UsedKey[] = [];
   readonly #users = new Map<unknown, Json>();
   readonly #mutes = new Map<unknown, Set<string>>();
   #failure: TidingsError | undefined;
@@ -184,19 +186,43 @@ class FakeTidings {
     throw new Refused({ code: "idempotency_key_reused", status: 422, detail });
   }
 
-  #accept(request: Fields): Json {
+  /** `forEach`: the `dedupe_key` applies to each recipient. */
+  #accept(request: Fields, forEach = false): Json {
     const request_id = request.request_id ?? crypto.randomUUID();
     const earlier = this.#earlier(`notification ${request_id}`, request);
     if (earlier) return earlier;
-    const id = crypto.randomUUID();
-    const at = new Date().toISOString();
-    const response = { id, request_id, status: "accepted", accepted_at: at };
-    const usual = { channel: "email", user_id: crypto.randomUUID(), template_id: "inline-content", priority: "normal" };
-    const finished = { status: "sent", settled: true, updated_at: at, timeline: [{ status: "sent", at }] };
+    const response: Json = { ...this.#respond(request, forEach), request_id };
     this.#requests.set(`notification ${request_id}`, { request: sorted(request), response });
-    this.#stored.set(`notification ${id}`, { ...usual, ...request, ...response, ...finished });
-    this.sent.push({ ...request, id });
+    if (response.deduplicated) return response;
+    const [status, at] = [response.status === "accepted" ? "sent" : "suppressed", response.accepted_at];
+    const usual = { channel: "email", user_id: crypto.randomUUID(), template_id: "inline-content", priority: "normal" };
+    const finished = { status, settled: true, updated_at: at, timeline: [{ status, at }] };
+    this.#stored.set(`notification ${response.id}`, { ...usual, ...request, ...response, ...finished });
+    this.sent.push({ ...request, id: `${response.id}` });
     return response;
+  }
+
+  #respond({ to, user_id, topic, actor, dedupe_key: key, dedupe_seconds }: Fields, forEach: boolean): Json {
+    const isEvent = Array.isArray(to) || (topic ?? actor) != null;
+    const isForFollowers = (to ?? user_id) == null || Object(to).followers;
+    const names = new Set([isForFollowers ? { topic } : to ?? user_id].flat().map(nameOf));
+    if (actor != null) names.delete(nameOf(actor));
+    const holders = this.#holders(key);
+    const own = holders.filter(({ name }) => names.has(name));
+    const others = [...names].filter((name) => !own.some((one) => one.name === name));
+    const fresh = isEvent || forEach || !holders.length ? others : [];
+    const count = isEvent && !isForFollowers ? { recipients: fresh.length } : {};
+    if (names.size && !fresh.length) return { ...(own[0] ?? holders[0])?.response, ...count, deduplicated: true };
+    const status = fresh.length ? "accepted" : "suppressed";
+    const response = { id: crypto.randomUUID(), status, accepted_at: new Date().toISOString() };
+    const until = Date.now() + 1_000 * (dedupe_seconds ?? 3_600);
+    if (key) this.#keys.push(...fresh.map((name) => ({ key, name, until, response })));
+    return { ...response, ...count };
+  }
+
+  /** The recipients who have had a `dedupe_key` within its time. */
+  #holders(key: unknown): UsedKey[] {
+    return this.#keys.filter((one) => one.key === key && Date.now() < one.until);
   }
 
   #acceptBatch(batch: Json): Json {
@@ -207,9 +233,10 @@ class FakeTidings {
     const read = (own: unknown) =>
       this.#checked((kindOf(own) === "Object" ? withDefaults(own as Json, defaults) : own) as Fields);
     if (batch.all_or_nothing) notifications.forEach(read);
+    const isFree = notifications.map((own) => !this.#holders(Object(own).dedupe_key).length);
     const items = notifications.map((own, index) => {
       try {
-        return { ...this.#accept(read(own)), index, problem: undefined };
+        return { ...this.#accept(read(own), isFree[index]), index, problem: undefined };
       } catch (error) {
         return { index, problem: (error as Refused).problem };
       }
@@ -270,6 +297,11 @@ function withDefaults(own: Json, defaults: Json): Json {
     if (shared[name] && kindOf(own[name]) === "Object") request[name] = { ...shared[name], ...own[name] as Json };
   }
   return withoutNull(request);
+}
+
+function nameOf(user: unknown): string {
+  const name = Object(user).external_id ?? Object(user).email ?? user;
+  return kindOf(name) === "Object" ? sorted(name) : `${name}`;
 }
 
 function withoutNull(fields: object): Json {

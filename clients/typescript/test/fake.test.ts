@@ -84,6 +84,7 @@ withFake("The fake rejects what the gateway rejects", async (fake) => {
       ...["", {}, [null], { external_id: null }, { externalId: "7" }].map((to) => ({ ...hello, to })),
       ...[{ email: { replyTo: ADA } }, { priority: "high" }, { text: "\0" }, { metadata: { a: 1 } }],
       ...[{ also: ["push"] }, { template_id: "t" }, { variables: { a: 1 } }, { user_id: "7" }],
+      { dedupe_seconds: 60 },
       ...[{ send_at_local: new Date() }, { send_at: new Date(), send_at_local: "2027-01-31T09:00:00" }],
       ...[{ subject: undefined }, { text: undefined }, { subject: undefined, text: undefined }],
     ]
@@ -172,4 +173,21 @@ withFake("The fake records a call that its caller does not await", async (fake) 
   const sending = tidings.send(ADA, "t");
   assert.equal(fake.sent.length, 1);
   await sending;
+});
+
+withFake("The fake deduplicates, counts recipients, and suppresses an empty list", async (fake) => {
+  const [BO, CY] = ["bo@example.com", "cy@example.com"];
+  const send = (to: string | string[], dedupe_key: string) => tidings.send(to, "t", {}, { dedupe_key });
+  const [first, second] = [await send(ADA, "single"), await send(BO, "single")];
+  assert.deepEqual([second.id, second.deduplicated, fake.sent.length], [first.id, true, 1]);
+  const found = [];
+  for (const to of [[ADA, BO, BO], [BO, CY], [CY], []]) {
+    const { status, recipients, deduplicated } = await send(to, "listed");
+    found.push(deduplicated ?? `${status} ${recipients}`);
+  }
+  assert.deepEqual(found, ["accepted 2", "accepted 1", true, "suppressed 0"]);
+  for (const [batch, expected] of [[[ADA, BO, BO], [false, false, true]], [[CY], [true]]] as const) {
+    const { items } = await tidings.sendMany(batch.map((to) => ({ to, template_id: "t", dedupe_key: "shared" })));
+    assert.deepEqual(items.map((one) => !!one.deduplicated), expected);
+  }
 });

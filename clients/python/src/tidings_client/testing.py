@@ -3,7 +3,7 @@
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from threading import Lock
 from typing import Annotated, Any, TypeVar, get_args, get_origin
 from unittest.mock import patch
@@ -46,6 +46,11 @@ class _TypedEmail(msgspec.Struct):
 class _Typed(msgspec.Struct):
     """The fields of a notification whose types are easy to get wrong."""
 
+    request_id: str | None = None
+    template_id: str | None = None
+    topic: str | None = None
+    dedupe_key: str | None = None
+    dedupe_seconds: int | None = None
     email: _TypedEmail | None = None
     metadata: dict[str, str] = {}
     send_at: Annotated[datetime, msgspec.Meta(tz=True)] | None = None
@@ -66,6 +71,7 @@ class FakeTidings:
         self._notifications: dict[str, dict[str, Any]] = {}
         self._by_request_id: dict[str, dict[str, Any]] = {}
         self._requests: dict[str | None, dict[str, Any]] = {}
+        self._keys: list[tuple[str, str, datetime, dict[str, Any]]] = []
         self._users: dict[str, dict[str, Any]] = {}
         self._lock = Lock()
 
@@ -144,10 +150,11 @@ class FakeTidings:
         requests = [with_defaults(one, defaults) for one in notifications]
         if all_or_nothing:
             self._check_together(requests)
+        is_free = [not self._holders(one.get("dedupe_key")) for one in requests]
         items: list[dict[str, Any]] = []
         for index, request in enumerate(requests):
             try:
-                items.append(self._accept(request) | {"index": index})
+                items.append(self._accept(request, for_each=is_free[index]) | {"index": index})
             except Refused as error:
                 items.append({"index": index, "problem": error.problem})
         refused = sum("problem" in one for one in items)
@@ -171,19 +178,49 @@ class FakeTidings:
             message = "This `request_id` was used for another request"
             raise Refused(Problem(code="idempotency_key_reused", status=422, detail=message))
 
-    def _accept(self, request: dict[str, Any]) -> dict[str, Any]:
+    def _accept(self, request: dict[str, Any], *, for_each: bool = False) -> dict[str, Any]:
         self._check(request)
         request_id = request.get("request_id") or str(uuid4())
         if request_id not in self._by_request_id:
-            name, at = str(uuid4()), datetime.now(UTC)
-            accepted = {"id": name, "request_id": request_id, "status": "accepted", "accepted_at": at}
-            self._by_request_id[request_id], self._requests[request_id] = accepted, _compared(request)
-            usual = {"channel": "email", "user_id": str(uuid4()), "template_id": "inline-content"}
-            finished = {"status": "sent", "settled": True, "updated_at": at}
-            timeline = [{"status": "sent", "at": at}]
-            self._notifications[name] = usual | request | accepted | finished | {"timeline": timeline}
-            self.sent.append(request | {"id": name})
+            response = self._new(request, for_each=for_each) | {"request_id": request_id}
+            self._by_request_id[request_id], self._requests[request_id] = response, _compared(request)
+            if not response.get("deduplicated"):
+                self._record(request, response)
         return self._by_request_id[request_id]
+
+    def _new(self, request: dict[str, Any], *, for_each: bool) -> dict[str, Any]:
+        """The response to a new request. With `for_each`, its `dedupe_key` applies to each recipient."""
+        to, key, at = request.get("to", request.get("user_id")), request.get("dedupe_key"), datetime.now(UTC)
+        is_event = isinstance(to, list) or "topic" in request or "actor" in request
+        is_for_followers = to in (None, _FOLLOWERS)
+        named = [{"topic": request["topic"]}] if is_for_followers else to if isinstance(to, list) else [to]
+        names = {
+            str(one.get("external_id", one.get("email", one)) if isinstance(one, dict) else one)
+            for one in named
+        }
+        names.discard(request.get("actor", ""))
+        holders = self._holders(key)
+        new = names - holders.keys() if is_event or for_each or not holders else set()
+        count = {"recipients": len(new)} if is_event and not is_for_followers else {}
+        if names and not new:
+            return holders[min(names & holders.keys() or holders)] | count | {"deduplicated": True}
+        response = {"id": str(uuid4()), "status": "accepted" if new else "suppressed", "accepted_at": at}
+        until = at + timedelta(seconds=request.get("dedupe_seconds") or 3_600)
+        self._keys += [(key, name, until, response) for name in new if key]
+        return response | count
+
+    def _holders(self, key: object) -> dict[str, dict[str, Any]]:
+        """The recipients who have had a `dedupe_key` within its time, each with the response."""
+        at = datetime.now(UTC)
+        return {name: response for used, name, until, response in self._keys if used == key and at < until}
+
+    def _record(self, request: dict[str, Any], response: dict[str, Any]) -> None:
+        status, at = "sent" if response["status"] == "accepted" else "suppressed", response["accepted_at"]
+        usual = {"channel": "email", "user_id": str(uuid4()), "template_id": "inline-content"}
+        finished = {"status": status, "settled": True, "updated_at": at}
+        timeline = [{"status": status, "at": at}]
+        self._notifications[response["id"]] = usual | request | response | finished | {"timeline": timeline}
+        self.sent.append(request | {"id": response["id"]})
 
     def _notification(self, name: str) -> dict[str, Any]:
         if name not in self._notifications:
@@ -223,8 +260,7 @@ def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
             yield f"$.{name}", f"{request[name]!r} is not one of {', '.join(choices)}"
     if b"\\u0000" in msgspec.json.encode(request).replace(b"\\\\", b""):
         yield "$", "The request contains the character U+0000, which cannot be stored"
-    if "send_at" in request and "send_at_local" in request:
-        yield "$.send_at_local", "Give either `send_at` or `send_at_local`, not both"
+    yield from _faults_of_times(request)
     try:
         msgspec.convert(request, _Typed)
     except msgspec.ValidationError as error:
@@ -238,6 +274,13 @@ def _faults(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
     match request:
         case {"content": {"email": dict() as email}} if not email.get("subject"):
             yield "$.content.email.subject", "An email needs a subject"
+
+
+def _faults_of_times(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
+    if "send_at" in request and "send_at_local" in request:
+        yield "$.send_at_local", "Give either `send_at` or `send_at_local`, not both"
+    if "dedupe_seconds" in request and "dedupe_key" not in request:
+        yield "$.dedupe_seconds", "`dedupe_seconds` only works with a `dedupe_key`"
 
 
 def _faults_of_recipients(request: dict[str, Any]) -> Iterator[tuple[str, str]]:
