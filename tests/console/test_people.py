@@ -161,7 +161,7 @@ async def test_details_and_devices(page, tidings, ada, check):
 
 
 async def test_a_pair_is_exported_and_erased(page, tidings, ada, check):
-    """Both pages name the other user with the address, and include her on request."""
+    """Both pages name the other user with the address, and include that user on request."""
     other = await tidings.users.add(NewUser(email=ada.email))
     await page.goto(f"/people/{ada.id}/details")
     async with page.expect_download() as begun:
@@ -175,6 +175,17 @@ async def test_a_pair_is_exported_and_erased(page, tidings, ada, check):
     await page.get_by_role("button", name="Erase permanently").click()
     await page.get_by_text("This user was erased").wait_for()
     assert (await tidings.users.read(other.id)).erased_at is not None
+
+
+async def test_an_erasure_names_users_who_remain(page, tidings, ada, check):
+    """A link leads to each, so that support can erase them too."""
+    other = await tidings.users.add(NewUser(email=ada.email))
+    await page.goto(f"/people/{ada.id}/erase")
+    await page.get_by_label(f"Type {ada.email}").fill(ada.email)
+    await page.get_by_role("button", name="Erase permanently").click()
+    await page.get_by_role("link", name=str(other.id)).wait_for()
+    await check()
+    assert (await tidings.users.read(other.id)).erased_at is None
 
 
 async def test_a_person_is_exported_and_erased(page, tidings, ada, check):

@@ -223,31 +223,36 @@ async def test_mutes_of_a_pair(users, pair, order):
 
 
 async def test_preferences_of_the_own_id_count_for_the_address(users, pair):
-    """Otherwise a broadcast would reach the address through the other user. Devices are not shared."""
+    """Otherwise a broadcast would reach the address through the other user. No other channel is shared."""
     alone, own = pair
 
     async def switches():
-        preferences = (await users.get(f"/users/{alone}/contact")).json()["preferences"]
+        found = (await users.get(f"/users/{alone}/contact")).json()["preferences"]
         return (
-            preferences["email"],
-            preferences["push"],
-            preferences["categories"].get("general", {}).get("sms"),
+            found["email"],
+            found["push"],
+            found["sms"],
+            found["categories"].get("general", {}).get("email"),
         )
 
-    off = {"email": False, "push": False, "categories": {"general": {"sms": False}}}
-    assert await switches() == (True, True, None)
+    off = {"email": False, "push": False, "sms": False, "categories": {"general": {"email": False}}}
+    assert await switches() == (True, True, True, None)
     (await users.patch(f"/users/{own}/preferences", json=off)).raise_for_status()
-    assert await switches() == (False, True, False)
-    (await users.put(f"/users/{own}/preferences", json={})).raise_for_status()
-    assert await switches() == (True, True, None)
+    assert await switches() == (False, True, True, False)
+    (await users.patch(f"/users/{own}", json={"email": fresh()})).raise_for_status()
+    assert await switches() == (True, True, True, None)
 
 
-async def test_mutes_outlast_a_pair(users, pair):
-    """The user who remains after an erasure keeps them."""
+@pytest.mark.parametrize("both", [False, True])
+async def test_mutes_after_an_erasure(users, pair, name, both):
+    """Those of the address stay with another id that has it. Those of an erased id go nowhere."""
     alone, own = pair
-    await users.post(f"/users/{alone}/mutes", json={"add": [{"topic": "a"}]})
-    await users.delete(f"/users/{alone}")
-    assert await mutes_of(users, own) == ["a"]
+    await by_put(users, f"{name}-2", email=(await person(users, own))["email"])
+    for user_id, topic in ((alone, "address"), (own, "private")):
+        await users.post(f"/users/{user_id}/mutes", json={"add": [{"topic": topic}]})
+    for user_id in (own, alone):
+        await users.delete(f"/users/{user_id}", params={"include_paired": both})
+    assert await mutes_of(users, f"{name}-2") == ["address"]
 
 
 async def test_choices_before_a_pair_forms(users, name):

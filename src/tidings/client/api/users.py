@@ -1,12 +1,13 @@
 """Users, their preferences, devices and destinations, and categories, through the public API."""
 
+import re
 from collections.abc import AsyncGenerator, Collection, Iterable
 from datetime import datetime
 from typing import Unpack, cast
 from urllib.parse import quote
 from uuid import UUID
 
-from tidings.client.http import ServiceHttp, Unsendable
+from tidings.client.http import Answer, ServiceHttp, Unsendable
 from tidings.client.imports import Imported, TableOptions, follow_table, import_each, outline_table
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.users import (
@@ -65,10 +66,12 @@ class PeopleClient:
         """The same as `read`, but never by the `id`."""
         return await self._http.read(User, _external(external_id))
 
-    async def erase_external(self, external_id: UserName, *, include_paired: bool = False) -> None:
+    async def erase_external(self, external_id: UserName, *, include_paired: bool = False) -> list[UUID]:
         """The same as `erase`, but never by the `id`."""
         params = query(include_paired=include_paired or None)
-        await self._http.call("DELETE", _external(external_id), params=params, attempts=REPEATS)
+        return _linked(
+            await self._http.call("DELETE", _external(external_id), params=params, attempts=REPEATS)
+        )
 
     async def import_many(
         self, people: Iterable[NewUser], *, audience: str | None = None, dry_run: bool = False
@@ -142,13 +145,14 @@ class PeopleClient:
         answer = await self._http.call("PATCH", path_of(user_id), body=patch, attempts=REPEATS)
         return answer.read(User)
 
-    async def erase(self, user_id: UserName, *, include_paired: bool = False) -> None:
+    async def erase(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
         """Erase all personal data of a user. The id stays, so past notifications can still be read.
 
-        With `include_paired`, the users in `paired_with` are erased too.
+        With `include_paired`, the users in `paired_with` are erased too. Returns the ids of users who remain
+        and may be the same person.
         """
         params = query(include_paired=include_paired or None)
-        await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS)
+        return _linked(await self._http.call("DELETE", path_of(user_id), params=params, attempts=REPEATS))
 
     async def export(self, user_id: UserName, *, include_paired: bool = False) -> UserExport:
         """All stored data about a user, and with `include_paired` about the users in `paired_with`."""
@@ -262,3 +266,7 @@ def name_of(user_id: UserName | None) -> str:
     if user_id is None or user_id == "" or isinstance(user_id, bool):
         raise Unsendable(f"A user's id must be a text that is not empty, a number or a UUID, not {user_id!r}")
     return str(user_id)
+
+
+def _linked(answer: Answer) -> list[UUID]:
+    return list(map(UUID, re.findall(r"</v1/users/([\da-f-]{36})>", answer.headers.get("Link", ""))))

@@ -108,7 +108,9 @@ async def erase(user_id: PersonId, context: SignedIn) -> Response[Any]:
     typed = context.form.text("typed").strip()
     if user.erased_at is None and typed.lower() != (user.email or str(user.id)).lower():
         return await _erasing(user_id, context, typed=typed)
-    await context.tidings.users.erase(user_id, include_paired=bool(context.form.text("paired")))
+    remaining = await context.tidings.users.erase(user_id, include_paired=bool(context.form.text("paired")))
+    if remaining:
+        return context.render("people/remaining.html", remaining=remaining)
     return redirect(f"/people/{user_id}")
 
 

@@ -52,7 +52,7 @@ class UserPatch(Incoming, frozen=True, kw_only=True):
 class User(Outgoing, WithAddresses, frozen=True, kw_only=True):
     """A user with preferences, devices and destinations. After `erased_at`, no personal data is left.
 
-    `paired_with` lists other users with the same address, if either they or this user have no `external_id`.
+    `paired_with` lists other users with the same address, if exactly one of the two has an `external_id`.
     """
 
     id: UUID

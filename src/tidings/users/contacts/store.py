@@ -19,7 +19,7 @@ from tidings.users.people.destinations import SEALED_AS_JSON
 from tidings.users.people.details import DETAILS
 from tidings.users.people.placeholders import end_placeholders
 from tidings.users.people.store import DEVICE_AS_JSON
-from tidings.users.people.topics import MUTES_AS_JSON
+from tidings.users.people.topics import mutes_as_json
 
 # If several reasons apply, the first one in this list is reported.
 _STRONGEST = """
@@ -41,6 +41,9 @@ _ADDRESSES = ", ".join(
 _OTHER_ADDRESSES = ", ".join(
     f"coalesce(${number}, {name}) as {name}" for number, name in enumerate(SINGLE_FIELDS, start=3)
 )
+_SHARED_KINDS = ", ".join(
+    f"case when {is_address(kind, f'users.{kind.name}')} then '{kind.name}' end" for kind in SINGLE_KINDS
+)
 _CONTACT = f"""
     select
         id as user_id, external_id, name, locale, time_zone, preferences, taken_over_at, {_ADDRESSES},
@@ -56,18 +59,21 @@ _CONTACT = f"""
             '[]'
         ) as tokens,
         {SEALED_AS_JSON} as destinations,
-        {MUTES_AS_JSON} as mutes,
+        {mutes_as_json("pair.ids")} as mutes,
         {REFUSED % "$2"} as refused,
-        case when external_id is null then
-            array(select own.preferences from users own where own.id = any({PAIRED}))
-        end as paired_preferences
+        case when external_id is null and pair.ids <> '{{}}' then array(
+            select jsonb_build_array(own.preferences, array[{_SHARED_KINDS}])
+            from users own where own.id = any(pair.ids)
+        ) end as paired_preferences
 """
-SELECT_CONTACTS = f"{_CONTACT} from users where id = any($1) and erased_at is null"
+# The `offset` makes PostgreSQL find the pair once, instead of once for each use.
+_PAIR = f"lateral (select {PAIRED} as ids offset 0) as pair"
+SELECT_CONTACTS = f"{_CONTACT} from users, {_PAIR} where id = any($1) and erased_at is null"
 SELECT_ADDRESSED = f"""
     {_CONTACT} from (
         select id, external_id, name, locale, time_zone, preferences, taken_over_at, {_OTHER_ADDRESSES}
         from users where id = $1 and erased_at is null
-    ) as users
+    ) as users, {_PAIR}
 """
 _DETAILS = f"select id::text, {DETAILS} from users where id = any($1) and erased_at is null"
 
@@ -107,6 +113,6 @@ def _contact(row: asyncpg.Record) -> Contact:
     if not (row["refused"] or row["paired_preferences"]):
         return contact
     preferences = with_opt_outs(contact.preferences, row["refused"], contact.tokens)
-    for paired in row["paired_preferences"] or ():
-        preferences = chosen(preferences, off_at_addresses(convert(paired, Preferences)))
+    for paired, kinds in row["paired_preferences"] or ():
+        preferences = chosen(preferences, off_at_addresses(convert(paired, Preferences), kinds))
     return msgspec.structs.replace(contact, preferences=preferences)

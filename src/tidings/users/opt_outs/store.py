@@ -206,8 +206,13 @@ class OptOuts:
         await self.spread(connection, set(ids))
 
     async def take_over(self, connection: Connection, user_ids: Collection[UUID]) -> None:
-        """Copy opt-outs from the old addresses to the users. Call this before the addresses change."""
+        """Copy opt-outs from the old addresses to the users. Call this before the addresses change.
+
+        Paired users are forgotten, because the pair may end.
+        """
         await connection.execute(_TAKE_OVER, list(user_ids), self.keys)
+        if rows := await connection.fetch(_PAIRED, list(user_ids)):
+            await self._forget([row["id"] for row in rows])
 
     async def spread(self, connection: Connection, user_ids: Collection[UUID]) -> None:
         """Copy users' opt-outs to their addresses, so that they apply to all users with the same address.

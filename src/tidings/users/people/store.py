@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import datetime
 from hashlib import sha256
+from itertools import chain
 from typing import Any
 from uuid import UUID, uuid4
 
@@ -27,14 +28,14 @@ from tidings.users.opt_outs.rules import digests_of, opt_outs, with_opt_outs
 from tidings.users.opt_outs.store import REFUSED, OptOuts
 from tidings.users.pairs import PAIRED, paired_with, related_to
 from tidings.users.people.destinations import DESTINATIONS_AS_JSON
-from tidings.users.people.erasures import add_erasure
+from tidings.users.people.erasures import IN_ORDER, add_erasure
 from tidings.users.people.identities import LOCK, attach_ids, find_ids, taken_ids
 from tidings.users.people.names import find_users
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.rules import merged
 from tidings.users.people.set_times import details_in, note_set_times
 from tidings.users.people.takeovers import TAKEOVER_SECONDS, Takeovers
-from tidings.users.people.topics import MUTES_AS_JSON, topics_of
+from tidings.users.people.topics import mutes_as_json, topics_of
 from tidings.users.plans import by_key
 from tidings.users.replies.store import replies_of
 
@@ -106,10 +107,10 @@ SELECT_LISTS = """
     select audiences.id from audience_members join audiences on number = audience
     where user_id = $1 order by audiences.id
 """
-_MUTES = f"select {MUTES_AS_JSON} from users where id = $1"
+_MUTES = f"select {mutes_as_json()} from users where id = $1"
 _COPY_MUTES = """
-    insert into mutes select heir, topic, category, channel from mutes, unnest($2::uuid[]) as heir
-    where user_id = $1 on conflict do nothing
+    insert into mutes select id, topic, category, channel from mutes, users
+    where user_id = $1 and id = any($2) and erased_at is null on conflict do nothing
 """
 _FORMER_ADDRESSES = "select coalesce(former_addresses, '{}') from users where id = $1"
 _IS_ERASED = "select erased_at is not null from users where id = $1"
@@ -314,7 +315,9 @@ class UserStore:
             # Read again, because another external id may have taken over a user before the lock.
             paired, related = await paired_with(connection, user_id), await related_to(connection, user_id)
             erased = [row["id"] for row in rows if row["id"] in {user_id, *paired}]
-            await connection.execute(_COPY_MUTES, user_id, [one for one in paired if one not in erased])
+            # The mutes of an address stay with the external ids that have it.
+            alone = [row["id"] for row in rows if row["id"] in erased and row["external_id"] is None]
+            heirs = {one: await paired_with(connection, one) for one in alone}
             for one in erased:
                 await self._opt_outs.outlive(connection, one)
                 await _remove_from_filters(connection, one)
@@ -322,7 +325,9 @@ class UserStore:
                 for statement in (ERASE_USER, ERASE_DEVICES, ERASE_REMOVED_DEVICES):
                     await connection.execute(statement, one)
                 await record(connection, actor, "user.erased", str(one))
-            await self._forget([*erased, *paired])
+            await self._forget([*erased, *paired, *chain.from_iterable(heirs.values())])
+            await connection.execute(IN_ORDER)  # so that no heir is being erased at the same time
+            await connection.executemany(_COPY_MUTES, heirs.items())
             for one in erased:
                 await add_erasure(connection, one)
         return [one for one in (*paired, *related) if one not in erased]

@@ -9,17 +9,9 @@ from tidings.users.pairs import PAIRED
 
 _LAST_TOPIC = "\U0010ffff" * 200
 
-MUTES = f"mutes where mutes.user_id = any(users.id || {PAIRED})"
+_MUTES = "mutes where mutes.user_id = any(users.id || {})"
+MUTES = _MUTES.format(PAIRED)
 """The mutes that count for the user in a row of `users`, for a `from` clause. Pairs share their mutes."""
-
-MUTES_AS_JSON = f"""
-    array_to_json(array(
-        select json_build_object(
-            'topic', topic, 'category', nullif(category, ''), 'channel', nullif(channel, '')
-        )
-        from {MUTES} group by topic, category, channel order by topic, category, channel
-    ))
-"""  # noqa: S608 - a constant of ours
 
 ALTOGETHER = "category = '' and channel = ''"
 _TOPICS = """
@@ -27,6 +19,18 @@ _TOPICS = """
     order by topic limit $5
 """
 _MUTED = f"select array(select topic from {MUTES} and {ALTOGETHER}) from users where id = $1"  # noqa: S608 - a constant of ours
+
+
+def mutes_as_json(paired: str = PAIRED) -> str:
+    """`MUTES` as JSON. `paired` can name a column that has the ids of the paired users already."""
+    return f"""
+        array_to_json(array(
+            select json_build_object(
+                'topic', topic, 'category', nullif(category, ''), 'channel', nullif(channel, '')
+            )
+            from {_MUTES.format(paired)} group by topic, category, channel order by topic, category, channel
+        ))
+    """  # noqa: S608 - constants of ours
 
 
 async def topics_of(
