@@ -258,6 +258,22 @@ async def test_link_of_erased_user(
             assert "We no longer send you anything" in page_of(answer).words
 
 
+async def test_link_of_erased_user_counts_for_its_address(users, add_user, news):
+    """Another user may have the address, now or later."""
+    address = f"{uuid4().hex}@example.com"
+    erased, other = await add_user(email=address), await add_user(email=address)
+    await users.delete(f"/users/{erased}")
+    path = unsubscribe_path(SERVICE_SECRET, UUID(erased), news, address=address)
+    assert page_of(await users.get(path)).buttons == 1
+    assert (await wishes(users, other))["categories"] == {}
+
+    assert (await users.post(path, data=ONE_CLICK)).status_code == 200
+
+    for user_id in (other, await add_user(email=address)):
+        assert (await wishes(users, user_id))["categories"][news]["email"] is False
+    assert (await users.get(f"/users/{erased}")).json()["opt_outs"] == []
+
+
 async def test_link_of_a_test_notification(browser: httpx.AsyncClient, news: str) -> None:
     """The links in test notifications lead to a page that says so."""
     path = link(str(TEST_USER), news)

@@ -51,7 +51,8 @@ _AT_ADDRESSES = f"""
 
 _REFUSE = """
     insert into opt_outs (subject, channel, category)
-    select uuid_send($1), * from unnest($2::text[], $3::text[]) on conflict do nothing
+    select uuid_send(id), given.* from users, unnest($2::text[], $3::text[]) as given
+    where id = $1 and erased_at is null on conflict do nothing
 """
 
 _REFUSE_MANY = """

@@ -114,17 +114,22 @@ class PreferenceCentre:
         Raises:
             InvalidLink: the token was changed, or is for another purpose.
             NotFound: there is no such user.
-            Gone: the user has been erased.
+            Gone: the user has been erased, and the link cannot unsubscribe an address.
         """
         if purpose == UNSUBSCRIBE and is_mute_link(self._secrets, token):
             purpose = MUTE
         link = read_link(self._secrets, purpose, token)
-        user, known = await self._user(link.user_id), await self._known()
+        user, known = await self._people.user(link.user_id), await self._known()
+        preferences = user.preferences
+        if user.erased_at is not None:
+            if purpose != UNSUBSCRIBE or link.address is None:
+                raise erased_user(user.id)
+            preferences = await self._preferences.of_address(link.address)
         category = next((category for category in known if category.id == link.category), None)
         sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER)
         return RecipientVisit(
             user=user,
-            preferences=user.preferences,
+            preferences=preferences,
             sender=sender,
             categories=[one for one in known if one.sender in {None, sender.id}],
             channels=self._channels,
@@ -138,7 +143,9 @@ class PreferenceCentre:
 
     async def choices(self, user_id: UUID, locale: str, accept_language: str) -> Choices:
         """A user's preferences, with the categories of all senders. Raises the same errors as `open`."""
-        user = await self._user(user_id)
+        user = await self._people.user(user_id)
+        if user.erased_at is not None:
+            raise erased_user(user.id)
         wanted = locale or user.locale
         language = language_for(wanted, accept_language)
         return Choices(
@@ -146,12 +153,6 @@ class PreferenceCentre:
             channels={channel: language.channels[channel] for channel in self._channels},
             categories=[named(one, language, wanted) for one in await self._known()],
         )
-
-    async def _user(self, user_id: UUID) -> User:
-        user = await self._people.user(user_id)
-        if user.erased_at is not None:
-            raise erased_user(user.id)
-        return user
 
     async def _known(self) -> list[Category]:
         return sorted(await self._categories.translated(), key=lambda one: (one.required, one.id))
@@ -205,6 +206,9 @@ class PreferenceCentre:
                 return visit.sender.everything(held, visit.channel, wanted=wanted)
             return [Choice(channel=visit.channel, category=visit.category.id, wanted=wanted)]
 
+        if visit.user.erased_at is not None and visit.address is not None:
+            choices = choices_for(visit.preferences)
+            return await self._preferences.choose_at(visit.address, choices, erased_id=visit.user.id)
         return await self._preferences.choose(
             visit.user.id, choices_for, actor=RECIPIENT, address=visit.address
         )
