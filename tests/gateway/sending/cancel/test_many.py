@@ -200,6 +200,13 @@ async def test_cancelling_by_filter(caller: Caller, world: World, ledger: Ledger
     assert rest["items"] == []
 
 
+@pytest.mark.parametrize("path", ["/v1/notifications/cancel", "/v1/dead-letters/replays"])
+async def test_null_widens_no_filter(caller, path):
+    """A look-up that found no user must not cancel or replay the notifications of all users."""
+    answer = await caller.http.post(path, json={"filter": {"user_id": None, "channel": "email"}})
+    assert [one["field"] for one in answer.json()["errors"]] == ["$.filter.user_id"]
+
+
 async def test_cancelling_by_filter_needs_permission(caller: Caller, admin: asyncpg.Connection) -> None:
     """It needs the scope to search notifications, and a filter that is not empty."""
     key = await add_key(admin, "notifications:write")

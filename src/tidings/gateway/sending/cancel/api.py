@@ -12,6 +12,7 @@ from tidings.gateway.history.search.store import NOTIFICATION, SearchStore
 from tidings.gateway.history.search.user_ids import UserIds
 from tidings.gateway.sending.cancel import examples
 from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.filters import refuse_null_filters
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict, Forbidden, Unprocessable, invalid_field
 from tidings.kit.http.dry_runs import is_dry_run
@@ -89,6 +90,7 @@ async def cancel_notifications(
     if sum(getattr(data, way) is not None for way in _WAYS) != 1:
         raise invalid_field("$", "Give exactly one of `group_id`, `schedule_id`, `request_ids` and `filter`")
     if data.filter is not None:
+        await refuse_null_filters(request)
         data = msgspec.structs.replace(
             data, filter=await user_ids.in_filter(_checked(data.filter, request.user))
         )

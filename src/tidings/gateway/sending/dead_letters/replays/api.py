@@ -15,6 +15,7 @@ from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.filters import INVALID
 from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
 from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
+from tidings.gateway.sending.filters import refuse_null_filters
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
 from tidings.kit.http.dry_runs import is_dry_run
@@ -71,6 +72,7 @@ async def start_replay_job(
     A job replays each dead letter at most once, even if a gateway is killed. Dead letters that were replayed
     earlier are skipped unless you set `again`.
     """
+    await refuse_null_filters(request)
     data = replace(data, filter=await user_ids.in_filter(data.filter))
     if data.dry_run or is_dry_run(request):
         return Response(await replays.plan(data, sandbox=request.user.sandbox), status_code=200)
