@@ -123,3 +123,17 @@ def test_bad_defaults_fail_the_batch(bad: dict) -> None:
     """Invalid defaults raise, as the gateway rejects the whole batch for them."""
     with fake_tidings(), pytest.raises(Refused, match="invalid_request"):
         tidings.send_many([{"to": ADA}], **NEWS | bad)
+
+
+def test_generator_can_reuse_its_objects() -> None:
+    """Each notification has the values that it had when it was yielded."""
+    names: list[str] = []
+
+    def items():
+        for name in ("Ada", "Bo"):
+            names[:] = [name]
+            yield {"to": ADA, "variables": {"names": names}}
+
+    with fake_tidings() as fake:
+        tidings.send_many(items(), **NEWS)
+    assert [one["variables"]["names"] for one in fake.sent] == [["Ada"], ["Bo"]]

@@ -620,3 +620,14 @@ async def test_category_that_is_none(mailer: dict, category: str) -> None:
     with fake_tidings() as fake:
         await send(EmailBackend, message, **mailer)
     assert [one["category"] for one in fake.sent] == [category]
+
+
+@pytest.mark.usefixtures("remote")
+@pytest.mark.parametrize(("given", "is_hidden"), [(None, True), (False, False)])
+async def test_confidential_that_is_none(given, is_hidden):
+    """Only False turns off what the mailer asks for."""
+    message = mail.EmailMessage("Hello", "Hello", "shop@example.com", ["bob@example.com"])
+    message.tidings = {"confidential": given}
+    with fake_tidings() as fake:
+        await send(EmailBackend, message, confidential=True)
+    assert [bool(one.get("confidential")) for one in fake.sent] == [is_hidden]

@@ -49,8 +49,8 @@ export function guardArguments(methods: Tidings): void {
     Reflect.set(methods, name, async function (this: Tidings, ...given: unknown[]) {
       // As a callback of `map`, a method also gets the index and the list.
       if (typeof given[1] === "number" && Array.isArray(given[2])) given.length = 1;
-      // A lost option, such as `request_id`, would change what is sent.
-      if (name.startsWith("send") && !given.slice(names.length).every(isEmpty)) {
+      // A lost option, such as `request_id` or `dry_run`, would change what is sent or cancelled.
+      if (/^(send|cancelMany)/.test(name) && !given.slice(names.length).every(isEmpty)) {
         throw invalid(`\`${name}(${signature})\` takes no further arguments`);
       }
       const checked = names.map((one, at) =>
@@ -85,7 +85,11 @@ export function guardFollowers({ to, user_id }: { to?: unknown; user_id?: unknow
 
 /** The notifications of a batch. Any other value could become an empty notification, which reaches the followers. */
 export function asNotifications(value: unknown): unknown[] {
-  if (typeof value === "object" && Symbol.iterator in Object(value)) return [...value as Iterable<unknown>];
+  if (Array.isArray(value)) return [...value];
+  // A generator may change an object after it has yielded it.
+  if (typeof value === "object" && Symbol.iterator in Object(value)) {
+    return Array.from(value as Iterable<unknown>, (one) => copied(one));
+  }
   throw invalid(`\`notifications\` must be a list or another synchronous iterable, but its type is ${kindOf(value)}`);
 }
 
@@ -147,13 +151,22 @@ function lackingRecipient(fields: Json): string | undefined {
   return lacking(fields, [...RECIPIENTS, ...unknown]);
 }
 
+/** A copy of plain objects and lists. Other values, and one that contains itself, stay as they are. */
+function copied(value: unknown, parents: unknown[] = []): unknown {
+  const isPlain = Array.isArray(value) || (value != null && Object.getPrototypeOf(value) === Object.prototype);
+  if (!isPlain || parents.includes(value)) return value;
+  const entries = Object.entries(value as object).map(([name, one]) => [name, copied(one, [...parents, value])]);
+  return Object.assign(Array.isArray(value) ? [] : {}, Object.fromEntries(entries));
+}
+
 /** `recipient`, `scopes`, or a misspelling of one of them. */
 function mayNarrowToken(field: string): boolean {
   return field !== "seconds" && field !== "preferences";
 }
 
 function isEmpty(value: unknown): boolean {
-  return value == null || kindOf(value) === "Object" && Object.values(value).every((one) => one == null);
+  const isUnused = ([name, one]: [string, unknown]) => one == null || name === "signal";
+  return value == null || kindOf(value) === "Object" && Object.entries(value).every(isUnused);
 }
 
 function lacking(fields: Json, names: string[]): string | undefined {

@@ -195,6 +195,27 @@ test("A dry run by its query is a response, although it has no id", async () => 
   assert.deepEqual(await client.call("POST /v1/notifications", input), { would: "send" });
 });
 
+test("An option that a cancel would ignore is refused", async () => {
+  const { client, asked } = remote();
+  await assert.rejects(client.cancelMany({ filter: { topic: "t" } }, { dry_run: true }), INVALID);
+  assert.deepEqual(asked, []);
+});
+
+test("A generator can reuse its objects", async () => {
+  const { client, asked } = remote();
+  const item = { to: "", variables: { lines: [] } };
+  function* items() {
+    for (const name of ["ada", "bo"]) {
+      item.to = `${name}@example.com`;
+      item.variables.lines[0] = name;
+      yield item;
+    }
+  }
+  await client.sendMany(items(), { template_id: "t" });
+  const sent = asked[0].body.notifications.map((one) => [one.to, ...one.variables.lines]);
+  assert.deepEqual(sent, [[ADA, "ada"], ["bo@example.com", "bo"]]);
+});
+
 test("Options after your own content apply", async () => {
   const { client, asked } = remote();
   await client.send(ADA, HELLO, { request_id: "r" });

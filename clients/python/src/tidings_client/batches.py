@@ -85,5 +85,5 @@ def _item(own: object, defaults: Mapping[str, Any], shared: Mapping[str, Any]) -
     item = {name: value for name, value in whole.items() if name in given or value != shared.get(name)}
     item |= {name: given[name] for name in MERGED_BY_NAME if name in given}
     item |= {name: None for name in with_defaults(item, shared) if name not in whole}
-    as_json(item)
-    return item
+    # A copy, because a generator may change its objects after it has yielded them.
+    return msgspec.json.decode(as_json(item), type=dict[str, Any])

@@ -1,6 +1,7 @@
 """Django's messages as notifications."""
 
 from email.utils import getaddresses, quote
+from typing import Any, cast
 from uuid import uuid4
 
 import msgspec
@@ -29,12 +30,13 @@ def options_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotifica
     Raises:
         Refused: `invalid_request`: a header for Tidings is not valid.
     """
-    options: NewNotification = {"category": "transactional"}
+    options: dict[str, Any] = {"category": "transactional"}
     for given in (getattr(settings, "TIDINGS_EMAIL", None), of_mailer, getattr(message, "tidings", None)):
-        category = options["category"]
-        options.update(given or NewNotification())
-        options["category"] = options["category"] or category  # without one, the API would use `general`
-    return options_in(_headers(message), options)
+        # None would give these options the API's defaults: `general`, and readable by colleagues.
+        kept = {name: options[name] for name in options.keys() & {"category", "confidential"}}
+        options.update(given or {})
+        options |= {name: value for name, value in kept.items() if options[name] in {None, ""}}
+    return options_in(_headers(message), cast("NewNotification", options))
 
 
 def email_of(message: EmailMessage, of_mailer: NewNotification) -> NewNotification:
