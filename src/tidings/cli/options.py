@@ -25,6 +25,17 @@ home_option = click.option(
 )
 
 
+def user_option(text: str) -> Option:
+    """The option `--user`, with this help. If it is repeated, click would silently keep only the last one."""
+
+    def only(_context: click.Context, _option: click.Parameter, users: tuple[str, ...]) -> str | None:
+        if len(users) > 1:
+            raise click.BadParameter("Name only one user.")
+        return next(iter(users), None)
+
+    return click.option("--user", "user_id", multiple=True, callback=only, metavar="ID", help=text)
+
+
 class SecretOption(click.Option):
     """An option that can also be read from the file in `<its variable>_FILE`, which no process list shows."""
 

@@ -10,7 +10,7 @@ import msgspec
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.options import parse_object, parse_variables
-from tidings.cli.options import wanted_options
+from tidings.cli.options import user_option, wanted_options
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.dead_letters import DeadLetterFilter, DeadLetterPatch
 from tidings.kit.ids import now
@@ -46,7 +46,7 @@ def filter_options(command: Callable[..., None]) -> Callable[..., None]:
         ),
         click.option("--template", "template_id", metavar="ID", help="Template they were sent with."),
         click.option("--provider", metavar="NAME", help="Provider of the last attempt."),
-        click.option("--user", "user_id", metavar="ID", help="Id or external id of the recipient."),
+        user_option("Id or external id of the recipient."),
         click.option("--since", metavar="TIME", help=f"Recorded at or after {_MOMENT}"),
         click.option("--until", metavar="TIME", help="Recorded before this time."),
         click.option(

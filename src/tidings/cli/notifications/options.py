@@ -9,7 +9,7 @@ import msgspec
 
 from tidings.cli.errors import CannotContinue
 from tidings.cli.notifications.inline import INLINE_OPTIONS, OF_INLINE, inline_content
-from tidings.cli.options import Option, wanted_options
+from tidings.cli.options import Option, user_option, wanted_options
 from tidings.contracts.codes import Channel, Priority, Reached
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import Fallback, NewNotification
@@ -147,12 +147,6 @@ def _addressed_fields(
     }
 
 
-def _only_user(_context: click.Context, _option: click.Parameter, users: tuple[str, ...]) -> str | None:
-    if len(users) > 1:  # click would keep only the last one
-        raise click.BadParameter("Give it once. For several users, repeat --to or --external-id.")
-    return next(iter(users), None)
-
-
 def _fallback(channel: str | None, after: int | None, unless: str | None) -> Fallback | None:
     terms: dict[str, Any] = {"after_seconds": after, "unless": unless and Reached(unless)}
     given = {name: term for name, term in terms.items() if term is not None}
@@ -232,14 +226,7 @@ _RECIPIENT = [
         metavar="ID",
         help="Your own id of a recipient. Can be repeated.",
     ),
-    click.option(
-        "--user",
-        "user_id",
-        multiple=True,
-        callback=_only_user,
-        metavar="ID",
-        help="Id or external id of one stored user, instead of --to.",
-    ),
+    user_option("Id or external id of one stored user, instead of --to."),
 ]
 _PERSONAL_CONTENT = [
     click.option(

@@ -8,7 +8,7 @@ import click
 
 from tidings.cli.notifications import tables
 from tidings.cli.notifications.options import CHANNELS
-from tidings.cli.options import json_option, wanted_options
+from tidings.cli.options import json_option, user_option, wanted_options
 from tidings.cli.output import answer, counted, exit_unless, out, warn
 from tidings.cli.target import with_client
 from tidings.cli.users import find_user_id
@@ -21,7 +21,7 @@ _FILTERS = [
     click.option("--topic", metavar="TOPIC", help="Only this topic, or this prefix that ends with /."),
     click.option("--group", "group_id", type=click.UUID, metavar="ID", help="Only those of one request."),
     click.option("--request-id", metavar="ID", help="Only those with this request id."),
-    click.option("--user", "user_id", metavar="USER", help="Only those to this id or external id."),
+    user_option("Only those to this id or external id."),
     click.option("--channel", type=CHANNELS, help="Only this channel."),
     click.option("--template", "template_id", metavar="ID", help="Only this template."),
 ]
