@@ -1,16 +1,16 @@
 // The columns of the outbox that this application uses. Drizzle Kit must not read this file.
 import { customType, integer, pgTable, text, timestamp } from "drizzle-orm/pg-core";
 
-function storable(name: string, value: unknown) {
-  // JSON would leave out a missing recipient, and a request with a topic would then reach all followers.
-  if (value === undefined && (name === "to" || name === "user_id")) return null;
-  // PostgreSQL rejects half an emoji and U+0000 in `jsonb`, which would fail the whole transaction.
-  return typeof value === "string" ? value.toWellFormed().replaceAll("\0", "") : value;
-}
+/** PostgreSQL rejects half an emoji and U+0000 in `jsonb`, which would fail the whole transaction. */
+const storable = (_name: string, value: unknown) =>
+  typeof value === "string" ? value.toWellFormed().replaceAll("\0", "") : value;
+
+/** JSON would leave out an undefined `to`, and a request with a topic would then reach all followers. */
+const addressed = (request: object) => "to" in request ? { ...request, to: request.to ?? null } : request;
 
 const request = customType<{ data: object }>({
   dataType: () => "jsonb",
-  toDriver: (value) => JSON.stringify(value, storable),
+  toDriver: (value) => JSON.stringify(addressed(value), storable),
 });
 
 export const outbox = pgTable("tidings_outbox", {

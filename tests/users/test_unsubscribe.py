@@ -258,19 +258,23 @@ async def test_link_of_erased_user(
             assert "We no longer send you anything" in page_of(answer).words
 
 
-async def test_link_of_erased_user_counts_for_its_address(users, add_user, news):
-    """Another user may have the address, now or later."""
-    address = f"{uuid4().hex}@example.com"
+@pytest.mark.parametrize("is_on", [True, False])
+async def test_link_of_erased_user_counts_for_its_address(users, add_user, is_on):
+    """Another user may have the address, now or later. So the link can only turn emails off."""
+    category = f"offers-{uuid4().hex}"
+    (await users.put(f"/categories/{category}", json={"name": "Offers", "email": is_on})).raise_for_status()
+    address = f"{category}@example.com"
     erased, other = await add_user(email=address), await add_user(email=address)
     await users.delete(f"/users/{erased}")
-    path = unsubscribe_path(SERVICE_SECRET, UUID(erased), news, address=address)
-    assert page_of(await users.get(path)).buttons == 1
-    assert (await wishes(users, other))["categories"] == {}
+    path = unsubscribe_path(SERVICE_SECRET, UUID(erased), category, address=address)
+    asking = await users.get(path)
+    assert (page_of(asking).buttons, "/preferences/" in asking.text) == (1, False)
 
-    assert (await users.post(path, data=ONE_CLICK)).status_code == 200
+    assert page_of(await users.post(path, data=ONE_CLICK)).buttons == 0
+    await users.post(path, data={"resume": "1"})
 
     for user_id in (other, await add_user(email=address)):
-        assert (await wishes(users, user_id))["categories"][news]["email"] is False
+        assert (await wishes(users, user_id))["categories"][category]["email"] is False
     assert (await users.get(f"/users/{erased}")).json()["opt_outs"] == []
 
 

@@ -151,9 +151,10 @@ function lackingRecipient(fields: Json): string | undefined {
   return lacking(fields, [...RECIPIENTS, ...unknown]);
 }
 
-/** A copy of plain objects and lists. Other values, and one that contains itself, stay as they are. */
+/** A copy of dates, lists and plain objects. Other values, and one that contains itself, stay as they are. */
 function copied(value: unknown, parents: unknown[] = []): unknown {
-  const isPlain = Array.isArray(value) || (value != null && Object.getPrototypeOf(value) === Object.prototype);
+  if (value instanceof Date) return new Date(value);
+  const isPlain = Array.isArray(value) || (value && [Object.prototype, null].includes(Object.getPrototypeOf(value)));
   if (!isPlain || parents.includes(value)) return value;
   const entries = Object.entries(value as object).map(([name, one]) => [name, copied(one, [...parents, value])]);
   return Object.assign(Array.isArray(value) ? [] : {}, Object.fromEntries(entries));

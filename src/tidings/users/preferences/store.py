@@ -41,16 +41,15 @@ class PreferencesStore:
         """The opt-outs that stay with these addresses."""
         return await self._opt_outs.at_addresses(self._database, addresses)
 
-    async def of_address(self, address: str) -> Preferences:
-        """The opt-outs of an address as preferences."""
+    async def of_address(self, address: str, preferences: Preferences) -> Preferences:
+        """These preferences with the opt-outs of an address."""
         found = (await self.opt_outs_at([address])).get(address, ())
-        return chosen(Preferences(), [Choice(channel=one.channel, category=one.category) for one in found])
+        return chosen(preferences, [Choice(channel=one.channel, category=one.category) for one in found])
 
-    async def choose_at(self, address: str, choices: Sequence[Choice], *, erased_id: UUID) -> Preferences:
+    async def choose_at(self, address: str, choices: Sequence[Choice], *, erased_id: UUID) -> None:
         """Store choices for the address of an erased user, which may get messages again."""
         async with self._database.transaction() as connection:
             await self._opt_outs.note(connection, erased_id, choices, address)
-        return await self.of_address(address)
 
     async def read(self, user_id: UUID) -> Preferences:
         """The preferences of a user.

@@ -183,7 +183,8 @@ async def _unsubscribe_page(
     language = _language(request, visit.user.locale).about(visit.channel)
     heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
     asks, only_in, mutes = visit.gets_them and not visit.always_gets, None, []
-    if asks and visit.topic and visit.category:
+    is_stored = visit.user.erased_at is None
+    if asks and is_stored and visit.topic and visit.category:
         mutes = [
             _mute_row(one, visit, language, is_on=True)
             for one in await centre.mutes(visit)
@@ -205,7 +206,7 @@ async def _unsubscribe_page(
         "offers_undo": visit.can_resume and not visit.always_gets,
         "resume": RESUME,
         # Relative, so that it is also right where a proxy serves the gateway below a path of its own.
-        "preferences_url": f"..{centre.preferences_path(visit)}",
+        "preferences_url": is_stored and f"..{centre.preferences_path(visit)}",
     }
     return page("unsubscribe.html", language, values, sender=visit.sender, status=status)
 

@@ -22,7 +22,7 @@ from tidings.contracts.topics import Mute, prefixes_of
 from tidings.contracts.users import Category, Preferences, User
 from tidings.contracts.users.choices import Choices
 from tidings.users.categories.store import CategoryStore
-from tidings.users.opt_outs.rules import Choice
+from tidings.users.opt_outs.rules import Choice, chosen, switched
 from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
@@ -75,10 +75,11 @@ class RecipientVisit(msgspec.Struct, frozen=True, kw_only=True):
     def can_resume(self) -> bool:
         """Whether one click brings the messages back.
 
-        It does not if both the category and the whole channel are off.
+        It does not if both the category and the whole channel are off, or for an erased user, whose address
+        may be someone else's.
         """
         allowed = self.preferences.allow(self.sender.id, self.channel)
-        return not self.gets_them and (self.category is None or allowed)
+        return not (self.gets_them or self.user.erased_at) and (self.category is None or allowed)
 
 
 class PreferenceCentre:
@@ -124,7 +125,9 @@ class PreferenceCentre:
         if user.erased_at is not None:
             if purpose != UNSUBSCRIBE or link.address is None:
                 raise erased_user(user.id)
-            preferences = await self._preferences.of_address(link.address)
+            # Another user with the address may have opted in to a category that is off by default.
+            opted_in = switched(preferences, link.category, link.channel, wanted=True)
+            preferences = await self._preferences.of_address(link.address, opted_in)
         category = next((category for category in known if category.id == link.category), None)
         sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER)
         return RecipientVisit(
@@ -208,7 +211,8 @@ class PreferenceCentre:
 
         if visit.user.erased_at is not None and visit.address is not None:
             choices = choices_for(visit.preferences)
-            return await self._preferences.choose_at(visit.address, choices, erased_id=visit.user.id)
+            await self._preferences.choose_at(visit.address, choices, erased_id=visit.user.id)
+            return chosen(visit.preferences, choices)
         return await self._preferences.choose(
             visit.user.id, choices_for, actor=RECIPIENT, address=visit.address
         )

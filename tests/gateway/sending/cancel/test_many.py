@@ -205,6 +205,8 @@ async def test_null_widens_no_filter(caller, path):
     """A look-up that found no user must not cancel or replay the notifications of all users."""
     answer = await caller.http.post(path, json={"filter": {"user_id": None, "channel": "email"}})
     assert [one["field"] for one in answer.json()["errors"]] == ["$.filter.user_id"]
+    serialised = {"user_id": None, "since": None, "channel": "email"}
+    assert (await caller.http.post(path, json={"filter": serialised, "dry_run": True})).is_success
 
 
 async def test_cancelling_by_filter_needs_permission(caller: Caller, admin: asyncpg.Connection) -> None:
