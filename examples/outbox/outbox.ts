@@ -5,8 +5,12 @@ import { customType, integer, pgTable, text, timestamp } from "drizzle-orm/pg-co
 const storable = (_name: string, value: unknown) =>
   typeof value === "string" ? value.toWellFormed().replaceAll("\0", "") : value;
 
-/** JSON would leave out an undefined `to`, and a request with a topic would then reach all followers. */
-const addressed = (request: object) => "to" in request ? { ...request, to: request.to ?? null } : request;
+/** JSON would leave out an undefined recipient, and a request with a topic would then reach all followers. */
+const addressed = (request: object) => ({
+  ...request,
+  ...("to" in request && { to: request.to ?? null }),
+  ...("user_id" in request && { user_id: request.user_id ?? null }),
+});
 
 const request = customType<{ data: object }>({
   dataType: () => "jsonb",

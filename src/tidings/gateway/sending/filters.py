@@ -3,19 +3,20 @@
 from tidings.kit.auth import AuthenticatedRequest
 from tidings.kit.errors import FieldFault, invalid_fields
 
-_LOOKED_UP = {"user_id", "request_id", "topic", "group_id", "schedule_id", "broadcast_id", "ids"}
+_IN_EVERY_RELEASE = {"user_id", "channel", "template_id", "reason", "since", "until"}
 
 
 async def refuse_null_filters(request: AuthenticatedRequest) -> None:
-    """Check that no id in the body's `filter` is null, as after a failed look-up.
+    """Check that no id or topic in the body's `filter` is null, as after a failed look-up.
 
-    Some serialisers write null for all fields that are not set. So if another field is null too, all pass.
+    A filter that names every field passes, because some serialisers write null for those that are not set.
 
     Raises:
         Unprocessable: `invalid_request`.
     """
     fields = (await request.json())["filter"]
+    ids = [name for name in fields if name.endswith("_id") or name in {"ids", "group", "replay_of", "topic"}]
     message = "This filter has no value. Give it one, or leave it out"
-    names = [name for name, value in fields.items() if value is None]
-    if names and _LOOKED_UP.issuperset(names):
-        raise invalid_fields([FieldFault(field=f"$.filter.{name}", message=message) for name in names])
+    faults = [FieldFault(field=f"$.filter.{name}", message=message) for name in ids if fields[name] is None]
+    if faults and not _IN_EVERY_RELEASE.issubset(fields):
+        raise invalid_fields(faults)

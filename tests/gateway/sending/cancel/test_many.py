@@ -12,6 +12,8 @@ from gateway.sending.cancel.conftest import Caller, in_a_while
 from support.world import World, fresh_address
 from tidings.contracts.cancels import MAX_CANCELS, MAX_LEFT
 from tidings.contracts.codes import Status
+from tidings.contracts.dead_letters import DeadLetterFilter
+from tidings.contracts.notifications import NotificationFilter
 from tidings.delivery.ledger import Ledger
 
 
@@ -200,12 +202,17 @@ async def test_cancelling_by_filter(caller: Caller, world: World, ledger: Ledger
     assert rest["items"] == []
 
 
-@pytest.mark.parametrize("path", ["/v1/notifications/cancel", "/v1/dead-letters/replays"])
-async def test_null_widens_no_filter(caller, path):
+@pytest.mark.parametrize(
+    ("path", "kind"),
+    [("/v1/notifications/cancel", NotificationFilter), ("/v1/dead-letters/replays", DeadLetterFilter)],
+)
+async def test_null_widens_no_filter(caller, path, kind):
     """A look-up that found no user must not cancel or replay the notifications of all users."""
-    answer = await caller.http.post(path, json={"filter": {"user_id": None, "channel": "email"}})
+    answer = await caller.http.post(
+        path, json={"filter": {"user_id": None, "since": None, "channel": "email"}}
+    )
     assert [one["field"] for one in answer.json()["errors"]] == ["$.filter.user_id"]
-    serialised = {"user_id": None, "since": None, "channel": "email"}
+    serialised = dict.fromkeys(kind.__struct_fields__) | {"channel": "email"}
     assert (await caller.http.post(path, json={"filter": serialised, "dry_run": True})).is_success
 
 
