@@ -27,6 +27,7 @@ _OUR_KEYS = (
     "pace:",
     "processes",
     "providers:",
+    "quoted-secrets:",
     "templates:",
     "users:",
     "frequency",
