@@ -141,7 +141,8 @@ def _options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
         "headers": accepted([*unusable, *_headers(message).items()]),
         "attachments": files,
     }
-    if replies := list(filter(is_public, named)):
+    # Some versions of Python read `ada@example.com <ada@example.com>` as two addresses.
+    if replies := list(dict.fromkeys(filter(is_public, named))):
         options["reply_to"] = one_or_all(replies)
     return options
 
