@@ -9,7 +9,8 @@ _IN_EVERY_RELEASE = {"user_id", "channel", "template_id", "reason", "since", "un
 async def refuse_null_filters(request: AuthenticatedRequest) -> None:
     """Check that no id or topic in the body's `filter` is null, as after a failed look-up.
 
-    A filter that names every field passes, because some serialisers write null for those that are not set.
+    Some serialisers write null for each field that is not set. So a filter passes if it names all fields of
+    `_IN_EVERY_RELEASE`.
 
     Raises:
         Unprocessable: `invalid_request`.
