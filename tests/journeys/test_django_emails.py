@@ -144,7 +144,7 @@ async def test_repeated_message_arrives_once(site: Site, backend, option) -> Non
 
 @both_backends
 async def test_message_for_a_mail_server(site: Site, backend) -> None:
-    """What the API would reject is repaired, and the header's key applies to each recipient separately."""
+    """The backend repairs fields that the API rejects. `Idempotency-Key` applies to each recipient."""
     ada, bob, cy = addresses("ada", "bob", "cy")
     headers = {"Idempotency-Key": str(uuid4()), "X-Tidings-Confidential": "true", "Content-Language": "de"}
     for to in ([ada, bob], [cy], [ada, bob]):

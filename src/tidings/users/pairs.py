@@ -26,6 +26,7 @@ _OTHERS = " union all ".join(
 PAIRED: Final = f"array({_OTHERS})"
 """The ids of the users who form a pair with the user in a row of `users`."""
 
+# Users without an external id at the present and former addresses, unless another id has that address.
 _UNCLAIMED = " union ".join(
     f"""
     select other.id

@@ -41,6 +41,7 @@ _ADDRESSES = ", ".join(
 _OTHER_ADDRESSES = ", ".join(
     f"coalesce(${number}, {name}) as {name}" for number, name in enumerate(SINGLE_FIELDS, start=3)
 )
+# For a paired user, the kinds of address that both users have in common.
 _SHARED_KINDS = ", ".join(
     f"case when {is_address(kind, f'users.{kind.name}')} then '{kind.name}' end" for kind in SINGLE_KINDS
 )

@@ -196,7 +196,7 @@ class UserStore:
             async with self._database.connection() as connection:
                 await settle_placeholders(connection, [new])
                 if any(name is None for _, name in (await find_ids(connection, [new])).values()):
-                    limit = TAKEOVER_SECONDS
+                    limit = TAKEOVER_SECONDS  # the transaction may wait for the gateway
         async with self._database.transaction(limit=limit) as connection:
             attached = await attach_ids(connection, [new], prepare=self._takeovers.prepare)
             yield connection, next(iter(attached), None)
