@@ -135,14 +135,15 @@ def _options(message: EmailMessage, files: list[Attachment]) -> EmailOptions:
     entries = list(map(str, message.reply_to or ()))
     if "reply-to" in map(str.lower, _headers(message)):
         entries = [_header(message, "reply-to", "")]
-    named = [mailbox_of(one).address for entry in entries for one in addresses_in(entry.strip(" ,"))]
+    # Some versions of Python read the entry `ada@example.com <ada@example.com>` as two addresses.
+    found = (dict.fromkeys(addresses_in(entry.strip(" ,"))) for entry in entries)
+    named = [mailbox_of(one).address for addresses in found for one in addresses]
     unusable = [("X-Unusable-Addresses", f"Reply-To: {one}") for one in named if not is_public(one)]
     options: EmailOptions = {
         "headers": accepted([*unusable, *_headers(message).items()]),
         "attachments": files,
     }
-    # Some versions of Python read `ada@example.com <ada@example.com>` as two addresses.
-    if replies := list(dict.fromkeys(filter(is_public, named))):
+    if replies := list(filter(is_public, named)):
         options["reply_to"] = one_or_all(replies)
     return options
 
