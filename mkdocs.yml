@@ -142,6 +142,7 @@ nav:
           - Templates: reference/templates.md
           - Scheduling: reference/scheduling.md
           - Topics and digests: reference/topics-and-digests.md
+          - Changes while waiting: reference/waiting.md
           - Senders: reference/senders.md
           - Outbox: reference/outbox.md
           - SMTP: reference/smtp.md
