@@ -418,7 +418,8 @@ async def test_typed_template_survives_a_crash(page, authoring, template_id, che
 
 async def test_template_of_two_mebibytes(page, authoring):
     """The largest possible template can be opened, changed in the middle, and saved."""
-    name, line = f"large-{next(numbers)}", "<p>One of very many sentences.</p>\n"
+    # Long paragraphs, because compiling takes time for each tag, and that time has a limit.
+    name, line = f"large-{next(numbers)}", f"<p>{'One of very many sentences. ' * 30}</p>\n"
     html = line * (490_000 // len(line))
     local = LocalContent(email=EmailContent(subject="Large", html=html))
     await authoring.create(NewTemplate(id=name, content=dict.fromkeys(["en", "de", "es", "fr"], local)))
@@ -428,7 +429,7 @@ async def test_template_of_two_mebibytes(page, authoring):
     await page.keyboard.type("<h1>Typed</h1>")
     await page.frame_locator("iframe[title='The email']").get_by_role("heading", name="Typed").wait_for()
     await page.get_by_role("button", name="Save draft").click()
-    await page.get_by_role("status").get_by_text("Drafts are never sent").wait_for()
+    await expect(page.locator("#state")).to_contain_text("Drafts are never sent")
     assert (await authoring.draft(name)).value.content["en"].email.html == f"<h1>Typed</h1>{html}"
 
 
