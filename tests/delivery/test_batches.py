@@ -60,7 +60,7 @@ async def test_emails_of_a_rejected_batch_are_sent_alone(
 
 async def test_failed_batch_is_one_failure_of_the_provider(ways: Ways, several: Several) -> None:
     """The circuit breaker stays closed, although more than five emails have failed."""
-    async with answering(http(503)) as server, open_handler(ways(resend("resend", server.url))) as handler:
+    async with answering(http(408)) as server, open_handler(ways(resend("resend", server.url))) as handler:
         await handler.deliver_list(list(map(delivery_of, several(6, priority=Priority.BULK))))
         assert handler.runtime.routes.by_name["resend"].breaker.state is BreakerState.CLOSED
     assert len(server.requests) == 1

@@ -6,6 +6,7 @@ from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextvars import Context, copy_context
 from dataclasses import dataclass, field
 from datetime import datetime
+from math import inf
 from typing import Any, ClassVar, Final, Generic, Protocol, TypeVar
 
 from tidings.contracts.allowances import NewForecast
@@ -84,6 +85,11 @@ class Send(Generic[Content, Target]):
     def is_stopped(self) -> bool:
         """Whether a `Turn` will certainly not allow it, so that it is not worth a connection."""
         return False
+
+    @property
+    def patience(self) -> float:
+        """For how many seconds from now its provider may repeat a request whose outcome is unknown."""
+        return inf
 
     async def pace(self) -> None:
         """Wait for a place in the provider's budget, before a request that the pipeline does not expect."""

@@ -1,5 +1,6 @@
 """Claims a send in the delivery ledger before the body is sent, and records the outcome."""
 
+from math import inf
 from typing import Any
 
 import structlog
@@ -11,6 +12,7 @@ from tidings.delivery.channel import OutboundMessage, Provider
 from tidings.delivery.ledger import COPIES_FOLLOW, Change, Ledger, LedgerUnavailable, WantedClaim, place_of
 from tidings.delivery.ledger_entries import Abandoned, Claim, ClaimResponse, UnconfirmedSend, entry_name
 from tidings.delivery.outcome import (
+    DETAIL_CHARS,
     Cancelled,
     Expired,
     Failed,
@@ -27,6 +29,10 @@ LEDGER_DOWN_SECONDS = 2.0
 BUSY_SECONDS = 2.0
 RECEIPT_SECONDS = 900.0
 """How long a provider's receipt may take to tell the outcome of an email if it is unknown."""
+FAIL_OVER_SECONDS = 5.0
+"""How long a batch is repeated if one of its messages asks for the next provider after an unknown outcome."""
+ALLOW_DUPLICATES = frozenset({WhenAmbiguous.RETRY, WhenAmbiguous.FAIL_OVER})
+"""The policies that send a message again without waiting for a receipt."""
 WORKER_DIED = "an earlier worker died while sending"
 NO_ANSWER = "{provider} never answered an earlier attempt"
 
@@ -67,9 +73,17 @@ class SendClaim:
 
     @property
     def may_join_batch(self) -> bool:
-        """Whether the message may share a request, where its own idempotency key does not protect it."""
-        earlier = self._doubt or self._before
-        return self.policy is not WhenAmbiguous.GIVE_UP and (earlier is None or earlier.in_batch)
+        """Whether the message may share a request, where its own idempotency key does not protect it.
+
+        A message that may have arrived goes alone, also after a batch: each further batch could add a copy.
+        """
+        return self.policy is not WhenAmbiguous.GIVE_UP and (self._doubt or self._before) is None
+
+    @property
+    def patience(self) -> float:
+        """See `Send.patience`. A repetition may be the first request that arrives, so the expiry applies."""
+        left = inf if self._expires_at is None else (self._expires_at - now()).total_seconds()
+        return min(left, FAIL_OVER_SECONDS) if self.policy is WhenAmbiguous.FAIL_OVER else left
 
     def is_too_late(self, provider: Provider[Any, Any]) -> bool:
         """Whether the message has expired while it waited for this provider."""
@@ -80,16 +94,26 @@ class SendClaim:
 
     def step_for(
         self, provider: Provider[Any, Any], *, in_batch: bool
-    ) -> WantedClaim | Change | Expired | None:
-        """The step in the ledger before `provider` gets the body: a claim, its move, or none."""
+    ) -> WantedClaim | Change | Outcome | None:
+        """The step in the ledger before `provider` gets the body: a claim, its move, or none.
+
+        Returns an outcome if the provider must not get the message.
+        """
         if self.is_too_late(provider):
             return Expired()
+        if provider.idempotent and (earlier := self._doubt or self._before):
+            # The new entry replaces the earlier one, and must not claim that the key covers that send.
+            in_batch = in_batch or not earlier.had_key_at(provider.name)
         if self._provider == provider.name and self._in_batch[provider.name] == in_batch:
             return None
         self._in_batch[provider.name] = in_batch
         name = entry_name(provider.name, in_batch=in_batch)
         if self._provider is None:
             return WantedClaim(self.place, name, self._before)
+        if self._doubt and self._provider != provider.name:
+            why = f"{self._doubt.provider} did not confirm an earlier request"
+            if stopped := self._repeat(self._doubt, why, provider):
+                return stopped
         self._provider = provider.name
         return Change(self.place, name)
 
@@ -125,12 +149,17 @@ class SendClaim:
         self._provider, self._claimed = provider.name, True
         return stopped
 
+    def note(self, refused: Refused) -> None:
+        """Take note of a provider's error, after which the message may have arrived."""
+        if refused.may_have_arrived or (refused.owner is ErrorOwner.AMBIGUOUS and not refused.of_batch):
+            self._doubt = self._unconfirmed(refused.provider)
+
     def record_of(self, answer: ProviderAccepted) -> ProviderAccepted:
         """The record that ends the claim, with additional details for the timeline."""
         self._claimed, detail = False, answer.detail
         if self._sent_again:
             remark = f"{SENT_AGAIN}{self._sent_again}, so it may have arrived before]"
-            detail = f"{detail or ''} {remark}".strip()
+            detail = f"{(detail or '')[: DETAIL_CHARS - len(remark) - 1]} {remark}".strip()
         return structs.replace(answer, detail=detail, attempt=self._attempt, apart=self._outbound.apart)
 
     def changes_for(self, record: ProviderAccepted) -> list[Change]:
@@ -143,11 +172,9 @@ class SendClaim:
 
     async def settle(self, answer: Refused | Held) -> ProviderAccepted | Refused | Held:
         """End the claim of a message that no provider has accepted. A receipt may prove that one has."""
-        if isinstance(answer, Refused) and answer.owner is ErrorOwner.AMBIGUOUS:
-            self._doubt = self._unconfirmed(answer.provider)
-            await self.release()
-            return await self._proof() or answer
         await self.release()
+        if isinstance(answer, Refused) and answer.owner is ErrorOwner.AMBIGUOUS:
+            return await self._proof() or answer
         return answer
 
     async def release(self) -> None:
@@ -176,12 +203,12 @@ class SendClaim:
     def _repeat(self, earlier: UnconfirmedSend, why: str, provider: Provider[Any, Any]) -> Outcome | None:
         """Allow a send after an `earlier` one that may have arrived, unless the template forbids it."""
         self._doubt = earlier
-        if provider.idempotent and provider.name == earlier.provider and not earlier.in_batch:
+        if provider.idempotent and earlier.had_key_at(provider.name):
             return None  # the provider itself ignores this send if the earlier one arrived
         # An earlier delivery of this same attempt has not waited for a receipt yet.
         has_waited = self.policy is WhenAmbiguous.WAIT and earlier.attempt < self._attempt
-        if has_waited or self.policy in {WhenAmbiguous.RETRY, WhenAmbiguous.FAIL_OVER}:
-            self._sent_again = why
+        if has_waited or self.policy in ALLOW_DUPLICATES:
+            self._sent_again = self._sent_again or why
             return None
         return unknown_outcome(self.policy, f"It may have arrived: {why}", earlier.provider)
 

@@ -33,13 +33,17 @@ class Abandoned:
 class UnconfirmedSend:
     """A body was sent by `provider`, and the response is unknown.
 
-    `attempt` is 0 if the ledger does not know it. `in_batch`: the message shared a request, so the provider
-    has not seen its own idempotency key.
+    `attempt` is 0 if the ledger does not know it. `in_batch`: this send or an earlier one may have arrived
+    without the message's own idempotency key, for example because it shared a request.
     """
 
     provider: str
     attempt: int = 0
     in_batch: bool = False
+
+    def had_key_at(self, provider: str) -> bool:
+        """Whether `provider` has seen the message's own idempotency key, if the message has arrived."""
+        return provider == self.provider and not self.in_batch
 
 
 ClaimResponse = Claim | Abandoned | UnconfirmedSend | ProviderAccepted

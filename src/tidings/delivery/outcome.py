@@ -40,7 +40,8 @@ class Refused:
     recipient has told the provider to send nothing more, for example with STOP. `of_batch`: the error may be
     about another message of the same batch, so this one is sent again alone. `is_echo`: another message of
     the batch has reported the same failed request to the circuit breaker. `accepted_copies` are the keys of
-    copies that the provider sends anyway.
+    copies that the provider sends anyway. `may_have_arrived`: the provider may have accepted the message
+    before its outage.
     """
 
     provider: str
@@ -55,6 +56,7 @@ class Refused:
     of_batch: bool = False
     is_echo: bool = False
     accepted_copies: tuple[str, ...] = ()
+    may_have_arrived: bool = False
 
 
 Answer = ProviderAccepted | Refused
@@ -69,7 +71,8 @@ def more_certain_answer(lost: Refused, second: Answer) -> Answer:
 
 def still_unknown(lost: Refused, second: Refused) -> Refused:
     """A lost response, after a second request that says nothing about the first."""
-    return replace(lost, detail=f"{lost.detail}; asked again: {second.detail}"[:DETAIL_CHARS])
+    detail = f"{lost.detail}; asked again: {second.detail}"[:DETAIL_CHARS]
+    return replace(lost, detail=detail, retry_after=second.retry_after)
 
 
 @dataclass(frozen=True, slots=True)

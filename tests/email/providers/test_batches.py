@@ -125,7 +125,7 @@ async def test_rejected_address_in_a_batch_needs_no_further_request(kind: str, b
     [
         (429, "rate_limit_exceeded", "Too many requests", (ErrorOwner.THROTTLE, False)),
         (403, "invalid_api_key", "API key is invalid", (ErrorOwner.CREDENTIAL, False)),
-        (503, "application_error", "Unavailable", (ErrorOwner.OUTAGE, False)),
+        (408, "application_error", "Too slow", (ErrorOwner.OUTAGE, False)),
         (403, "validation_error", "The domain is not verified", (ErrorOwner.CREDENTIAL, True)),
         (422, "validation_error", "Invalid `to` field.", (ErrorOwner.RECIPIENT, True)),
         (413, "validation_error", "Too large", (ErrorOwner.CONTENT, True)),
@@ -137,7 +137,7 @@ async def test_rejected_batch(status: int, name: str, message: str, expected: ob
         assert list(map(meaning, await send_batch("resend", server.url))) == [expected] * 3
 
 
-@pytest.mark.parametrize("fault", [{"drop_response": True}, {"malformed_answer": True}, {"status": 500}])
+@pytest.mark.parametrize("fault", [{"drop_response": True}, {"malformed_answer": True}, {"status": 503}])
 async def test_lost_batch_is_repeated_with_its_key(fault: dict[str, object], simulator: Simulator) -> None:
     """Resend recognises the key and the bytes, so each email arrives once and gets its id."""
     await simulator.http.put("/api/faults", json=[{"provider": "resend", "times": 1, **fault}])
@@ -146,10 +146,12 @@ async def test_lost_batch_is_repeated_with_its_key(fault: dict[str, object], sim
     assert await arrived(simulator) == list(zip(ADDRESSES, map(meaning, answers), strict=True))
 
 
-@pytest.mark.parametrize("body", ["[", "{}", '[{"MessageID": "a", "ErrorCode": 0}]'])
-async def test_batch_without_a_key_is_not_repeated(body: str) -> None:
+@pytest.mark.parametrize(
+    ("status", "body"), [(200, "["), (200, "{}"), (200, '[{"MessageID": "a", "ErrorCode": 0}]'), (502, "")]
+)
+async def test_batch_without_a_key_is_not_repeated(status: int, body: str) -> None:
     """Without one result for each email, the outcome of all is unknown."""
-    async with answering(http(200, body)) as server:
+    async with answering(http(status, body)) as server:
         answers = await send_batch("postmark", server.url)
     assert list(map(meaning, answers)) == [(ErrorOwner.AMBIGUOUS, False)] * 3
     assert len(server.requests) == 1

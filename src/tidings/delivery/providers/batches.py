@@ -5,20 +5,30 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from http import HTTPStatus
+from time import monotonic
 from typing import Any, ClassVar, Final
+
+import structlog
 
 from tidings.contracts.codes import ErrorOwner, Priority
 from tidings.contracts.secrets import without_secrets
 from tidings.delivery.channel import Content, OutboundMessage, Send, Target, Turn
 from tidings.delivery.outcome import Answer, Refused, still_unknown
-from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider
+from tidings.delivery.providers.http import ApiReply, ApiRequest, HttpProvider, RejectedMessage
+from tidings.delivery.providers.statuses import wait_of
 from tidings.kit.telemetry import mask_address
 
 MOST_MESSAGES: Final = 100
 MOST_BYTES: Final = 10 * 1024 * 1024
 """The size of a batch. Providers accept more, but a request has to be sent within its time limit."""
-REPEAT_DELAYS: Final = (0.0, 1.0, 3.0)
-"""Seconds before each repetition of a batch whose response was lost. No later attempt has the same key."""
+REPEAT_SECONDS: Final = 600.0
+"""How long a batch with an unknown outcome is repeated. No later attempt has the same key.
+
+The worker holds its messages meanwhile, and RabbitMQ takes them back after 30 minutes."""
+LONGEST_DELAY: Final = 15.0
+"""The wait between repetitions grows to this many seconds, unless the provider asks for more."""
+
+log = structlog.get_logger(__name__)
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,16 +97,28 @@ class BatchProvider(HttpProvider[Content, Target]):
         sends = [member.send for member in batch]
         request = self._batch_request(b"[%b]" % b",".join(member.body for member in batch))
         result = await self._post_batch(request, sends)
-        for delay in REPEAT_DELAYS if self.idempotent else ():
-            if not isinstance(result, Refused) or result.owner is not ErrorOwner.AMBIGUOUS:
-                break
-            await asyncio.sleep(delay)
-            await first.pace()
-            again = await self._post_batch(request, sends)
-            # Only a result for each message shows what became of the first request.
-            result = still_unknown(result, again) if isinstance(again, Refused) else again
+        if self.idempotent and isinstance(result, Refused) and result.owner is ErrorOwner.AMBIGUOUS:
+            result = await self._repeat(request, sends, result)
         answers = _for_each(result, sends) if isinstance(result, Refused) else result
         await turn(list(zip(sends, answers, strict=True)), ())
+
+    async def _repeat(
+        self, request: ApiRequest, sends: Sequence[Send[Content, Target]], lost: Refused
+    ) -> list[Answer] | Refused:
+        """Repeat a batch with its key. Only a result for each message shows the outcome of the `lost` one."""
+        ends_at = monotonic() + min(REPEAT_SECONDS, *(send.patience for send in sends))
+        unknown, delay = lost, 0.0
+        while monotonic() + (wait := max(delay, unknown.retry_after or 0)) < ends_at:
+            log.warning("batch_repeated", provider=self.name, messages=len(sends), after_seconds=wait)
+            await asyncio.sleep(wait)
+            await sends[0].pace()
+            for send in sends:
+                send.begin()
+            again = await self._post_batch(request, sends)
+            if not isinstance(again, Refused):
+                return again
+            unknown, delay = still_unknown(lost, again), min(2 * delay + 1, LONGEST_DELAY)
+        return unknown
 
     async def _post_batch(
         self, request: ApiRequest, sends: Sequence[Send[Content, Target]]
@@ -123,12 +145,18 @@ class BatchProvider(HttpProvider[Content, Target]):
         """The meaning of a response without a result for each message."""
         answer = self._answer(reply, outbound)
         if not isinstance(answer, Refused) or answer.owner is ErrorOwner.AMBIGUOUS:
-            return self._refused(ErrorOwner.AMBIGUOUS, f"HTTP {reply.status} without a result for each email")
-        # After an internal error, only the same key shows whether the provider has accepted the messages.
-        if self.idempotent and reply.status == HTTPStatus.INTERNAL_SERVER_ERROR:
-            return self._refused(ErrorOwner.AMBIGUOUS, answer.detail)
+            detail = f"HTTP {reply.status} without a result for each email"
+            return Refused(self.name, ErrorOwner.AMBIGUOUS, detail, wait_of(reply.headers, ErrorOwner.OUTAGE))
+        # The provider, or a proxy in front of it, may have failed after the messages were accepted.
+        if reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            return replace(answer, owner=ErrorOwner.AMBIGUOUS)
         of_one = answer.sender_only or answer.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}
         return replace(answer, of_batch=of_one)
+
+    def _rejected(self, reply: ApiReply, verdict: RejectedMessage | None) -> Refused:
+        """The error in a response. After a server error, a message must keep its key, and join no batch."""
+        in_doubt = self.idempotent and reply.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+        return replace(super()._rejected(reply, verdict), may_have_arrived=in_doubt)
 
 
 def _for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Answer]:

@@ -12,7 +12,7 @@ from prometheus_client import Counter, Histogram
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict, WhenAmbiguous
 from tidings.contracts.tracing import Trace
 from tidings.delivery.channel import Content, DeliveryChannel, OutboundMessage, Provider, Target
-from tidings.delivery.claims import SendClaim
+from tidings.delivery.claims import ALLOW_DUPLICATES, SendClaim
 from tidings.delivery.outcome import (
     Answer,
     Held,
@@ -336,6 +336,8 @@ def _answer_to(send: OpenSend, result: Answer | Outcome | None, trace: Trace) ->
     """The answer in the result of a send. There is none if the provider was paused before its turn."""
     if send.is_claimed:
         trace.note(Step.CLAIM, Verdict.PASSED, send.provider.name)
+    if isinstance(result, Refused) and send.claim is not None:
+        send.claim.note(result)
     if isinstance(result, (ProviderAccepted, Refused)) or result is None:
         return result
     raise Stopped(result)
@@ -388,4 +390,4 @@ def _moves_on(refused: Refused, when_ambiguous: WhenAmbiguous) -> bool:
         case ErrorOwner.THROTTLE:
             return refused.provider_wide
         case ErrorOwner.OUTAGE | ErrorOwner.CREDENTIAL:
-            return True
+            return not refused.may_have_arrived or when_ambiguous in ALLOW_DUPLICATES

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from math import inf
 from time import monotonic
 from typing import Any, Final, cast
 
@@ -10,7 +11,7 @@ from tidings.contracts.codes import ErrorOwner
 from tidings.delivery.channel import Provider, Send
 from tidings.delivery.claims import SendClaim
 from tidings.delivery.ledger import Change, Ledger, WantedClaim
-from tidings.delivery.outcome import Answer, Expired, Outcome, ProviderAccepted, Refused
+from tidings.delivery.outcome import Answer, Outcome, ProviderAccepted, Refused
 from tidings.delivery.routing.breaker import CallPermit
 from tidings.delivery.routing.budget import Budget
 from tidings.kit.alarm import Alarm
@@ -62,6 +63,10 @@ class OpenSend(Send[Any, Any]):
     def is_given_up(self) -> bool:
         """Whether the send has ended, was cancelled, or has lost its permit while it waited."""
         return self.result.done() or (not self.is_claimed and self.permit is not None and self.permit.lapsed)
+
+    @property
+    def patience(self) -> float:
+        return inf if self.claim is None else self.claim.patience
 
     async def pace(self) -> None:
         if self.budget is not None:
@@ -198,10 +203,10 @@ def _wanted_claims(
             step = send.claim.step_for(send.provider, in_batch=send.in_batch)
             if isinstance(step, WantedClaim):
                 wanted.append((send, send.claim, step))
-            elif isinstance(step, Expired):
-                send.end(step)
-            elif step is not None:
+            elif isinstance(step, Change):
                 changes.append(step)
+            elif step is not None:
+                send.end(step)
     return wanted
 
 
