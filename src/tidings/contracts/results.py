@@ -51,7 +51,10 @@ class ResultCounts(Outgoing, frozen=True, kw_only=True):
 
     total: int = 0
     waiting: Annotated[int, Meta(description="`retrying` or `parked`")] = 0
-    skipped: Annotated[int, Meta(description="`suppressed`, `expired` or `cancelled`")] = 0
+    skipped: Annotated[
+        int, Meta(description="`suppressed`, `expired` or `cancelled`, but not `digested`")
+    ] = 0
+    digested: Annotated[int, Meta(description="Went into a digest. `total` counts the digest instead")] = 0
     attempted: Annotated[int, Meta(description="Sent, bounced or failed")] = 0
     sent: Annotated[int, Meta(description="Accepted by a provider, and not bounced since")] = 0
     delivered: Annotated[int, Meta(description="Arrived, according to a receipt")] = 0

@@ -89,7 +89,8 @@ def _whole_days(periods: Sequence[Span]) -> Span:
 def _figures(row: asyncpg.Record) -> Figures:
     attempted = row["sent"] + row["refused"] + row["failed"]
     counts = ResultCounts(
-        total=row["total"],
+        total=row["total"] - row["digested"],
+        skipped=row["skipped"] - row["digested"],
         attempted=attempted,
         sent=row["sent"] - row["returned"],
         bounced=row["returned"] + row["refused"],
@@ -115,6 +116,7 @@ _WAS_SENT = "status in ('sent', 'delivered', 'bounced')"
 _COUNTED: Final = {
     "waiting": "status in ('retrying', 'parked')",
     "skipped": "status in ('suppressed', 'expired', 'cancelled')",
+    "digested": "is_digested",
     "sent": _WAS_SENT,
     "delivered": "status = 'delivered'",
     "returned": "status = 'bounced'",
@@ -122,9 +124,9 @@ _COUNTED: Final = {
     "failed": "status = 'dead_lettered' or status = 'failed' and is_refused is not true",
     **{one.value: f"reactions & {bit} <> 0" for one, bit in BITS.items()},
 }
-"""The columns of `results` that count notifications, with the condition for each."""
+"""The columns of `results` that count notifications, with the condition for each. They can overlap."""
 _COLUMNS: Final = (*_COUNTED, "parts")
-_SHOWN: Final = tuple(name for name in _COLUMNS if name not in {"sent", "returned", "refused"})
+_SHOWN: Final = tuple(name for name in _COLUMNS if name not in {"skipped", "sent", "returned", "refused"})
 
 
 def _each(pattern: str, names: Sequence[str] = _COLUMNS) -> str:

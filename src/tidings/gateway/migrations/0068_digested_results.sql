@@ -1,0 +1,39 @@
+-- Results count the events of digests. `digested` is a part of `skipped`, so earlier releases read the same sums.
+alter table results add digested integer not null default 0;
+alter table result_changes add is_digested boolean;
+
+-- Notifications that were accepted before this time have never been counted, so nothing can be subtracted for them.
+do $migration$
+begin
+    execute format(
+        'create function results_begin() returns timestamptz language sql immutable return %L::timestamptz',
+        substring(pg_get_functiondef('count_results'::regproc) from $$accepted_at >= '([^']+)'$$)
+    );
+    execute format($statement$
+        create or replace function count_results() returns trigger language plpgsql as $function$
+        begin
+            insert into %1$I.result_changes (
+                hour, sandbox, channel, template_id, broadcast_id, labels, status, is_refused, is_digested, reactions, change
+            )
+            select date_bin('1 hour', accepted_at, timestamptz 'epoch'), coalesce(sandbox::boolean, false), channel,
+                template_id, broadcast_id, result_labels, status, reason = 'recipient_refused', reason = 'digested',
+                reactions, sum(change)
+            from (
+                select accepted_at, message ->> 'sandbox' as sandbox, channel, template_id,
+                    coalesce(broadcast_id, case when replay_of is null then retried_in end) as broadcast_id,
+                    result_labels, status, reason, reactions, -1 as change
+                from old_rows where status not in ('accepted', 'scheduled', 'queued')
+                union all
+                select accepted_at, message ->> 'sandbox', channel, template_id,
+                    coalesce(broadcast_id, case when replay_of is null then retried_in end),
+                    result_labels, status, reason, reactions, 1
+                from new_rows where status not in ('accepted', 'scheduled', 'queued')
+            ) as each
+            where accepted_at >= %1$I.results_begin()
+            group by 1, 2, 3, 4, 5, 6, 7, 8, 9, 10 having sum(change) <> 0;
+            return null;
+        end
+        $function$
+    $statement$, current_schema);
+end
+$migration$;
