@@ -201,7 +201,7 @@ class AudienceReachQuery(Incoming, frozen=True, kw_only=True):
     """A request to count the users of an audience who can get notifications of a category on a channel.
 
     `sender` is the id of the sender, because users can opt out of everything from one sender. `details`
-    are the names in `person` that the template reads.
+    are the names in `person` that the template reads. Users who have muted the `topic` cannot get them.
     """
 
     after: UUID | None = None
@@ -210,6 +210,7 @@ class AudienceReachQuery(Incoming, frozen=True, kw_only=True):
     category: str
     sender: str | None = None
     details: Annotated[list[str], Meta(max_length=MAX_DETAILS)] = []
+    topic: str | None = None
 
 
 class AudienceReach(Outgoing, frozen=True, kw_only=True):
@@ -228,5 +229,6 @@ class AudienceReach(Outgoing, frozen=True, kw_only=True):
     no_address: int = 0
     suppressed: int = 0
     opted_out: int = 0
+    topic_muted: int = 0
     next: UUID | None = None
     up_to: UUID

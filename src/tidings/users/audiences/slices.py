@@ -144,7 +144,7 @@ class AudienceSlices:
             contacts = await self._contacts.contacts([person.user_id for person in part.people])
             details = {person.user_id: person.details or {} for person in part.people}
             for user_id, contact in contacts.items():
-                fate = _fate_of(contact, category, sender, query.channel)
+                fate = _fate_of(contact, category, sender, query.channel, query.topic)
                 fates[fate] += 1
                 if fate == "reachable":
                     zones[contact.time_zone or ""] += 1
@@ -235,8 +235,8 @@ async def read_address_keys(
 
 
 def _fate_of(
-    contact: Contact, category: Category, sender: str, channel: Channel
-) -> Literal["reachable", "no_address", "suppressed", "opted_out"]:
+    contact: Contact, category: Category, sender: str, channel: Channel, topic: str | None = None
+) -> Literal["reachable", "no_address", "suppressed", "opted_out", "topic_muted"]:
     """Whether a notification can reach a user, or the first reason why not, by the rules of the workers."""
     if not CHANNELS[channel].reaches(contact):
         return "no_address"
@@ -244,4 +244,6 @@ def _fate_of(
     if listed and not (category.required and listed is SuppressionReason.UNSUBSCRIBE):
         return "suppressed"
     allowed = contact.preferences.allow(sender, channel) and category.wanted(contact.preferences, channel)
-    return "reachable" if category.required or allowed else "opted_out"
+    if not (category.required or allowed):
+        return "opted_out"
+    return "topic_muted" if contact.has_muted(topic, category, channel) else "reachable"

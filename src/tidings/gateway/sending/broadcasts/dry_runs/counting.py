@@ -33,10 +33,10 @@ QUICK_SECONDS: Final = 5.0
 """How long a quick dry run counts."""
 _KEPT: Final = (
     *("notification_id", "request_id", "user_id", "template_id", "accepted_at"),
-    *("channel", "priority", "sandbox"),
+    *("channel", "priority", "sandbox", "topic"),
 )
-"""The required fields of a message, and those that decide which allowances it uses."""
-_UNREACHABLE: Final = ("no_address", "suppressed", "opted_out")
+"""The required fields of a message, and those that decide who gets it and which allowances it uses."""
+_UNREACHABLE: Final = ("no_address", "suppressed", "opted_out", "topic_muted")
 
 
 class Tally(msgspec.Struct, frozen=True, kw_only=True):
@@ -108,7 +108,9 @@ class AudienceCounter:
             Unprocessable: the audience or the category no longer exists.
             Unavailable: the user service is not responding.
         """
-        part = await about_audience(self._reach(tally.request.audience, tally.query))
+        # The stored query has no `topic`, so that gateways of earlier releases can continue it.
+        query = replace(tally.query, topic=tally.message.topic)
+        part = await about_audience(self._reach(tally.request.audience, query))
         skipped = {reason: getattr(part, reason) for reason in _UNREACHABLE}
         skipped[SkipReason.TOO_LATE.value] = sum(
             count
@@ -145,10 +147,11 @@ class AudienceCounter:
         try:
             return await self._users.audience_reach(audience_id, query)
         except RemoteProblem as refused:
-            if not query.details or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
+            older = replace(query, topic=None) if query.topic else replace(query, details=[])
+            if older == query or refused.problem.status != HTTPStatus.UNPROCESSABLE_ENTITY:
                 raise
-        # A user service of an earlier release does not know `details`.
-        return await self._users.audience_reach(audience_id, replace(query, details=[]))
+        # User services of earlier releases do not know `topic`, and some not `details` either.
+        return await self._reach(audience_id, older)
 
 
 def _added(total: dict[str, int], part: dict[str, int]) -> dict[str, int]:
