@@ -56,16 +56,16 @@ async def test_removal_from_a_prefix(discussion):
     assert "removed from the topic" in (await discussion.read(gone[0], "/explain"))["summary"]
 
 
-async def test_removal_with_a_test_key_keeps_live_notifications(discussion, monkeypatch):
-    """A test key only cancels the notifications of test keys."""
+async def test_removal_with_a_test_key_cancels_live_notifications(discussion, monkeypatch):
+    """A test key removes the live follower, so it cancels live notifications too."""
     ada = await discussion.person("1")
     live = await discussion.comment("1")
     with monkeypatch.context() as changes:
         changes.setitem(discussion.gateway.headers, "Authorization", f"Bearer {TEST_API_KEY}")
         test = await discussion.comment("1")
         changed = await leave(discussion, ada)
-    assert await discussion.states(live, test) == ["scheduled", "cancelled"]
-    assert (changed["removed"], changed["cancelled"]) == (1, 1)
+    assert await discussion.states(live, test) == ["cancelled", "cancelled"]
+    assert (changed["removed"], changed["cancelled"]) == (1, 2)
 
 
 async def test_removal_is_repeated_after_a_crash(discussion):

@@ -25,12 +25,11 @@ MOST_SELECTED: Final = 10_000
 
 @dataclass(frozen=True, slots=True)
 class FollowerRemoval:
-    """Users who no longer follow a topic or prefix. `only_tests`: the `actor` is a test key."""
+    """Users who no longer follow a topic or prefix."""
 
     id: UUID
     user_ids: list[str]
     topic: str
-    only_tests: bool
     actor: str
     removed_at: datetime
 
@@ -60,7 +59,7 @@ class RemovalStore:
         async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
             # A user's history or the backlog can be long, and a cached plan does not know which.
             await connection.execute("set local plan_cache_mode = force_custom_plan")
-            terms = (removal.user_ids, removal.topic, removal.removed_at, removal.only_tests)
+            terms = (removal.user_ids, removal.topic, removal.removed_at)
             rows = await connection.fetch(_WAITING, *terms, list(Channel), list(without), MOST_SELECTED)
         return [row["id"] for row in rows]
 
@@ -98,8 +97,9 @@ def _covers(name: str, topic: str) -> str:
     return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
 
 
-_COLUMNS = "id, user_ids, topic, only_tests, actor, removed_at"
-_ADD = f"insert into removals ({_COLUMNS}, look_again_at) values ($1, $2, $3, $4, $5, $6, $7)"
+_COLUMNS = "id, user_ids, topic, actor, removed_at"
+# Only gateways of earlier releases read `only_tests`.
+_ADD = f"insert into removals ({_COLUMNS}, look_again_at, only_tests) values ($1, $2, $3, $4, $5, $6, false)"
 _TAKE = f"""
 update removals set look_again_at = $1 + least(greatest($1 - removed_at, $2::interval), $3::interval)
 where id = (
@@ -112,14 +112,14 @@ _SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"
 _WAITING = f"""
 with of_users as (
     select id, user_id, topic, accepted_at, message from notifications
-    where user_id = any($1::text[]) and channel = any($5::text[])
+    where user_id = any($1::text[]) and channel = any($4::text[])
         and status in ('scheduled', 'parked', 'retrying')
     union all
     select id, user_id, topic, accepted_at, message from notifications
     where user_id = any($1::text[]) and status in ('accepted', 'queued')
 ), found as (
     select id, user_id, message @> '{{"is_digest": true}}' as is_digest from of_users n
-    where id <> all($6::uuid[]) and (not $4::boolean or (message ->> 'sandbox')::boolean) and case
+    where id <> all($5::uuid[]) and case
         when message @> '{{"is_digest": true}}' then exists (
             with recursive originals (id) as (
                 select n.id union
@@ -131,7 +131,7 @@ with of_users as (
         )
         else accepted_at <= $3 and {_covers("$2::text", "topic")}
     end
-    limit $7
+    limit $6
 ), noted as (
     insert into withdrawn_digests select id, user_id from found where is_digest order by id
     on conflict do nothing

@@ -41,9 +41,7 @@ class Removals:
         Raises:
             Unavailable: PostgreSQL or Redis is not responding, so some may still be sent.
         """
-        removal = FollowerRemoval(
-            new_id(), list(map(str, user_ids)), topic, caller.sandbox, caller.owner, now()
-        )
+        removal = FollowerRemoval(new_id(), list(map(str, user_ids)), topic, caller.owner, now())
         await self._store.add(removal)
         return sum(item.problem is None for item in await self._cancel(removal))
 
@@ -69,7 +67,8 @@ class Removals:
         return removal is not None
 
     async def _cancel(self, removal: FollowerRemoval) -> list[CancelItem]:
-        terms = CancelTerms(REASON, removal.only_tests, removal.actor, "followers")
+        # A test key removes the live follower, so it also cancels the live notifications.
+        terms = CancelTerms(REASON, False, removal.actor, "followers")
         items: list[CancelItem] = []
         # Until nothing is found, because an event may go into a digest just before it is cancelled. Replacing
         # comes first: it waits for another gateway that is replacing a digest and does not know this removal.
