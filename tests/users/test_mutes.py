@@ -175,6 +175,18 @@ async def test_unsubscribe_page_shows_a_muted_workspace(
     assert await mutes(users, user_id) == [{"topic": "other/"}]
 
 
+@pytest.mark.parametrize("topic", ["https://example.com/17", "/issues/7", "a//b"])
+async def test_prefixes_without_a_name_are_not_offered(
+    browser: httpx.AsyncClient, add_user: AddUser, topic: str
+) -> None:
+    """Neither the scheme of a URL nor the first slash of a path gets a button."""
+    user_id = UUID(await add_user())
+    page = page_of(await browser.get(unsubscribe_path(SERVICE_SECRET, user_id, "marketing", topic=topic)))
+    assert ("only in" in page.words) is (topic == "a//b")
+    page = page_of(await browser.get(mute_path(SERVICE_SECRET, user_id, topic)))
+    assert page.words.count("Everything in") == 1
+
+
 async def test_preference_centre(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser
 ) -> None:

@@ -43,6 +43,11 @@ def prefixes_of(topic: str) -> list[str]:
     return [topic[: at + 1] for at, character in enumerate(topic) if character == "/"]
 
 
+def has_name(prefix: str) -> bool:
+    """Whether a prefix means something to recipients. The first ones of a URL or a path do not."""
+    return not prefix.endswith((":/", "//")) and prefix != "/"
+
+
 class Mute(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     """A person's wish to get nothing about a topic. `category` and `channel` narrow it."""
 

@@ -14,7 +14,7 @@ from tidings.client.internal.links import PREFERENCES, UNSUBSCRIBE, UNSUBSCRIBED
 from tidings.contracts.codes import Channel
 from tidings.contracts.digests import Frequency
 from tidings.contracts.followers import MOST_MUTES, MuteChanges
-from tidings.contracts.topics import Mute, is_prefix
+from tidings.contracts.topics import Mute, has_name, is_prefix
 from tidings.contracts.users import Category
 from tidings.kit.errors import Conflict, Gone, NotFound
 from tidings.kit.http.problems import render_problem
@@ -184,7 +184,7 @@ async def _unsubscribe_page(
     heading, text = (language.words.resumed, None) if resumed else _heading_and_text(visit, language.words)
     asks, only_in, mutes = visit.gets_them and not visit.always_gets, None, []
     is_stored = visit.user.erased_at is None
-    if asks and is_stored and visit.topic and visit.category:
+    if asks and is_stored and visit.topic and has_name(visit.topic) and visit.category:
         mutes = [
             _mute_row(one, visit, language, is_on=True)
             for one in await centre.mutes(visit)

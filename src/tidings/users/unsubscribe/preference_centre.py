@@ -18,7 +18,7 @@ from tidings.client.internal.links import (
 from tidings.contracts.codes import Channel
 from tidings.contracts.followers import MuteChanges
 from tidings.contracts.senders import DEFAULT_SENDER
-from tidings.contracts.topics import Mute, prefixes_of
+from tidings.contracts.topics import Mute, has_name, prefixes_of
 from tidings.contracts.users import Category, Preferences, User
 from tidings.contracts.users.choices import Choices
 from tidings.users.categories.store import CategoryStore
@@ -271,4 +271,4 @@ def _offered(link: RecipientLink) -> list[Mute]:
     topic = link.topic or ""
     if link.category:
         return [Mute(topic=topic, category=link.category, channel=link.channel)]
-    return [Mute(topic=name) for name in (topic, *reversed(prefixes_of(topic)))]
+    return [Mute(topic=name) for name in (topic, *reversed(prefixes_of(topic))) if has_name(name)]
