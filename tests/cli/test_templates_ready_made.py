@@ -114,6 +114,18 @@ def test_activity_digest_takes_any_events(names, actor_count, subject) -> None:
     assert "10 earlier updates are not listed" in rendered.email.html
 
 
+@pytest.mark.parametrize(("other", "is_named"), [("bo", True), (None, False)])
+def test_activity_digest_names_no_actor_for_events_without_one(other, is_named) -> None:
+    """The heading names an actor only if each event has one."""
+    events = [_event("Bo") | {"actor_id": "bo"}, _event(other) | {"actor_id": other}]
+    variables = {"count": 2, "actor_count": 1, "actors": [{"name": "Bo"}], "events": events}
+    template = LocalTemplate.compile("activity-digest", CONTENTS)
+    for locale in LANGUAGES:
+        rendered = template.render(locale, variables)
+        headings = (rendered.email.subject, rendered.email.text.splitlines()[0], rendered.push.title)
+        assert {"Bo" in one for one in headings} == {is_named}
+
+
 @pytest.mark.parametrize(
     ("sender", "shown", "has_logo"),
     [
