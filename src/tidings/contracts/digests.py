@@ -1,6 +1,6 @@
 """Digests: one notification for the events that a person got in a category."""
 
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from enum import StrEnum
 from typing import Annotated, Any, Final
 from uuid import UUID
@@ -13,7 +13,9 @@ from tidings.contracts.base import Incoming, Slug
 MOST_LISTED: Final = 100
 """How many events a digest lists. Its `count` includes the others."""
 BRAND: Final = "sender"
-"""The variable with which a request replaces the provided sender. The events of a digest agree on it."""
+"""The variable with which a request replaces the provided sender. An object with an `id` is a brand."""
+NEVER_HELD: Final = datetime(1970, 1, 1, microsecond=1, tzinfo=UTC)
+"""A `send_at` that only keeps a request out of digests. Gateways of all releases accept it."""
 _UNITS: Final = {"s": "seconds", "m": "minutes", "h": "hours", "d": "days"}
 
 

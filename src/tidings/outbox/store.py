@@ -12,6 +12,7 @@ import asyncpg
 import msgspec
 
 from tidings.contracts.channels import CHANNELS
+from tidings.contracts.digests import NEVER_HELD
 from tidings.kit.database import Connection
 from tidings.outbox.database import ApplicationDatabase, Refused
 from tidings.outbox.order import BULK, CRITICAL, NORMAL, PRIORITIES, ROWS, DueRow, next_turn
@@ -86,6 +87,12 @@ returning outbox.id, outbox.attempts, free.status = 'waiting' as was_waiting,
     extract(epoch from outbox.created_at::timestamptz)::float as created_at,
     extract(epoch from statement_timestamp())::float as clock
 """
+# A `send_at` near `created_at` is the default, or only gives rows an order.
+_OWN_TIME: Final = f"""
+case when abs(extract(epoch from send_at::timestamptz) - extract(epoch from created_at::timestamptz)) >= 1
+    and request ->> 'send_at_local' is null
+then jsonb_build_object('send_at', '{NEVER_HELD.isoformat()}') else '{{{{}}}}' end
+"""
 _READ: Final = f"""
 select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} then written.body end as body,
     jsonb_typeof(outbox.request) as kind, left(outbox.request ->> 'dedupe_key', 1000) as dedupe_key,
@@ -95,7 +102,8 @@ select outbox.id, case when octet_length(written.body) <= {MAX_REQUEST_BYTES} th
     nullif(outbox.request -> 'written_at', 'null')::text as written_at
 from {{table}} as outbox cross join lateral (
     select case when pg_column_size(request) <= {MAX_REQUEST_BYTES} and jsonb_typeof(request) = 'object'
-        then (request - 'written_at' || jsonb_build_object('request_id', '{REQUEST_ID_PREFIX}' || id))::text
+        then (request - 'written_at' || jsonb_build_object('request_id', '{REQUEST_ID_PREFIX}' || id)
+            || {_OWN_TIME})::text
     end as body offset 0
 ) as written
 where outbox.id = any($1::uuid[])

@@ -271,4 +271,5 @@ def _offered(link: RecipientLink) -> list[Mute]:
     topic = link.topic or ""
     if link.category:
         return [Mute(topic=topic, category=link.category, channel=link.channel)]
-    return [Mute(topic=name) for name in (topic, *reversed(prefixes_of(topic))) if has_name(name)]
+    names = dict.fromkeys((topic, *reversed(prefixes_of(topic))))
+    return [Mute(topic=name) for name in names if has_name(name)]

@@ -10,6 +10,8 @@ from gateway.sending.digests.conftest import COMMENT, DIGESTED, QUEUED, WAITING,
 from support.polling import eventually
 from support.ports import free_port
 from support.serving import serving
+from support.world import fresh_address
+from tidings.contracts.codes import Reason, Status
 from tidings.contracts.digests import Frequency
 from tidings.contracts.users import Contact, Preferences
 from tidings.gateway.sending.digests.timing import due_time
@@ -25,6 +27,12 @@ TOKYO, LAGOS = ZoneInfo("Asia/Tokyo"), ZoneInfo("Africa/Lagos")
         ("hour", "Asia/Kolkata", "2026-03-04T10:20+05:30", "2026-03-04T11:00+05:30"),
         ("hour", "Europe/Berlin", "2026-10-25T02:20+02:00", "2026-10-25T02:00+01:00"),
         ("hour", "Europe/Berlin", "2026-10-25T02:20+01:00", "2026-10-25T03:00+01:00"),
+        ("hour", "Australia/Lord_Howe", "2027-04-04T01:10+11:00", "2027-04-04T02:00+10:30"),
+        ("hour", "Australia/Lord_Howe", "2027-04-04T01:40+10:30", "2027-04-04T02:00+10:30"),
+        ("hour", "Australia/Lord_Howe", "2027-10-03T01:10+10:30", "2027-10-03T03:00+11:00"),
+        ("hour", "Pacific/Chatham", "2027-04-04T02:50+12:45", "2027-04-04T03:00+12:45"),
+        ("hour", "Pacific/Chatham", "2027-09-26T03:50+13:45", "2027-09-26T04:00+13:45"),
+        ("hour", None, "2027-01-01T10:00Z", "2027-01-01T11:00Z"),
         ("day", "Europe/Berlin", "2026-03-04T07:59+01:00", "2026-03-04T08:00+01:00"),
         ("day", "Europe/Berlin", "2026-03-28T08:00+01:00", "2026-03-29T08:00+02:00"),
         ("day", None, "2026-03-04T09:00Z", "2026-03-05T08:00Z"),
@@ -52,6 +60,8 @@ async def test_event_waits_for_the_window_of_its_category(comments):
     [
         {"priority": "critical"},
         {"expires_at": (now() + timedelta(days=30)).isoformat()},
+        {"send_at": (now() - timedelta(seconds=2)).isoformat()},
+        {"send_at_local": "2020-01-01T08:00:00"},
         {"email": {"reply_to": "help@example.com"}},
         {"channel": "inbox"},
     ],
@@ -80,6 +90,106 @@ async def test_scheduled_notification_stays_out_of_a_digest(comments):
     events = await comments.send(2)
     await comments.close(*events)
     assert await comments.states(later, *events) == [WAITING, DIGESTED, DIGESTED]
+
+
+@pytest.mark.parametrize(
+    "zones", [("Pacific/Kiritimati", "Pacific/Honolulu"), ("Pacific/Honolulu", "Pacific/Kiritimati")]
+)
+async def test_local_time_keeps_a_whole_list_out_of_digests(comments, zones):
+    """A `send_at_local` that has passed for one user of a list means now. The other user keeps the time."""
+    users = [await comments.site.world.add_user(email=fresh_address(), time_zone=one) for one in zones]
+    await comments.send(to=users, send_at_local=now().strftime("%Y-%m-%dT%H:%M:00"))
+    query = (
+        "select status, digest_key from notifications where user_id = any($1) order by send_at nulls first"
+    )
+    rows = await comments.site.admin.fetch(query, users)
+    assert [(one["status"] == "scheduled", one["digest_key"]) for one in rows] == [
+        (False, None),
+        (True, None),
+    ]
+
+
+async def test_past_time_in_the_defaults_of_a_batch_is_not_held(comments):
+    """The items of a batch get a `send_at` from its defaults, and are sent now."""
+    defaults = {"template_id": comments.name, "variables": {"text": "Hi"}, "send_at": "2020-01-01T08:00:00Z"}
+    items = [{"request_id": str(uuid4()), "user_id": comments.user_id} for _ in range(2)]
+    await comments.site.gateway.post(
+        "/v1/notifications/batch", json={"defaults": defaults, "notifications": items}
+    )
+    query = "select digest_key from notifications where user_id = $1"
+    assert [one[0] for one in await comments.site.admin.fetch(query, comments.user_id)] == [None, None]
+
+
+async def test_test_of_a_broadcast_is_not_held(comments):
+    """The test of a broadcast is sent now, like the broadcast."""
+    notification = {"channel": "email", "template_id": comments.name, "variables": {"text": "Hi"}}
+    body = {"user_id": comments.user_id, "notification": notification}
+    response = await comments.site.gateway.post("/v1/broadcasts/test", json=body)
+    assert response.json()["status"] == "accepted"
+
+
+@pytest.mark.parametrize(
+    ("fields", "codes"),
+    [
+        ({"email": {"reply_to": "help@example.com"}}, ["email_skips_digest"]),
+        ({"email": {"reply_to": "help@example.com"}, "topic": "issue:1"}, ["email_skips_digest"]),
+        ({"email": {"reply_to": "help@example.com"}, "priority": "critical"}, []),
+        ({"email": {"from_name": "Bo"}}, []),
+    ],
+)
+async def test_email_options_that_skip_the_digest_get_a_warning(comments, fields, codes):
+    """The response warns if only the email's options keep it out of the digest, also when it is repeated."""
+    body = {"request_id": str(uuid4()), "user_id": comments.user_id, "channel": "email", **fields}
+    body |= {"template_id": comments.name, "variables": {"text": "Hi"}}
+    for _ in range(2):
+        response = await comments.site.gateway.post("/v1/notifications", json=body)
+        assert [one["code"] for one in response.json().get("warnings", [])] == codes
+
+
+@pytest.mark.parametrize(
+    ("senders", "text", "digests"),
+    [
+        (["Bo", "Cy"], "Hi", 1),
+        ([{"name": "Bo"}, {"name": "Cy"}], "Hi", 1),
+        ([{"id": "acme"}, {"id": "globex"}], "Hi", 2),
+        (["Bo", "Cy"], "From {{ sender }}", 2),
+    ],
+)
+async def test_variable_sender_splits_digests_only_for_brands(site, senders, text, digests):
+    """Each brand has its own digest. Other values share one, unless the digest's template needs them."""
+    template = await site.world.add_template(
+        f"from-{uuid4().hex}", {"email": {"subject": "Hi", "text": text}}
+    )
+    comments, events = await new_comments(site, template_id=template), []
+    for sender in senders:
+        events += await comments.send(2, variables={"text": "Hi", "sender": sender})
+    await comments.close(*events)
+    assert len(await comments.digests()) == digests
+
+
+async def test_fallbacks_of_a_muted_channel_share_a_digest(comments):
+    """If the user has muted only the first channel, the fallbacks wait for a digest instead."""
+    mute = {"add": [{"topic": "acme/", "channel": "email"}]}
+    await comments.site.world.users.http.post(f"/users/{comments.user_id}/mutes", json=mute)
+    fallback = {"channel": "push", "after_seconds": 10, "unless": "sent"}
+    sent = [await comments.send_all(topic="acme/doc:1", fallback=fallback) for _ in range(2)]
+    for first, _ in sent:
+        assert await comments.states(first) != [WAITING]
+        await comments.report(first, Status.SUPPRESSED, Reason.TOPIC_MUTED)
+    fallbacks = [second for _, second in sent]
+    await comments.close(*fallbacks)
+    assert await comments.listed() == [fallbacks]
+
+
+async def test_results_count_digested_events_apart(comments):
+    """Events of a digest are `digested`, and only the others are `skipped`. Adding up changes nothing."""
+    events, gateway = await comments.send(3), comments.site.gateway
+    (await gateway.post(f"/v1/notifications/{events[0]}/cancel", json={})).raise_for_status()
+    await comments.close(*events)
+    for _ in range(2):
+        counts = (await gateway.get("/v1/results", params={"template_id": comments.name})).json()["counts"]
+        assert (counts["total"], counts["skipped"], counts["digested"]) == (1, 1, 2)
+        await gateway.run("results")
 
 
 async def test_channel_that_the_digest_lacks_is_not_held(site):
@@ -132,6 +242,27 @@ async def test_waiting_events_follow_their_category(comments):
     await eventually(has_new_time)
     await comments.set_digest(None)
     await eventually(are_sent)
+
+
+async def test_event_of_an_outage_does_not_close_the_digest_early(comments, open_quiet):
+    """An event that got the category's window without the user service waits for the user's weekly digest."""
+    # It must not be Monday morning for the user.
+    await comments.change_user(time_zone=(TOKYO if 4 <= now().hour < 12 else LAGOS).key)
+    await comments.choose(every="week")
+    port = free_port()
+    async with open_quiet(users_url=f"http://127.0.0.1:{port}") as gateway:
+        async with serving(comments.site.world.users.app, port):
+            events = await comments.send(1, gateway)
+        events += await comments.send(1, gateway)
+        await comments.site.admin.execute(
+            "update notifications set accepted_at = accepted_at - $2::interval,"
+            " send_at = send_at - $2::interval, dispatch_at = dispatch_at - $2::interval where id = $1",
+            events[1],
+            WINDOW,
+        )
+    await comments.site.gateway.run("digests")
+    assert await comments.states(*events) == [WAITING] * 2
+    assert await comments.time_of(events[1]) == await comments.time_of(events[0])
 
 
 async def test_default_counts_while_the_user_service_is_down(comments, open_quiet):

@@ -10,6 +10,7 @@ from operator import attrgetter
 import msgspec
 
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import NEVER_HELD
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.notifications import ORDERED_FIELDS, NewNotification
 from tidings.kit.errors import ContentTooLarge, Unprocessable
@@ -56,6 +57,9 @@ def fingerprint_of(request: NewNotification, key: str, digests: msgspec.Raw | No
     if request.channel is None and not request.channels:
         # Clients of earlier releases wrote `email` where later ones leave the channel out.
         request = msgspec.structs.replace(request, channel=_DEFAULTS.channel)
+    if request.send_at == NEVER_HELD:
+        # Relays of earlier releases send the same row without it.
+        request = msgspec.structs.replace(request, send_at=None)
     if request.email is not None:
         request = msgspec.structs.replace(request, email=digests or with_digests(request.email))
     others = {

@@ -29,8 +29,13 @@ from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
 from tidings.gateway.sending.accept.timing import Timing, timing_of
-from tidings.gateway.sending.accept.warnings import UNKNOWN_ACTOR, channel_warnings, content_warnings
-from tidings.gateway.sending.digests.holding import DigestHolds
+from tidings.gateway.sending.accept.warnings import (
+    SKIPS_DIGEST,
+    UNKNOWN_ACTOR,
+    channel_warnings,
+    content_warnings,
+)
+from tidings.gateway.sending.digests.holding import DigestHolds, Holding, has_only_sender, may_wait
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable, invalid_field
@@ -58,12 +63,16 @@ class _CheckedContent(NamedTuple):
 
 
 class _Origin(msgspec.Struct, frozen=True):
-    """Where a request comes from. `key` is its idempotency key, and `batch_keys` are those of its batch."""
+    """Where a request comes from. `key` is its idempotency key, and `batch_keys` are those of its batch.
+
+    `holding` is None if none of its notifications can wait for a digest.
+    """
 
     caller: Principal
     key: str
     batch_keys: frozenset[str]
     schedule_id: UUID | None
+    holding: Holding | None
 
 
 class RequestResolver:
@@ -124,11 +133,14 @@ class RequestResolver:
         content = await self._content(request, caller, shared, version, by_template=version is not None)
         # A request with a `user_id` should not have to wait for the user service.
         warnings = await self._warnings(request, content.template.category, cached=request.to is None)
+        holding = None
+        if schedule_id is None and content.template.secrets == [] and may_wait(request):
+            holding = await self._holds.holding_in(content.template.category)
         # Look up the recipients after the content, so that a rejected request stores no user.
-        origin = _Origin(caller, key, batch_keys, schedule_id)
+        origin = _Origin(caller, key, batch_keys, schedule_id, holding)
         if not request.is_event:
             recipients = await self._to_one(request, content, origin, dry_run=dry_run)
-            rows, doubts = recipients[0].rows, await self._doubts(request, content, recipients)
+            rows, doubts = recipients[0].rows, await self._doubts(request, content, holding, recipients)
             return ResolvedRequest(
                 owner=caller.owner,
                 key=key,
@@ -150,7 +162,7 @@ class RequestResolver:
         event = FanOut(self.recipients, request, content.template.category, common, people)
         if room is not None:
             await event.enter(room)
-        recipients = await self._to_everyone(request, content, origin, event)
+        recipients = await self._to_everyone(request, origin, event)
         return ResolvedRequest(
             owner=caller.owner,
             key=key,
@@ -158,7 +170,7 @@ class RequestResolver:
             recipients=recipients,
             dedupe_key=request.dedupe_key,
             files=content.email.files,
-            warnings=warnings + await self._doubts(request, content, recipients),
+            warnings=warnings + await self._doubts(request, content, holding, recipients),
             keeps_response=True,
             is_event=True,
             left_out=event.left_out,
@@ -184,10 +196,10 @@ class RequestResolver:
         rows = _rows(request, origin, messages, timing, group_id)
         recipient = ResolvedRecipient(user_id, None, found, rows, _claim(request, origin, messages[0]))
         contacts = {} if contact is None else {user_id: contact}
-        return await self._holds.hold((recipient,), content.template.category, contacts)
+        return await self._holds.hold((recipient,), origin.holding, contacts)
 
     async def _to_everyone(
-        self, request: NewNotification, content: _CheckedContent, origin: _Origin, event: FanOut
+        self, request: NewNotification, origin: _Origin, event: FanOut
     ) -> Sequence[ResolvedRecipient]:
         """The recipients of an event, with their rows."""
         recipients: list[ResolvedRecipient] = []
@@ -205,7 +217,7 @@ class RequestResolver:
                 )
                 for recipient, messages, timing in await event.copies(part, contacts)
             ]
-            recipients += await self._holds.hold(with_rows, content.template.category, contacts)
+            recipients += await self._holds.hold(with_rows, origin.holding, contacts)
             if len(event.everyone) > PEOPLE_AT_ONCE:
                 await asyncio.sleep(0)
         return recipients
@@ -250,11 +262,19 @@ class RequestResolver:
         return content_warnings(request, unknown) if unknown or request.content else []
 
     async def _doubts(
-        self, request: NewNotification, content: _CheckedContent, recipients: Sequence[ResolvedRecipient]
+        self,
+        request: NewNotification,
+        content: _CheckedContent,
+        holding: Holding | None,
+        recipients: Sequence[ResolvedRecipient],
     ) -> list[RequestWarning]:
-        if request.to is None and request.fallback is None:
-            return []
-        return await channel_warnings(request, recipients, self.recipients, by_template=content.by_template)
+        skips = holding and Channel.EMAIL in holding.channels and not has_only_sender(content.email.parts)
+        doubts = [SKIPS_DIGEST] if skips else []
+        if request.to is not None or request.fallback is not None:
+            doubts += await channel_warnings(
+                request, recipients, self.recipients, by_template=content.by_template
+            )
+        return doubts
 
     async def prototype(
         self, request: NewNotification, caller: Principal, version: int | None = None

@@ -30,6 +30,13 @@ UNKNOWN_ACTOR: Final = RequestWarning(
     message="No user has this id, so no one is left out as the actor, and templates have no `actor`",
 )
 
+SKIPS_DIGEST: Final = RequestWarning(
+    code="email_skips_digest",
+    field="$.email",
+    message="The email is sent singly, because the digest of its category would lose these options. To let "
+    "it wait for the digest, set only `sender` and `from_name`",
+)
+
 
 def content_warnings(request: NewNotification, unknown: str | None) -> list[RequestWarning]:
     """The warnings about the content of a request, and about its category if that is `unknown`."""
@@ -61,7 +68,7 @@ async def channel_warnings(
     channels, fallback = request.channels, request.fallback
     unless = fallback.unless if fallback and fallback.unless is not Reached.SENT else None
     # Before a later time, the user may get an address or a device.
-    present = () if request.send_at or request.send_at_local else recipients[:MOST_CHECKED]
+    present = [one for one in recipients[:MOST_CHECKED] if one.rows[0].digest_key or not one.rows[0].send_at]
     doubtful = [one for one in present if _names_other_address(request, one, channels)]
     of_devices = present if unless and channels[0] is Channel.PUSH and not request.is_for_several else ()
     read = {one.user_id: one.named.contact for one in (*doubtful, *of_devices)}

@@ -21,6 +21,7 @@ from tidings.contracts.broadcasts import (
     NewBroadcastTest,
 )
 from tidings.contracts.codes import Priority
+from tidings.contracts.digests import NEVER_HELD
 from tidings.contracts.email import EmailOptions
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
@@ -119,7 +120,7 @@ class BroadcastPlanner:
         # The checks come first, so that a rejected test stores no new recipient.
         request, *_, warnings = await self._check(wanted.notification, str(new_id()), caller)
         named = msgspec.structs.replace(
-            request, to=wanted.to, user_id=wanted.user_id, priority=Priority.NORMAL
+            request, to=wanted.to, user_id=wanted.user_id, priority=Priority.NORMAL, send_at=NEVER_HELD
         )
         if PERSON not in request.variables:
             return named, warnings

@@ -23,6 +23,7 @@ from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.contents import digests_of
 from tidings.gateway.sending.digests.holding import category_of, needs_fallback
+from tidings.gateway.sending.digests.rescheduling import due_too_early
 from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.gateway.sending.digests.timing import open_until
 from tidings.kit.database import Connection, Database
@@ -112,6 +113,9 @@ class DigestCloser:
             plan = _Plan()
             for events in locked:
                 category, contact = categories[category_of(events[0].key)], contacts[events[0].key]
+                if later := due_too_early(events, category, contact):
+                    plan.postponed |= later
+                    continue
                 for together in _due_by_address(events, contact):
                     plan.add(together, category, contact, read)
             dispatches = await self._apply(connection, plan)

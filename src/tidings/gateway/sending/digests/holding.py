@@ -1,11 +1,11 @@
 """Decides which new notifications wait for a digest, and until when."""
 
 import asyncio
-from collections.abc import Container, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from hashlib import blake2b
 from time import monotonic
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 import structlog
@@ -18,6 +18,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.digests import BRAND, Digest, Frequency
 from tidings.contracts.email import EmailParts
+from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
@@ -32,6 +33,17 @@ _NO_PARTS: Final = EmailParts()
 log = structlog.get_logger(__name__)
 
 
+class Holding(NamedTuple):
+    """The digest that the notifications of a request can wait for.
+
+    `channels` are those that have digests, each with the variables that the digest's template needs.
+    """
+
+    category: Category
+    digest: Digest
+    channels: Mapping[Channel, Sequence[str]]
+
+
 class DigestHolds:
     """Holds notifications. If the user service is down, the last known default of their category counts."""
 
@@ -41,29 +53,31 @@ class DigestHolds:
         self._fresh_until = 0.0
         self._refreshing = asyncio.Lock()
 
+    async def holding_in(self, category_id: str | None) -> Holding | None:
+        """The digest of a category, if it has one. It is for a request that `may_wait`."""
+        if category_id is None:
+            return None
+        if monotonic() >= self._fresh_until:
+            await self._refresh()
+        category = self._users.categories.get(category_id) or await self._new_category(category_id)
+        if category is None or category.digest is None or category.required:
+            return None
+        return Holding(category, category.digest, await self._channels_of(category.digest))
+
     async def hold(
         self,
         recipients: Sequence[ResolvedRecipient],
-        category_id: str | None,
+        holding: Holding | None,
         contacts: Mapping[str, Contact],
     ) -> Sequence[ResolvedRecipient]:
         """Recipients of one request, with a `digest_key` and a `send_at` on the rows that wait for a digest.
 
         `contacts` are those of the recipients that are known already.
         """
-        if category_id is None or not recipients or not _may_wait(recipients[0].rows[0]):
+        if holding is None:
             return recipients
-        if monotonic() >= self._fresh_until:
-            await self._refresh()
-        category = self._users.categories.get(category_id) or await self._new_category(category_id)
-        if category is None or category.digest is None or category.required:
-            return recipients
-        channels = await self._channels_of(category.digest)
         known = await self._contacts(recipients, contacts)
-        return [
-            replace(one, rows=_held(one.rows, known.get(one.user_id), category, category.digest, channels))
-            for one in recipients
-        ]
+        return [replace(one, rows=_held(one.rows, known.get(one.user_id), holding)) for one in recipients]
 
     async def _refresh(self) -> None:
         async with self._refreshing:
@@ -83,12 +97,13 @@ class DigestHolds:
                 return await self._users.category(category_id)
         return None
 
-    async def _channels_of(self, digest: Digest) -> set[Channel]:
+    async def _channels_of(self, digest: Digest) -> dict[Channel, list[str]]:
         """The channels that have digests. Without its template, a digest becomes a dead letter to replay."""
         template = None
         with suppress(RemoteUnavailable, RemoteProblem):
             template = await self._templates.newest(digest.template_id)
-        return {one for one in (template.variables if template else Channel) if CHANNELS[one].address}
+        needs = template.variables if template else {one: [] for one in Channel}
+        return {one: names for one, names in needs.items() if CHANNELS[one].address}
 
     async def _contacts(
         self, recipients: Sequence[ResolvedRecipient], known: Mapping[str, Contact]
@@ -102,9 +117,24 @@ class DigestHolds:
         return {**known, **{user_id: one for user_id, one in zip(missing, found, strict=True) if one}}
 
 
-def needs_fallback(category: Category, contact: Contact, channel: Channel) -> bool:
-    """Whether a digest could not reach a user. Its events are then sent singly, so fallbacks follow."""
-    return not (CHANNELS[channel].reaches(contact) and category.wanted(contact.preferences, channel))
+def may_wait(request: NewNotification) -> bool:
+    """Whether a request leaves the time to Tidings, and has a template. A time that has passed counts too."""
+    has_time = request.send_at or request.send_at_local or request.expires_at
+    return not (has_time or request.content or request.priority is Priority.CRITICAL)
+
+
+def has_only_sender(parts: EmailParts | None) -> bool:
+    """Whether a digest can keep all options of an email."""
+    return (
+        parts is None
+        or replace(parts, sender=None, key_senders=[], from_name=None, from_name_for=None) == _NO_PARTS
+    )
+
+
+def needs_fallback(category: Category, contact: Contact, channel: Channel, topic: str | None = None) -> bool:
+    """Whether a digest could not reach a user. The event is then sent singly, so its fallback follows."""
+    is_reached = CHANNELS[channel].reaches(contact) and category.wanted(contact.preferences, channel)
+    return not is_reached or contact.has_muted(topic, category, channel)
 
 
 def key_prefix(category_id: str) -> bytes:
@@ -117,14 +147,9 @@ def category_of(key: bytes) -> str:
     return key.partition(b"/")[0].decode()
 
 
-def _held(
-    rows: Sequence[NewRow],
-    contact: Contact | None,
-    category: Category,
-    digest: Digest,
-    channels: Container[Channel],
-) -> list[NewRow]:
-    """The rows of one recipient. Those on the digest's `channels` wait, if the recipient wants that."""
+def _held(rows: Sequence[NewRow], contact: Contact | None, holding: Holding) -> list[NewRow]:
+    """The rows of one recipient. Those on the digest's channels wait, if the recipient wants that."""
+    category = holding.category
     period = period_of(category, contact)
     held: list[NewRow] = []
     for row in rows:
@@ -134,9 +159,13 @@ def _held(
             held.append(replace(row, send_at=first.send_at + (row.send_at - message.accepted_at)))
         elif (
             period is not Frequency.NOW
-            and message.channel in channels
-            and _has_only_sender(message.email)
-            and not (row.fallback_id and contact and needs_fallback(category, contact, message.channel))
+            and message.channel in holding.channels
+            and has_only_sender(message.email)
+            and not (
+                row.fallback_id
+                and contact
+                and needs_fallback(category, contact, message.channel, message.topic)
+            )
         ):
             if row.send_at:
                 message = replace(message, due_at=row.send_at)
@@ -146,7 +175,7 @@ def _held(
                     message=message,
                     body=msgspec.json.encode(message) if row.send_at else row.body,
                     send_at=due_time(period, contact, message.accepted_at, message.due_at),
-                    digest_key=_key(row, category.id, digest),
+                    digest_key=_key(row, holding),
                 )
             )
         else:
@@ -154,34 +183,17 @@ def _held(
     return held
 
 
-def _may_wait(first: NewRow) -> bool:
-    """Whether a request leaves the time to Tidings, and has nothing that a digest must not contain."""
-    message = first.message
-    return not (
-        message.priority is Priority.CRITICAL
-        or message.secrets
-        or message.expires_at
-        or message.content
-        or first.send_at
-        or first.schedule_id
-    )
-
-
-def _has_only_sender(parts: EmailParts | None) -> bool:
-    return (
-        parts is None
-        or replace(parts, sender=None, key_senders=[], from_name=None, from_name_for=None) == _NO_PARTS
-    )
-
-
-def _key(row: NewRow, category_id: str, digest: Digest) -> bytes:
+def _key(row: NewRow, holding: Holding) -> bytes:
     """The address is not part of a key, because the user's own can change while events wait."""
     message, parts = row.message, row.message.email or _NO_PARTS
+    sender = message.variables.get(BRAND)
+    is_brand = isinstance(sender, dict) and "id" in sender
+    is_needed = BRAND in message.variables and BRAND in holding.channels[message.channel]
     shared = (
         (row.owner, message.sandbox, parts.sender, parts.key_senders),
         (message.user_id, message.channel),
-        [message.variables[BRAND]] if BRAND in message.variables else [],
-        message.topic if digest.per_topic else None,
+        [sender] if is_brand or is_needed else [],
+        message.topic if holding.digest.per_topic else None,
     )
     text = msgspec.json.encode(shared, order="sorted")
-    return key_prefix(category_id) + blake2b(text, digest_size=16).digest()
+    return key_prefix(holding.category.id) + blake2b(text, digest_size=16).digest()

@@ -65,6 +65,23 @@ class DigestRescheduler:
                 return
 
 
+def due_too_early(
+    events: Sequence[HeldNotification], category: Category | None, contact: Contact | None
+) -> dict[HeldNotification, datetime]:
+    """The user's own times for events that are only due by the category's default.
+
+    Events get that default while the user service is down.
+    """
+    default, chosen, moment = period_of(category, None), period_of(category, contact), now()
+    return {
+        one: at
+        for one in events
+        if one.send_at <= moment
+        and one.send_at == due_time(default, None, one.accepted_at, one.earliest)
+        and (at := due_time(chosen, contact, one.accepted_at, one.earliest)) > moment
+    }
+
+
 def _new_time(
     event: HeldNotification, category: Category | None, contact: Contact | None, moment: datetime
 ) -> datetime:

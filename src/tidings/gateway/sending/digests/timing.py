@@ -11,6 +11,7 @@ from tidings.gateway.sending.time_zones import DEFAULT_ZONE, zone_in
 from tidings.kit.wall_clock import moment_of
 
 MORNING: Final = time(8)
+_QUARTER: Final = timedelta(minutes=15)
 
 
 def period_of(category: Category | None, contact: Contact | None) -> timedelta | Frequency:
@@ -46,7 +47,11 @@ def open_until(
 def _next(frequency: Frequency, zone: tzinfo, after: datetime) -> datetime:
     local = after.astimezone(zone)
     if frequency is Frequency.HOUR:
-        return local.replace(minute=0, second=0, microsecond=0).astimezone(UTC) + timedelta(hours=1)
+        # Some clocks change by half an hour, or at 02:45. All offsets are whole quarters of an hour.
+        moment = after.astimezone(UTC).replace(minute=0, second=0, microsecond=0)
+        while moment <= after or moment.astimezone(zone).minute:
+            moment += _QUARTER
+        return moment
     day, days = local.date(), 1
     if frequency is Frequency.WEEK:
         day, days = day - timedelta(days=day.weekday()), 7
