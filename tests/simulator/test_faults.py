@@ -142,6 +142,30 @@ async def test_faults_are_listed_and_removed(simulator: Simulator) -> None:
     assert (await simulator.http.get("/api/faults")).json() == {"faults": []}
 
 
+async def test_named_fault_leaves_the_counts_of_others(simulator: Simulator) -> None:
+    """A used-up fault stays used up while another one is added, replaced and removed by its name."""
+    await put(simulator, {"provider": "smtp", "smtp_code": 451, "times": 1})
+    with pytest.raises(aiosmtplib.SMTPRecipientRefused, match="451"):
+        await send(simulator)
+    for code in (550, 452):
+        answer = await simulator.http.put("/api/faults/0", json={"provider": "smtp", "smtp_code": code})
+        assert answer.status_code == 204, answer.text
+        with pytest.raises(aiosmtplib.SMTPRecipientRefused, match=str(code)):
+            await send(simulator)
+        assert await fired(simulator) == [1, 1]
+    for _ in range(2):
+        assert (await simulator.http.delete("/api/faults/0")).status_code == 204
+    await send(simulator)
+    assert await fired(simulator) == [1]
+
+
+async def test_invalid_named_fault_is_rejected(simulator: Simulator) -> None:
+    """The error names the field, as for a list of faults."""
+    answer = await simulator.http.put("/api/faults/mine", json={"provider": "smtp", "smtp_code": 250})
+    assert (answer.status_code, answer.json()["errors"][0]["field"]) == (422, "$.smtp_code")
+    assert await fired(simulator) == []
+
+
 @pytest.mark.parametrize(
     ("fault", "field", "words"),
     [

@@ -71,6 +71,8 @@ def api_routes() -> Router:
             show_faults,
             replace_faults,
             clear_faults,
+            put_fault,
+            remove_fault,
         ],
         security=[{}],
     )
@@ -185,6 +187,24 @@ async def replace_faults(data: JSONBody[list[Fault]], faults: NamedDependency[Fa
 async def clear_faults(faults: NamedDependency[Faults]) -> None:
     """Remove every fault."""
     faults.replace([])
+
+
+@put(
+    "/faults/{name:str}",
+    status_code=204,
+    tags=["faults"],
+    summary="Add or replace one fault",
+    exception_handlers={ValidationException: _name_the_field},
+)
+async def put_fault(name: FromPath[str], data: JSONBody[Fault], faults: NamedDependency[Faults]) -> None:
+    """Store a fault under a name that you choose. The other faults keep their counts."""
+    faults.put(name, data)
+
+
+@delete("/faults/{name:str}", tags=["faults"], summary="Remove one fault")
+async def remove_fault(name: FromPath[str], faults: NamedDependency[Faults]) -> None:
+    """Remove the fault of this name, if there is one. The other faults keep their counts."""
+    faults.remove(name)
 
 
 def _listed(faults: Faults) -> FaultList:

@@ -1,6 +1,7 @@
 """Faults on request: what fails, how often, and for which recipients."""
 
 import random
+from collections import Counter
 from collections.abc import Callable, Sequence
 from email.parser import BytesHeaderParser
 from typing import Annotated, Any, Literal, TypeVar
@@ -134,17 +135,28 @@ class Faults:
     """The active faults. Each time, only the first matching fault that occurs has an effect."""
 
     def __init__(self) -> None:
-        self._faults: list[BaseFault] = []
-        self._fired: list[int] = []
+        self._faults: dict[str, BaseFault] = {}
+        self._fired: Counter[str] = Counter()
 
     def replace(self, faults: Sequence[BaseFault]) -> None:
         """Replace all faults with these, and reset the counts."""
-        self._faults = list(faults)
-        self._fired = [0] * len(faults)
+        # Names in a path contain no slash, so these never collide with them.
+        self._faults = {f"/{place}": fault for place, fault in enumerate(faults)}
+        self._fired.clear()
+
+    def put(self, name: str, fault: BaseFault) -> None:
+        """Add a fault after the others, or replace the one of this name. Only its own count is reset."""
+        self._faults[name] = fault
+        del self._fired[name]
+
+    def remove(self, name: str) -> None:
+        """Remove the fault of this name, if there is one."""
+        self._faults.pop(name, None)
+        del self._fired[name]
 
     def report(self) -> list[tuple[Any, int]]:
         """Every active fault, including used-up ones, and how often it has occurred."""
-        return list(zip(self._faults, self._fired, strict=True))
+        return [(fault, self._fired[name]) for name, fault in self._faults.items()]
 
     def strike(
         self,
@@ -158,17 +170,17 @@ class Faults:
 
         Its `match` is compared with the `subjects`, and its `sender` with the From of the `emails`.
         """
-        for index, fault in enumerate(self._faults):
+        for name, fault in self._faults.items():
             if not isinstance(fault, kind) or not fits(fault):
                 continue
-            if fault.times is not None and self._fired[index] >= fault.times:
+            if fault.times is not None and self._fired[name] >= fault.times:
                 continue
             if fault.match and not any(fault.match in subject for subject in subjects):
                 continue
             if fault.sender and not any(fault.sender in _sender_of(email) for email in emails):
                 continue
             if random.random() < fault.rate:  # noqa: S311 - chance, not secrecy
-                self._fired[index] += 1
+                self._fired[name] += 1
                 return fault
         return None
 
