@@ -26,7 +26,7 @@ PROCESSES_OFTEN_WAITING := $(shell echo $$(($(PROCESSES) + 2)))
 PROCESSES_UNDER_LOAD := $(shell echo $$(($(CORES) + 1)))
 PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 SYSTEM_PACKAGES := rabbitmq-server chromium chromium-headless-shell prometheus prometheus-alertmanager pgbouncer \
-	curl git systemd
+	curl git systemd gcc libc6-dev
 LONG_PACKAGES := $(SYSTEM_PACKAGES) buildah mmdebstrap openssh-server nginx-light \
 	msmtp php-cli libphp-phpmailer node-nodemailer \
 	mutt libsasl2-modules git-email libauthen-sasl-perl libmailtools-perl kannel npm
