@@ -40,7 +40,7 @@ async def open_app(settings: ChatSettings) -> AsyncIterator[Litestar]:
             webhook_pace=Pace(settings.webhook_per_second, 1),
             telegram_token=settings.telegram_token,
             telegram_url=settings.telegram_url,
-            moved=partial(move_destination, given.users),
+            moved=partial(move_destination, given),
         )
         # The hold ends before the first retry of the message that caused it.
         lines = Lines(redis, seconds=settings.seconds + CLAIM_SECONDS, hold=settings.retry_delays[0] / 2)

@@ -1,13 +1,13 @@
 """The chat channel, as the pipeline uses it."""
 
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 
 import structlog
 
 from tidings.chat.providers.http import ChatProvider, OutboundChat
 from tidings.chat.targets import OpenDestination
 from tidings.client.http import RemoteUnavailable
-from tidings.client.internal.users import UsersClient
 from tidings.contracts.chat import RenderedChat
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.contents import NotificationContent
@@ -90,12 +90,20 @@ class ChatChannel(DeliveryChannel[RenderedChat, OpenDestination]):
         return OpenDestination(one.id, one.provider, one.key, one.shown, address, secret)
 
 
-async def move_destination(users: UsersClient, outbound: OutboundChat, address: str) -> None:
-    """Store the new address of a group. If that fails, the provider names it again at the next request."""
+async def move_destination(given: Collaborators, outbound: OutboundChat, address: str) -> bool:
+    """Store the new address of a group. If that fails, the provider names it again at the next request.
+
+    Returns whether the user already had a destination with that address.
+    """
     destination_id = outbound.target.id
     try:
-        await users.move_destination(outbound.contact.user_id, destination_id, address)
+        await given.users.move_destination(outbound.contact.user_id, destination_id, address)
     except RemoteUnavailable as error:
         log.warning("destination_not_moved", destination_id=str(destination_id), error=str(error))
     else:
         log.info("destination_moved", destination_id=str(destination_id))
+    for one in outbound.contact.destinations:
+        with suppress(Unsealable):
+            if unseal_destination(given.settings.service_secrets, one)[0] == address:
+                return True
+    return False

@@ -66,8 +66,9 @@ class Poster:
             )
             yield providers[name]
 
-    async def _moved(self, _message: OutboundChat, address: str) -> None:
+    async def _moved(self, _message: OutboundChat, address: str) -> bool:
         self.moves.append(address)
+        return False
 
 
 async def posted(provider: str, response: bytes = ACCEPTED, **content: object) -> tuple[Answer, list[dict]]:

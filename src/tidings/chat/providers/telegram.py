@@ -28,8 +28,8 @@ from tidings.delivery.providers.http import AcceptedMessage, ApiReply, RejectedM
 from tidings.delivery.providers.statuses import owner_of_status
 from tidings.kit.outbound import Outbound
 
-Moved = Callable[[OutboundChat, str], Awaitable[None]]
-"""Stores the new address of a message's destination. It must not raise if it cannot."""
+Moved = Callable[[OutboundChat, str], Awaitable[bool]]
+"""Stores a destination's new address, and never raises. Returns whether the user already had that address."""
 
 TEXT_UNITS = 4_096
 TITLE_UNITS, BUTTON_CHARS, BUTTON_URL_CHARS = 500, 64, 2_048
@@ -129,7 +129,8 @@ class TelegramProvider(ChatProvider):
         if response is None or response.ok or response.parameters.migrate_to_chat_id is None:
             return None
         address = str(response.parameters.migrate_to_chat_id)
-        await self._moved(outbound, address)
+        if await self._moved(outbound, address):
+            return None  # the message goes to that destination anyway
         return replace(outbound, target=structs.replace(outbound.target, address=address))
 
     def _rejects_button(self, reply: ApiReply) -> bool:
@@ -151,7 +152,8 @@ class TelegramProvider(ChatProvider):
             return RejectedMessage(ErrorOwner.CREDENTIAL, words)
         if _GONE.match(words):
             return gone(words)
-        if reply.status == HTTPStatus.FORBIDDEN or _NO_RIGHTS.search(words):
+        has_moved = response.parameters.migrate_to_chat_id is not None
+        if has_moved or reply.status == HTTPStatus.FORBIDDEN or _NO_RIGHTS.search(words):
             return rejection(ErrorOwner.RECIPIENT, words)
         return rejection(owner_of_status(reply.status), words, response.parameters.retry_after)
 
