@@ -54,19 +54,6 @@ async def test_failures_open_no_breaker(
     assert len(posting.events(healthy)) == 1
 
 
-@pytest.mark.usefixtures("service")
-async def test_failing_destination_spares_its_neighbour(posting: Posting) -> None:
-    """While a user's destination waits for its turn, another one that fails uses up none of its attempts."""
-    waiting, broken = posting.address("webhook", "waiting"), posting.address("webhook", "broken")
-    await posting.faults(
-        {"provider": "webhook", "match": "waiting", "status": 429, "times": 4},
-        {"provider": "webhook", "match": "broken", "status": 500},
-    )
-    assert await posting.ends(await posting.post(await posting.user("webhook", waiting, broken))) == [
-        SENT_AT_ONCE
-    ]
-
-
 async def test_timeout_holds_the_destination(posting: Posting, chat_settings: ChatSettings) -> None:
     """A timeout is an unknown outcome. The next message to that destination waits without a request."""
     await posting.faults({"provider": "webhook", "match": "timing-out", "hang": True})

@@ -10,7 +10,6 @@ from support.outbound_messages import new_message
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.delivery.outcome import (
-    Ambiguous,
     Attempt,
     Cancelled,
     Failed,
@@ -30,7 +29,7 @@ SENT = Sent(TAKEN)
 DEAD = Failed(Reason.RECIPIENT_REFUSED, "gone", "fcm")
 LATER = Retry(Reason.PROVIDER_UNAVAILABLE, "503", "apns")
 HELD = Retry(Reason.PROVIDER_THROTTLED, "paused", "apns", after=60, counted=False)
-UNKNOWN = Ambiguous("no answer", "webpush")
+UNKNOWN = Retry(Reason.OUTCOME_UNKNOWN, "no answer", "webpush")
 
 
 def concluded(
@@ -154,8 +153,8 @@ def test_dead_letter_if_no_device_was_reached() -> None:
 @pytest.mark.parametrize(
     ("outcomes", "counted"), [((LATER, HELD), True), ((HELD, HELD), False), ((SENT, HELD), False)]
 )
-def test_longest_wait_of_devices_counts(outcomes: tuple[Outcome, ...], *, counted: bool) -> None:
-    """The longest wait counts. An attempt is used up if it is for any device."""
+def test_longest_wait_of_copies_counts(outcomes: tuple[Outcome, ...], *, counted: bool) -> None:
+    """Without turns of their own, the longest wait counts. An attempt is used up if it is for any copy."""
     _, settlement = concluded(*outcomes)
     assert isinstance(settlement, Delay)
     assert settlement.counted is counted

@@ -1,10 +1,11 @@
 """The messages that wait for each destination, and its recent requests. Redis keeps them for all workers."""
 
-from collections.abc import Sequence
-from typing import Final, Literal, NamedTuple
+from collections.abc import Mapping, Sequence
+from typing import Final, Literal, NamedTuple, cast
 
 import msgspec
 from redis.asyncio import Redis
+from redis.commands.core import AsyncScript
 
 from tidings.chat.targets import Pace
 from tidings.contracts.allowances import RANKED, share_of
@@ -17,8 +18,9 @@ _LANE_SECONDS: Final = 1e10
 
 # `state` has the open request, the hold, and how long the last answer `took`. `sent` lists the times of the
 # last requests, the newest first. `line` orders the waiting messages, and `due` says when each asks again.
+# `kept` has the times of the retries for which later messages wait.
 _SHARED = """
-local state, sent, line, due = unpack(KEYS)
+local state, sent, line, due, kept = unpack(KEYS)
 local time = redis.call('TIME')
 local now = tonumber(time[1]) + tonumber(time[2]) / 1000000
 local own = cjson.decode(ARGV[1])
@@ -34,13 +36,20 @@ end
 # A message that is 2 s overdue was cancelled, has expired, or is stuck in its queue: it joins again if it
 # returns. Only messages that are due keep a free destination from those behind them. While a destination
 # fails, its messages wait a tenth of their age, so that they do not all return after each hold. A message
-# that expires before its turn keeps no place.
+# that expires before its turn keeps no place. Around a retry, the order is strict: messages do not wait by
+# their age, and a message that returns within a second counts as due.
 _ASK = """
 for _, id in ipairs(redis.call('ZRANGEBYSCORE', due, '-inf', now - 2, 'LIMIT', 0, 1000)) do leave(id) end
 redis.call('ZADD', line, own.order, own.id)
 local ahead, held_until = redis.call('ZRANK', line, own.id), field('held_until')
 local step, start = math.max(field('took'), 0.1), math.max(now, held_until)
 if field('open_until') > now then start = math.max(start, now + math.max(now - field('opened_at'), 0.01)) end
+redis.call('ZREMRANGEBYSCORE', kept, '-inf', now - own.seconds)
+local retries = redis.call('ZRANGE', kept, 0, 99)
+local function is_ahead(id) return (redis.call('ZRANK', line, id) or ahead) < ahead end
+for _, id in ipairs(retries) do
+  if is_ahead(id) then start = math.max(start, now + 0.1, tonumber(redis.call('ZSCORE', kept, id))) end
+end
 local free, turn, most = start, start + ahead * step, 1
 for _, pace in ipairs(own.paces) do
   local all, share, seconds = unpack(pace)
@@ -50,8 +59,9 @@ for _, pace in ipairs(own.paces) do
   most = math.max(most, all)
 end
 local function is_first()
-  for _, id in ipairs(redis.call('ZRANGEBYSCORE', due, '-inf', now + 0.1, 'LIMIT', 0, 100)) do
-    if (redis.call('ZRANK', line, id) or ahead) < ahead then return false end
+  local soon = now + (retries[1] and 1.1 or 0.1)
+  for _, id in ipairs(redis.call('ZRANGEBYSCORE', due, '-inf', soon, 'LIMIT', 0, 100)) do
+    if is_ahead(id) then return false end
   end
   return true
 end
@@ -66,7 +76,8 @@ elseif turn - now <= own.patience then
   verdict, wait = 'nap', math.max(free - now, 0.02)
 else
   verdict, wait = 'park', turn - now
-  if ahead > 0 and field('failures') > 0 then wait = math.max(wait, math.min(own.age / 10, 900)) end
+  local is_failing = field('failures') > 0 and not retries[1]
+  if ahead > 0 and is_failing then wait = math.max(wait, math.min(own.age / 10, 900)) end
   wait = math.max(1, math.floor(wait))
 end
 local returns = own.request and verdict ~= 'go' and not (own.left and own.left <= wait)
@@ -94,6 +105,18 @@ keep(hold)
 return tostring(hold)
 """
 
+# A message that always fails must not block its destination. So a place is only kept after the first three
+# failures in a row, and for two minutes beyond the hold. The retry may be late by the time of one request.
+_KEEP = """
+local at = now + own.wait
+if field('failures') > 3 or at > math.max(now, field('held_until')) + 120 then return end
+if own.left and own.left <= own.wait then return end
+redis.call('ZADD', line, own.order, own.id)
+redis.call('ZADD', due, at + own.seconds - 2, own.id)
+redis.call('ZADD', kept, at, own.id)
+keep(own.wait)
+"""
+
 Ending = Literal["answered", "unused", "throttled", "failed"]
 
 
@@ -113,12 +136,13 @@ class Lines:
     """Gives each destination one request at a time: the highest priority first, then the oldest message.
 
     A request that is not ended counts as open for `seconds`. `hold` is the pause after a failure, which
-    doubles up to twelve times its length. Both methods raise the errors of Redis.
+    doubles up to twelve times its length. All methods raise the errors of Redis.
     """
 
     def __init__(self, redis: Redis, *, seconds: float, hold: float) -> None:
         self._ask = redis.register_script(_SHARED + _ASK)
         self._end = redis.register_script(_SHARED + _END)
+        self._keep = redis.register_script(_SHARED + _KEEP)
         self.seconds = seconds
         self.hold = hold
 
@@ -126,30 +150,29 @@ class Lines:
         self, key: str, message: DeliveryMessage, paces: Sequence[Pace], request: str | None, patience: float
     ) -> Place:
         """Open the `request`, or put the message in line. Without a request, nothing is reserved."""
-        lane, since = message.priority, message.begins_at.timestamp()
-        own = {
-            "id": message.notification_id,
-            "order": RANKED.index(lane) * _LANE_SECONDS + since,
-            "age": now().timestamp() - since,
-            "left": (message.expires_at - now()).total_seconds() if message.expires_at else False,
-            "paces": [(one.messages, share_of(one.messages, lane), one.seconds) for one in paces],
-            "request": request or False,
-            "seconds": self.seconds,
-            "patience": patience,
-        }
-        return msgspec.json.decode(await self._ask(_keys(key), [msgspec.json.encode(own)]), type=Place)
+        shares = [(one.messages, share_of(one.messages, message.priority), one.seconds) for one in paces]
+        own = _about(message) | {"paces": shares, "request": request or False, "patience": patience}
+        return msgspec.json.decode(await self._run(self._ask, key, own), type=Place)
+
+    async def keep(self, key: str, message: DeliveryMessage, seconds: float) -> None:
+        """Put a message back in its place, and let those behind it wait for its retry after `seconds`."""
+        await self._run(self._keep, key, _about(message) | {"wait": seconds})
 
     async def end(self, key: str, request: str, ending: Ending, asked: float | None) -> float:
         """End a request. Returns the seconds for which the destination is held, which it may have `asked`."""
-        own = {
-            "request": request,
-            "ending": ending,
-            "asked": asked or 0,
-            "hold": self.hold,
-            "seconds": self.seconds,
-        }
-        return float(await self._end(_keys(key), [msgspec.json.encode(own)]))
+        own = {"request": request, "ending": ending, "asked": asked or 0, "hold": self.hold}
+        return float(await self._run(self._end, key, own))
+
+    async def _run(self, script: AsyncScript, key: str, own: Mapping[str, object]) -> bytes:
+        keys = [f"pace:chat:{key}:{part}" for part in ("state", "sent", "line", "due", "kept")]
+        return cast("bytes", await script(keys, [msgspec.json.encode({**own, "seconds": self.seconds})]))
 
 
-def _keys(key: str) -> list[str]:
-    return [f"pace:chat:{key}:{part}" for part in ("state", "sent", "line", "due")]
+def _about(message: DeliveryMessage) -> dict[str, object]:
+    since = message.begins_at.timestamp()
+    return {
+        "id": message.notification_id,
+        "order": RANKED.index(message.priority) * _LANE_SECONDS + since,
+        "age": now().timestamp() - since,
+        "left": (message.expires_at - now()).total_seconds() if message.expires_at else False,
+    }

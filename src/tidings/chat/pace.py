@@ -2,7 +2,9 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
+from math import inf
 from time import monotonic
 from typing import Final
 
@@ -63,8 +65,15 @@ class DestinationPacer:
         finally:
             hold = await self._end(outbound, request, ending, asked)
         if isinstance(answer, Refused) and ending == "throttled":
+            await self.keep_place(outbound, hold)
             return Held(Reason.PROVIDER_THROTTLED, answer.detail, hold, answer.provider, is_turn=True)
         return answer
+
+    async def keep_place(self, outbound: OutboundChat, seconds: float) -> None:
+        """Let later messages wait for a retry, if there is one. Without Redis, there is no order."""
+        if seconds < inf:
+            with suppress(*_REDIS_DOWN):
+                await self._lines.keep(outbound.target.key, outbound.message, seconds)
 
     async def dry_run(self, outbound: OutboundChat) -> Held | None:
         """The reason why the message would have to wait now."""

@@ -191,6 +191,9 @@ class Pacer(Protocol):
     ) -> Answer | Held:
         """Call `send` if it is the turn of this message, and take note of the answer."""
 
+    async def keep_place(self, outbound: OutboundMessage[Any, Any], seconds: float) -> None:
+        """Let later messages to the target wait for this one, which is retried after `seconds`."""
+
     async def dry_run(self, outbound: OutboundMessage[Any, Any]) -> Held | None:
         """The reason why the message would have to wait now. Nothing is reserved."""
 

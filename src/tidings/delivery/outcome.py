@@ -105,6 +105,7 @@ class Retry:
 
     Without `after`, the retry schedule decides. `counted=False` uses up no attempt, because no provider was
     called. `is_turn`: the message has a turn of its own at that time, so nothing is added at random.
+    `attempt` is set if a device or destination counts its own attempts (waits.py).
     """
 
     reason: Reason
@@ -113,6 +114,7 @@ class Retry:
     after: float | None = None
     counted: bool = True
     is_turn: bool = False
+    attempt: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -143,22 +145,12 @@ class Cancelled:
     """The notification was cancelled before any send started."""
 
 
-@dataclass(frozen=True, slots=True)
-class Ambiguous:
-    """The body was sent without a response: the message may have arrived."""
-
-    detail: str
-    provider: str | None = None
-
-
-Outcome = Sent | Retry | Failed | Suppressed | Expired | Cancelled | Ambiguous
+Outcome = Sent | Retry | Failed | Suppressed | Expired | Cancelled
 
 
 def is_unsent(outcome: Outcome) -> bool:
     """Whether the message has certainly not been sent in this attempt."""
-    if isinstance(outcome, (Sent, Ambiguous)):
-        return False
-    return getattr(outcome, "reason", None) is not Reason.OUTCOME_UNKNOWN
+    return not isinstance(outcome, Sent) and getattr(outcome, "reason", None) is not Reason.OUTCOME_UNKNOWN
 
 
 class Attempt(msgspec.Struct, frozen=True):

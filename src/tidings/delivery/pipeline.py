@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Generic
+from uuid import UUID
 
 from msgspec.structs import replace
 
@@ -19,7 +20,6 @@ from tidings.delivery.directory import service_down
 from tidings.delivery.ledger import Ledger, LedgerUnavailable
 from tidings.delivery.ledger_entries import UnconfirmedSend
 from tidings.delivery.outcome import (
-    Ambiguous,
     Attempt,
     Cancelled,
     Expired,
@@ -35,7 +35,8 @@ from tidings.delivery.outcome import (
 from tidings.delivery.preparation import Preparation, Prepared
 from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.routing.failover import FailoverRouter, Stopped
-from tidings.delivery.verdicts import again, combine, outcome_of, parked
+from tidings.delivery.verdicts import combine, outcome_of, parked
+from tidings.delivery.waits import TargetWaits
 from tidings.kit.ids import now
 
 CANCELLED = "it was cancelled"
@@ -61,12 +62,14 @@ class Pipeline(Generic[Content, Target]):
         at_once: Mapping[Priority, int],
         *,
         quotes: QuotedSecrets,
+        waits: Callable[[UUID, int], TargetWaits],
     ) -> None:
         self._channel = channel
         self._preparation = preparation
         self._router = router
         self._ledger = ledger
         self._quotes = quotes
+        self._waits = waits
         # A send that has not started cannot time out while it waits for a connection. If this process dies,
         # its outcome is known.
         self._sending = {lane: ConcurrencyLimit(most) for lane, most in at_once.items()}
@@ -99,7 +102,9 @@ class Pipeline(Generic[Content, Target]):
         prepared = await self._preparation.prepare(message, trace, at=now(), looked_up=contact)
         if isinstance(prepared, Prepared):
             await self._quotes.remember(message)
-            outcomes = await self._send_all(prepared, trace, history, attempt=attempt, first=first)
+            is_single = self._channel.name in prepared.outbound_messages
+            waits = None if is_single else self._waits(message.notification_id, attempt)
+            outcomes = await self._send_all(prepared, trace, history, waits, attempt=attempt, first=first)
             await self._channel.taken(prepared.outbound_messages, outcomes)
             made, counted = self._result(prepared, outcomes), prepared.contact
             is_counted_in_vain = all(map(is_unsent, outcomes.values()))
@@ -119,7 +124,7 @@ class Pipeline(Generic[Content, Target]):
             return Failed(self._channel.no_target, "The user does not have this device any more")
         own = f"{key}:{after}"
         alone = replace(prepared, outbound_messages={own: prepared.outbound_messages[key]})
-        return (await self._send_all(alone, Trace(), {}, attempt=1, first=False))[own]
+        return (await self._send_all(alone, Trace(), {}, None, attempt=1, first=False))[own]
 
     def _result(self, prepared: Prepared[Content, Target], outcomes: Mapping[str, Outcome]) -> Attempt:
         """The result of an attempt, from the outcomes for its addresses or devices."""
@@ -127,7 +132,7 @@ class Pipeline(Generic[Content, Target]):
         if len(targets) == 1:
             ((key, only),) = outcomes.items()
             apart = prepared.outbound_messages[key].apart if key in prepared.outbound_messages else ()
-            return Attempt(again(only) if isinstance(only, Ambiguous) else only, apart=apart)
+            return Attempt(only, apart=apart)
         # The user's only address has the channel's name as its key. Its outcome is that of the notification.
         others = {key: outcome for key, outcome in targets.items() if key != self._channel.name}
         return Attempt(combine(list(outcomes.values())), others)
@@ -137,6 +142,7 @@ class Pipeline(Generic[Content, Target]):
         prepared: Prepared[Content, Target],
         trace: Trace,
         history: History,
+        waits: TargetWaits | None,
         *,
         attempt: int,
         first: bool,
@@ -151,23 +157,28 @@ class Pipeline(Generic[Content, Target]):
                 self._ledger,
                 outbound,
                 key,
-                attempt=attempt,
+                attempt=waits.attempt_of(key) if waits else attempt,
                 first=first,
                 before=before,
                 when_ambiguous=prepared.when_ambiguous,
             )
-            return self._send(
-                outbound, claim, trace, before.provider if before and not before.in_batch else None
-            )
+            doubt = before.provider if before and not before.in_batch else None
+            sending = self._send(outbound, claim, trace, doubt)
+            return self._with_own_wait(sending, waits, key, outbound) if waits else sending
 
         sent, left = _sent_in(history) if history else {}, prepared.outbound_messages
-        if sent:
-            left = {key: one for key, one in left.items() if key not in sent}
+        skipped: Mapping[str, Outcome] = sent
+        if waits and not first:
+            skipped = {key: one for key, one in (await waits.load()).items() if key in left} | sent
+        if skipped:
+            left = {key: one for key, one in left.items() if key not in skipped}
         if len(left) == 1:  # as for emails: this needs no further task
             ((key, outbound),) = left.items()
-            outcomes = {key: await send(key, outbound, trace), **sent}
+            outcomes = {key: await send(key, outbound, trace), **skipped}
         else:
-            outcomes = {**await _side_by_side(send, left, trace), **sent}
+            outcomes = {**await _side_by_side(send, left, trace), **skipped}
+        if waits:
+            await waits.save(len(outcomes))
         for key, outbound in prepared.outbound_messages.items():
             if outbound.copies and isinstance(outcome := outcomes[key], Sent):
                 copies = {copy: one for copy, one in open_copies(outbound, outcome) if copy not in sent}
@@ -178,6 +189,17 @@ class Pipeline(Generic[Content, Target]):
                 for copy, one in copies.items():
                     outcomes[copy] = as_copy(tried[copy]) if isinstance(one, OutboundMessage) else one
         return outcomes
+
+    async def _with_own_wait(
+        self, sending: Awaitable[Outcome], waits: TargetWaits, key: str, to: OutboundMessage[Content, Target]
+    ) -> Outcome:
+        """The outcome for one target, with its own wait. Its place is kept before the other sends end."""
+        if not isinstance(outcome := await sending, Retry):
+            return outcome
+        wait = waits.begin(key, outcome)
+        if self._channel.pacer and not outcome.is_turn and not to.message.sandbox:
+            await self._channel.pacer.keep_place(to, wait.after or 0)
+        return wait
 
     async def _send(
         self, outbound: OutboundMessage[Content, Target], claim: SendClaim, trace: Trace, doubt: str | None

@@ -11,7 +11,6 @@ from tidings.contracts.messages import QUEUED_AT, DeliveryMessage, StatusEvent
 from tidings.delivery.ledger_script import KEPT_SECONDS
 from tidings.delivery.outcome import (
     DETAIL_CHARS,
-    Ambiguous,
     Attempt,
     Cancelled,
     Expired,
@@ -22,7 +21,6 @@ from tidings.delivery.outcome import (
     Suppressed,
     is_unsent,
 )
-from tidings.delivery.verdicts import again
 from tidings.kit.broker.port import Acknowledge, Delay, Delivery, Reject, Settlement
 from tidings.kit.ids import now
 
@@ -77,11 +75,10 @@ class _Conclusion:
         own, settlement = self._settle(attempt.outcome)
         if not attempt.targets:
             return [own, *self._unsent_copies(own, attempt)], settlement
-        has_sent = self._attempt == 1 and not all(
-            map(is_unsent, (attempt.outcome, *attempt.targets.values()))
-        )
-        if has_sent and isinstance(settlement, Delay) and not settlement.counted:
-            settlement = replace(settlement, redelivered=True)  # so the next delivery looks for these sends
+        outcomes = (attempt.outcome, *attempt.targets.values())
+        is_untried = all(getattr(one, "reason", None) is Reason.PACED for one in outcomes)
+        if self._attempt == 1 and not is_untried and isinstance(settlement, Delay) and not settlement.counted:
+            settlement = replace(settlement, redelivered=True)  # so the next delivery reads sends and waits
         others = list(self._of_targets(attempt, settlement))
         return others if self._reported_before(attempt.outcome) else [own, *others], settlement
 
@@ -94,8 +91,6 @@ class _Conclusion:
                 return failed, Reject(reason, detail[:DETAIL_CHARS])
             case Suppressed() | Expired() | Cancelled():
                 return self._left_unsent(outcome), _ACKNOWLEDGE
-            case Ambiguous():
-                return self._try_again(again(outcome))
             case Retry():
                 return self._try_again(outcome)
 
@@ -134,12 +129,13 @@ class _Conclusion:
                     yield self._event(
                         Status.FAILED, reason=reason, detail=detail, provider=provider, target=key
                     )
-                case Retry() | Ambiguous():
-                    retry = again(outcome) if isinstance(outcome, Ambiguous) else outcome
-                    if isinstance(settlement, Delay):
-                        yield self._waiting(retry, settlement, target=key)
+                case Retry() as retry:
+                    known = {"target": key, "attempt": retry.attempt or None}
+                    if isinstance(settlement, Delay) and not self._exhausted(retry):
+                        delay = self._delay(retry) if retry.is_turn else settlement
+                        yield self._waiting(retry, delay, **known)
                     else:
-                        yield self._given_up(Status.FAILED, retry, target=key)
+                        yield self._given_up(Status.FAILED, retry, **known)
                 case _:
                     pass
 
@@ -164,17 +160,19 @@ class _Conclusion:
         return isinstance(outcome, Sent) and outcome.repeated and self._attempt > 1 and not self._redelivered
 
     def _exhausted(self, retry: Retry) -> bool:
-        return retry.counted and self._schedule.exhausted(self._attempt)
+        return retry.counted and self._schedule.exhausted(retry.attempt or self._attempt)
 
     def _delay(self, retry: Retry) -> Delay:
+        # A target that still waits after an earlier attempt has not used this one.
+        counted = retry.counted and not 0 < retry.attempt < self._attempt
         # Until an attempt is reported, the next delivery has to look for an earlier send.
-        unreported = self._redelivered and not retry.counted
+        unreported = self._redelivered and not counted
         turn = retry.after if retry.is_turn else None
         seconds = turn or self._schedule.delay(self._attempt, retry.after)
         left = (self._message.expires_at - now()).total_seconds() if self._message.expires_at else 0.0
         if left > 0:  # Otherwise the expiry would be reported up to hours later.
             seconds = min(seconds, left)
-        return Delay(seconds, counted=retry.counted, redelivered=unreported)
+        return Delay(seconds, counted=counted, redelivered=unreported)
 
     def _sent(self, sent: Sent, target: str | None = None) -> StatusEvent:
         taken = sent.taken
@@ -203,7 +201,7 @@ class _Conclusion:
         )
 
     def _given_up(self, status: Status, retry: Retry, **known: Any) -> StatusEvent:  # noqa: ANN401 - as for _event
-        attempts = "1 attempt" if self._attempt == 1 else f"{self._attempt} attempts"
+        attempts = "1 attempt" if (used := retry.attempt or self._attempt) == 1 else f"{used} attempts"
         detail = f"Failed permanently after {attempts} ({retry.reason}). The last response: {retry.detail}"
         return self._event(
             status, reason=Reason.ATTEMPTS_EXHAUSTED, detail=detail, provider=retry.provider, **known

@@ -8,7 +8,6 @@ from msgspec import structs
 from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
 from tidings.delivery.claims import unknown_outcome
 from tidings.delivery.outcome import (
-    Ambiguous,
     Cancelled,
     Expired,
     Failed,
@@ -59,7 +58,7 @@ def outcome_of(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float
         case ErrorOwner.AMBIGUOUS if when_ambiguous in {WhenAmbiguous.WAIT, WhenAmbiguous.GIVE_UP}:
             return unknown_outcome(when_ambiguous, detail, provider)
         case ErrorOwner.AMBIGUOUS:
-            return Ambiguous(detail, provider)
+            return Retry(reason, detail, provider)
 
 
 def parked(held: Held) -> Retry:
@@ -70,36 +69,27 @@ def parked(held: Held) -> Retry:
 def combine(outcomes: Sequence[Outcome]) -> Outcome:
     """Combine the outcomes of several devices. The best one wins, and `Sent.again` contains the rest."""
     best = min(outcomes, key=_rank)
-    waits = [
-        again(one) if isinstance(one, Ambiguous) else one
-        for one in outcomes
-        if isinstance(one, Retry | Ambiguous)
-    ]
+    waits = [one for one in outcomes if isinstance(one, Retry)]
     if isinstance(best, Sent):
-        return structs.replace(best, again=_longest(waits)) if waits else best
+        return structs.replace(best, again=_shared_wait(waits)) if waits else best
     # The other devices would also find that it is cancelled.
-    return _longest(waits) if waits and not isinstance(best, Cancelled) else best
+    return _shared_wait(waits) if waits and not isinstance(best, Cancelled) else best
 
 
 def _rank(outcome: Outcome) -> tuple[int, float]:
     """The best outcome has the lowest rank. The first of several sends is best, so repeated reports agree."""
-    ranked = (Sent, Cancelled, Retry, Ambiguous, Suppressed, Expired, Failed)
+    ranked = (Sent, Cancelled, Retry, Suppressed, Expired, Failed)
     return ranked.index(type(outcome)), outcome.taken.at.timestamp() if isinstance(outcome, Sent) else 0.0
 
 
-def again(unknown: Ambiguous) -> Retry:
-    """The wait before a message with an unknown outcome is sent again, with the same ids."""
-    return Retry(Reason.OUTCOME_UNKNOWN, unknown.detail, unknown.provider)
+def _shared_wait(waits: Sequence[Retry]) -> Retry:
+    """The wait of the whole message.
 
-
-def _longest(waits: Sequence[Retry]) -> Retry:
-    """The longest of several waits. It uses up an attempt if one of them does.
-
-    Of several turns, only the first counts, so that a slow target does not delay the others. While a working
-    target waits for its turn, the others cannot use up its attempts.
+    If each target has a turn of its own, the earliest one counts, and the message is at the attempt of the
+    target that has used the fewest. Copies of an email are retried together, so their longest wait counts.
     """
-    turns = sorted((wait for wait in waits if wait.is_turn), key=lambda wait: wait.after or 0)
-    others = [wait for wait in waits if not wait.is_turn]
-    longest = max([*others, *turns[:1]], key=lambda wait: wait.after or 0)
-    is_in_line = any(turn.reason is not Reason.PROVIDER_UNAVAILABLE for turn in turns)
-    return replace(longest, counted=not is_in_line and any(wait.counted for wait in waits))
+    if all(wait.is_turn for wait in waits):
+        earliest, attempt = min(waits, key=lambda wait: wait.after or 0), min(wait.attempt for wait in waits)
+        return replace(earliest, counted=all(wait.counted for wait in waits), attempt=attempt)
+    longest = max(waits, key=lambda wait: wait.after or 0)
+    return replace(longest, counted=any(wait.counted for wait in waits))

@@ -13,7 +13,7 @@ from tidings.contracts.push import PushTicket, RenderedPush, TakenPush
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, PushToken
 from tidings.delivery.channel import DeliveryChannel
-from tidings.delivery.outcome import Ambiguous, Failed, Outcome, Refused, Retry, Sent
+from tidings.delivery.outcome import Failed, Outcome, Refused, Retry, Sent
 from tidings.kit.broker.port import BrokerUnavailable
 from tidings.push.outbound_message import OutboundPush, PushProvider, app_data
 from tidings.push.providers.sandbox import PushSandboxProvider, is_magic
@@ -102,7 +102,7 @@ class PushChannel(DeliveryChannel[RenderedPush, PushToken]):
             notification_id=outbound.message.notification_id,
             user_id=outbound.contact.user_id,
             tickets=tickets,
-            devices=sum(isinstance(outcome, Sent | Retry | Ambiguous) for outcome in outcomes.values()),
+            devices=sum(isinstance(outcome, Sent | Retry) for outcome in outcomes.values()),
             message=kept_for_retry(outbound.message),
         )
         try:

@@ -16,7 +16,7 @@ from tidings.contracts.codes import ErrorOwner, Reason, Status
 from tidings.contracts.decoding import decode
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.contracts.push import PushTicket, TakenPush
-from tidings.delivery.outcome import Ambiguous, Answer, Failed, Refused, Retry, Sent, Suppressed
+from tidings.delivery.outcome import Answer, Failed, Refused, Retry, Sent, Suppressed
 from tidings.delivery.pipeline import Pipeline
 from tidings.delivery.reporter import Reporter
 from tidings.kit.ids import now
@@ -54,9 +54,9 @@ class ThrottledPushes:
                 return msgspec.structs.replace(
                     ticket, id=following, provider=taken.provider, at=taken.at, retries=ticket.retries + 1
                 )
-            case Retry() | Ambiguous() if now() - ticket.at < PATIENCE:
+            case Retry() if now() - ticket.at < PATIENCE:
                 return ticket
-            case Failed(detail=why) | Suppressed(detail=why) | Retry(detail=why) | Ambiguous(detail=why):
+            case Failed(detail=why) | Suppressed(detail=why) | Retry(detail=why):
                 return replace(receipt, detail=f"{receipt.detail} [no retry: {why}]")
             case _:
                 return replace(

@@ -1,0 +1,61 @@
+"""The wait and the attempts of each device or destination, if a message has several.
+
+The broker has one delay for a message, which ends with the earliest wait. Redis keeps the others. If Redis
+loses them, all targets are tried at the next delivery, and continue with the attempt of the message.
+"""
+
+from contextlib import suppress
+from dataclasses import replace
+from functools import cache
+from math import inf
+from time import time
+from uuid import UUID
+
+import msgspec
+from redis.asyncio import Redis
+from redis.exceptions import RedisError
+
+from tidings.delivery.ledger_script import KEPT_SECONDS
+from tidings.delivery.outcome import Retry
+from tidings.delivery.settlement import RetrySchedule
+
+
+class TargetWaits:
+    """The waits of a message's targets, during one delivery with the number `attempt`."""
+
+    def __init__(self, redis: Redis, schedule: RetrySchedule, notification_id: UUID, attempt: int) -> None:
+        self._redis, self._key = redis, f"delivery-waits:{notification_id}"
+        self._schedule, self._attempt = schedule, attempt
+        self._delay = cache(schedule.delay)  # targets that fail in the same way share their next delivery
+        self._stored: dict[str, tuple[float, Retry]] = {}
+        self._new: dict[str, Retry] = {}
+
+    async def load(self) -> dict[str, Retry]:
+        """Read the waits of earlier deliveries. Returns those that have not ended, with the time left."""
+        with suppress(RedisError, OSError):
+            if isinstance(found := await self._redis.get(self._key), bytes):
+                self._stored = msgspec.msgpack.decode(found, type=dict[str, tuple[float, Retry]])
+        at = time()
+        return {key: replace(one, after=end - at) for key, (end, one) in self._stored.items() if end > at}
+
+    def attempt_of(self, key: str) -> int:
+        """The number of a target's next attempt."""
+        _, last = self._stored.get(key, (0, None))
+        return max(self._attempt, last.attempt + last.counted if last else 0)
+
+    def begin(self, key: str, retry: Retry) -> Retry:
+        """The exact wait of a target for this retry. After its last attempt, the wait is infinite."""
+        attempt = self.attempt_of(key)
+        after = retry.after if retry.is_turn else self._delay(attempt, retry.after)
+        if retry.counted and self._schedule.exhausted(attempt):
+            after = inf
+        self._new[key] = replace(retry, after=after, is_turn=True, attempt=attempt)
+        return self._new[key]
+
+    async def save(self, targets: int) -> None:
+        """Store the new waits. For a single target, the broker's delay and attempt are enough."""
+        if self._new and (self._stored or targets > 1):
+            at = time()
+            waits = self._stored | {key: (at + (one.after or 0), one) for key, one in self._new.items()}
+            with suppress(RedisError, OSError):
+                await self._redis.set(self._key, msgspec.msgpack.encode(waits), ex=KEPT_SECONDS)
