@@ -23,3 +23,5 @@ create index users_by_phone on users (phone text_pattern_ops, created_at desc, i
 -- Their last digits.
 create index users_by_end_of_phone on users (reverse(phone) text_pattern_ops)
     where erased_at is null and phone is not null;
+
+create index opt_outs_by_author on opt_outs (said_by) where said_by is not null;

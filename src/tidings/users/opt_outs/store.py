@@ -3,6 +3,8 @@
 from collections.abc import Awaitable, Callable, Collection, Sequence
 from uuid import UUID
 
+from asyncpg import Record
+
 from tidings.contracts.channels import SINGLE_KINDS, channels_with, kind_of
 from tidings.contracts.decoding import convert
 from tidings.contracts.definitions import AddressKind
@@ -73,8 +75,8 @@ def _address_for_row(kind: AddressKind) -> str:
 
 # New opt-outs use the current key. Earlier keys are only for opt-outs that were stored with them.
 _SPREAD = f"""
-    insert into opt_outs (subject, channel, category)
-    select distinct reached.subject, opt_outs.channel, opt_outs.category
+    insert into opt_outs (subject, channel, category, said_by)
+    select distinct reached.subject, opt_outs.channel, opt_outs.category, coalesce(said_by, users.id)
     from users join opt_outs on opt_outs.subject = uuid_send(users.id), lateral (
         select {DIGEST.format(pads="($2::bytea[])[1]", address="address")}
         from unnest(array[{", ".join(map(_address_for_row, SINGLE_KINDS))}]) as address
@@ -88,8 +90,8 @@ _SPREAD = f"""
 """
 
 _TAKE_OVER = f"""
-    insert into opt_outs (subject, channel, category)
-    select distinct uuid_send(users.id), opt_outs.channel, opt_outs.category
+    insert into opt_outs (subject, channel, category, said_by)
+    select distinct uuid_send(users.id), opt_outs.channel, opt_outs.category, said_by
     from users join opt_outs on opt_outs.subject = any(array({_DIGESTS % "$2"}))
     where users.id = any($1)
     order by 1, 2, 3
@@ -131,21 +133,34 @@ _SAME_ADDRESS = " union all ".join(
 )
 _PAIRED = f"select unnest({PAIRED}) as id from users where id = any($1)"
 
-_WITH_ADDRESS = "select id, $2::text as kind from users where {} and erased_at is null"
+_WITH_ADDRESS = "select id from users where {} and erased_at is null"
 
 _REFUSE_AT_ADDRESS = f"""
-    insert into opt_outs (subject, channel, category)
-    select {DIGEST.format(pads="($2::bytea[])[1]", address="$1::text")}, * from unnest($3::text[], $4::text[])
+    insert into opt_outs (subject, channel, category, said_by)
+    select {DIGEST.format(pads="($2::bytea[])[1]", address="$1::text")}, *,
+        (select id from users where id = $5 and erased_at is null)
+    from unnest($3::text[], $4::text[])
     order by 1, 2, 3
     on conflict do nothing
 """
 
-_LIFT_AT_ADDRESS = f"""
-    delete from opt_outs using unnest($3::text[], $4::text[]) as given (channel, category)
-    where opt_outs.channel = given.channel and opt_outs.category = given.category and subject in (
-        select {DIGEST.format(pads="pads", address="$1::text")} from unnest($2::bytea[]) as pads
-    )
+_LIFT_COPIES = """
+    delete from opt_outs
+    where said_by = $1 and (channel, category) in (select * from unnest($2::text[], $3::text[]))
+    returning subject
 """
+
+# A digest does not lead back to its address, so this looks at the addresses of the users who had the copies.
+_HAD_COPIES = "select user_id as id from push_tokens where token_sha256 = any($2)" + "".join(
+    f"""
+    union select unnest(own.id || array(
+        select id from users where {is_address(kind, "address")} and erased_at is null
+        order by created_at desc, id desc
+    ))
+    from users own, unnest(own.former_addresses || own.{kind.name}) as address where own.id = any($1)
+    """
+    for kind in SINGLE_KINDS
+)
 
 _FORGET_PERSON = "delete from opt_outs where subject = uuid_send($1)"
 
@@ -185,19 +200,23 @@ class OptOuts:
     ) -> None:
         """Store choices of a recipient: opt-outs or opt-ins. The newest one applies.
 
-        They also apply to `address`, which the user may not have any more.
+        An opt-out also applies to `address`, which the user may not have any more. An opt-in ends the
+        opt-outs at the user's present addresses. Anywhere else it only ends the user's own.
         """
         rows = await connection.fetch(_SAME_ADDRESS, [user_id])
-        if address and (kind := kind_of(address)):
-            rows += await connection.fetch(_WITH_ADDRESS.format(is_address(kind, "$1")), address, kind.name)
-            await self._note_at(connection, address, staying_with(kind, choices))
         if refused := [choice for choice in choices if not choice.wanted]:
+            if address and (kind := kind_of(address)):
+                staying = _columns(staying_with(kind, refused))
+                await connection.execute(_REFUSE_AT_ADDRESS, address, self.keys, *staying, user_id)
+                found = await connection.fetch(_WITH_ADDRESS.format(is_address(kind, "$1")), address)
+                await self._forget([row["id"] for row in found])
             await connection.execute(_REFUSE, user_id, *_columns(refused))
             await self.spread(connection, [user_id])
-        wanted = [choice for choice in choices if choice.wanted]
-        for kind in SINGLE_KINDS:
-            ids = {user_id, *(row["id"] for row in rows if row["kind"] == kind.name)}
-            await self._lift(connection, ids, staying_with(kind, wanted), by=user_id)
+        if wanted := [choice for choice in choices if choice.wanted]:
+            for kind in SINGLE_KINDS:
+                ids = {user_id, *(row["id"] for row in rows if row["kind"] == kind.name)}
+                await self._lift(connection, ids, staying_with(kind, wanted), by=user_id)
+            rows += await _lift_copies(connection, user_id, wanted)
         await self._forget({user_id, *(row["id"] for row in rows)})
 
     async def refuse(self, connection: Connection, refused: Collection[tuple[UUID, Choice]]) -> None:
@@ -240,11 +259,6 @@ class OptOuts:
             if len(ids) < SPREAD_AT_ONCE:
                 return
 
-    async def _note_at(self, connection: Connection, address: str, choices: Collection[Choice]) -> None:
-        for statement, wanted in ((_REFUSE_AT_ADDRESS, False), (_LIFT_AT_ADDRESS, True)):
-            if some := [one for one in choices if one.wanted == wanted]:
-                await connection.execute(statement, address, self.keys, *_columns(some))
-
     async def _lift(
         self, connection: Connection, ids: Collection[UUID], wanted: Collection[Choice], *, by: UUID
     ) -> None:
@@ -256,6 +270,13 @@ class OptOuts:
         for choice in wanted:
             path = ["categories", choice.category, choice.channel] if choice.category else [choice.channel]
             await connection.execute(_LIFT_CHOICE, others, path)
+
+
+async def _lift_copies(connection: Connection, user_id: UUID, wanted: Collection[Choice]) -> list[Record]:
+    """Remove a user's opt-outs from former addresses, devices and other users; returns the affected users."""
+    subjects = [row["subject"] for row in await connection.fetch(_LIFT_COPIES, user_id, *_columns(wanted))]
+    heirs = [UUID(bytes=one) for one in subjects if len(one) == len(user_id.bytes)]
+    return await connection.fetch(_HAD_COPIES, [user_id, *heirs], subjects) if subjects else []
 
 
 def _columns(choices: Collection[Choice]) -> tuple[list[str], list[str]]:
