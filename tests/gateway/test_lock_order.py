@@ -30,6 +30,7 @@ from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.accept.ids import MOST_OTHERS, sibling_id
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, FailedMessage
 from tidings.gateway.upkeep.retention.erasures import HistoryErasures
@@ -90,7 +91,7 @@ async def opened(url: str) -> AsyncIterator[Stores]:
             TrackingStore(states),
             CancelStore(database, states),
             DeadLetterStore(database, states),
-            HistoryErasures(database, states),
+            HistoryErasures(database, states, CancelLedger(None)),
             RedactionStore(database),
             SecretsStore(database),
         )

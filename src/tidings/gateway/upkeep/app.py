@@ -9,6 +9,7 @@ from tidings.client.internal.users import UsersClient
 from tidings.contracts.queues import topology
 from tidings.gateway.notifications.app import NotificationParts
 from tidings.gateway.parts import Connections, Parts
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.upkeep.monitoring.gauges import HEALTH_TIMEOUT, gauge_readings
 from tidings.gateway.upkeep.retention.erasures import NEXT_ERASURE, ErasureFollower, HistoryErasures
 from tidings.gateway.upkeep.retention.worker import RetentionTerms, RetentionWorker
@@ -16,13 +17,15 @@ from tidings.kit.audit.retention import audit_retention
 from tidings.kit.jobs import Job
 
 
-async def build_upkeep(connections: Connections, notifications: NotificationParts) -> Parts:
+async def build_upkeep(
+    connections: Connections, notifications: NotificationParts, ledger: CancelLedger
+) -> Parts:
     """Create the partitions that are missing, before anything is written to them."""
     settings, database = connections.settings, connections.database
     retention = RetentionWorker(database, RetentionTerms.of(settings))
     await retention.make_partitions()
     users = UsersClient(connections.services()["users"])
-    history = HistoryErasures(database, notifications.states)
+    history = HistoryErasures(database, notifications.states, ledger)
     erasures = ErasureFollower(history, users, seconds=settings.erasure_seconds)
     erasing = partial(
         Job, waits="erasures_wait", failed="erasing_failed", outages=(RemoteProblem, asyncpg.PostgresError)

@@ -178,8 +178,7 @@ async def test_holders_are_erased_after_their_notifications_were_created(
     await caster.erase(world, *holders)
     forgotten = "select not exists (select from broadcast_recipients where user_id = any($1::uuid[]))"
     await eventually(lambda: admin.fetchval(forgotten, holders))
-    await caster.report([waiting], Status.FAILED, Reason.UNKNOWN_USER)
     later = (await caster.created(broadcast_id, 5))[:2]
     assert {one["user_id"] for one in later} == set(others[1:])
     await caster.report(later)
-    await caster.wait_for(broadcast_id, "finished", people=6, sent=3, failed=1, skipped=2)
+    await caster.wait_for(broadcast_id, "finished", people=6, sent=3, failed=0, skipped=3)

@@ -13,7 +13,11 @@ from support.postgres import PostgresNode
 from support.servers import create_database, provision
 from support.serving import serving
 from support.world import World, fresh_address
+from tidings.contracts.ledger import ledger_key
+from tidings.delivery.ledger import open_ledger
+from tidings.delivery.outcome import Cancelled
 from tidings.gateway.upkeep.retention.erasures import BATCH
+from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
 from tidings.kit.migrations import migrate
 
@@ -103,8 +107,35 @@ async def test_erasure_counts_fallbacks_beyond_one_step(
     assert counted == 2 * BATCH
 
 
+async def test_erasure_cancels_notifications_at_the_broker(opened, stored, world):
+    """It does not wait for their next attempt. Only a send that has begun is left to its worker."""
+    user_id = await world.add_user(email=fresh_address())
+    states = ("accepted", "queued", "retrying", "parked")
+    *waiting, begun = [
+        await stored.notification(days_ago(1), user_id=user_id, status=one) for one in (*states, "retrying")
+    ]
+    async with (
+        open_redis(world.cache_url) as redis,
+        open_ledger(redis) as ledger,
+        opened(cache_url=world.cache_url) as gateway,
+    ):
+        await redis.hset(ledger_key(begun), "address", "unsure 1 smtp")
+        await erase(world, user_id)
+        await apply_erasures(gateway)
+        for one in waiting:
+            found = await read(gateway, one)
+            assert (found["status"], found["reason"], found["user_id"]) == (
+                "cancelled",
+                "user_erased",
+                "erased",
+            )
+            assert await ledger.history(one) == Cancelled()
+        assert (await read(gateway, begun))["status"] == "retrying"
+    assert await stored.secrets() == {"notifications": 1, "events": 1, "attachments": 1}
+
+
 async def test_erasure_of_unfinished_notifications(opened: OpenGateway, stored: Stored, world: World) -> None:
-    """They are redacted once they are finished, because workers need their content until then."""
+    """Without the ledger, they are redacted once they are finished, because a worker may be sending them."""
     user_id = await world.add_user(email=fresh_address())
     waiting = await stored.notification(days_ago(1), user_id=user_id, status="retrying")
     async with opened(erasure_seconds=0.05, background=True) as gateway:

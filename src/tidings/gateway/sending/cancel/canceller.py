@@ -15,10 +15,9 @@ from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, Can
 from tidings.contracts.codes import Status
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.notifications.states import NotificationStates
-from tidings.gateway.sending.cancel.ledger import CancelLedger
+from tidings.gateway.sending.cancel.ledger import CancelLedger, open_cancel_ledger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms, CurrentState
 from tidings.kit.auth import Principal
-from tidings.kit.cache import open_redis
 from tidings.kit.database import Database
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 
@@ -103,12 +102,8 @@ async def open_cancelling(
     cache_url: str | None, database: Database, states: NotificationStates
 ) -> AsyncIterator[Canceller]:
     """Cancel while the block runs. Without a `cache_url`, only notifications that are not due yet."""
-    store = CancelStore(database, states)
-    if cache_url is None:
-        yield Canceller(store, CancelLedger(None))
-        return
-    async with open_redis(cache_url) as redis:
-        yield Canceller(store, CancelLedger(redis))
+    async with open_cancel_ledger(cache_url) as ledger:
+        yield Canceller(CancelStore(database, states), ledger)
 
 
 def _subject(wanted: NewCancels) -> str:

@@ -1,6 +1,7 @@
 """The gateway's side of the delivery ledger. It bars notifications that no worker has begun to send."""
 
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Sequence
+from contextlib import asynccontextmanager, nullcontext
 from typing import Final
 from uuid import UUID
 
@@ -9,6 +10,7 @@ from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
 from tidings.contracts.ledger import CANCELLED, CANCELLED_SECONDS, WORKERS_HERE, ledger_key
+from tidings.kit.cache import open_redis
 from tidings.kit.redis_servers import redis_reason
 
 AT_ONCE: Final = 100
@@ -68,3 +70,10 @@ class CancelLedger:
         if not answers:
             log.warning("cancels_undecided", count=len(ids), error="No worker keeps its ledger in this Redis")
         return answers
+
+
+@asynccontextmanager
+async def open_cancel_ledger(cache_url: str | None) -> AsyncIterator[CancelLedger]:
+    """Keep the connection to the ledger while the block runs."""
+    async with nullcontext() if cache_url is None else open_redis(cache_url) as redis:
+        yield CancelLedger(redis)

@@ -1,4 +1,4 @@
-"""Polls the user service for erased users, cancels what is scheduled for them, and redacts the rest."""
+"""Polls the user service for erased users, cancels their waiting notifications, and redacts their history."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -18,6 +18,7 @@ from tidings.gateway.notifications.redaction import ERASED, redact, redact_desti
 from tidings.gateway.notifications.states import SETTLED, UNTOUCHED, NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX
 from tidings.gateway.sending.broadcasts.recipients import forget_recipient
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.schedules.store import end_for_erased
 from tidings.gateway.upkeep.retention.actors import caused_by, forget_actor
 from tidings.gateway.upkeep.retention.partitions import ACTOR
@@ -56,9 +57,10 @@ class Applied:
 class HistoryErasures:
     """SQL that erases the history of users."""
 
-    def __init__(self, database: Database, states: NotificationStates) -> None:
+    def __init__(self, database: Database, states: NotificationStates, ledger: CancelLedger) -> None:
         self._database = database
         self._states = states
+        self._ledger = ledger
 
     async def last_received(self) -> int:
         """The number of the last erasure that was received."""
@@ -75,9 +77,9 @@ class HistoryErasures:
     async def apply_next(self, *, unsettled_after: timedelta) -> Applied | None:
         """Do the next step of an erasure; None if there is nothing to do now.
 
-        The user's schedules end, scheduled notifications are cancelled, and finished ones are redacted,
-        including the user's id. Other people's notifications lose the user as their actor. Unfinished
-        notifications are checked again after `unsettled_after`.
+        The user's schedules end, waiting notifications are cancelled, and finished ones are redacted,
+        including the user's id. Other people's notifications lose the user as their actor. Notifications that
+        a worker has begun to send are checked again after `unsettled_after`.
         """
         async with self._states.transaction(limit=BATCH_TIMEOUT) as connection:
             row = await connection.fetchrow(_NEXT, now())
@@ -91,11 +93,12 @@ class HistoryErasures:
             # Read the time before the selection. Notifications that finish in between are then selected now,
             # or checked again soon.
             unsettled = await connection.fetchval(_UNSETTLED, names, SETTLED)
-            chosen = await _choose(connection, row["user_id"], names)
-            scheduled, settled = await _lock(connection, chosen)
-            await self._states.finish(connection, _cancellations(scheduled))
+            barred = await self._bar(connection, names) if unsettled else []
+            chosen = await _choose(connection, row["user_id"], names, barred)
+            waiting, settled = await _lock(connection, chosen)
+            await self._states.finish(connection, _cancellations(waiting))
             await forget_recipient(connection, row["user_id"])
-            redacted = [*settled, *scheduled]
+            redacted = [*settled, *waiting]
             await redact(connection, redacted, erased=True)
             # Including notifications that arrived after the others were redacted.
             letters = await connection.fetch(_LETTERS, chosen.letters, names)
@@ -104,10 +107,15 @@ class HistoryErasures:
             await redact_destinations(connection, row["user_id"])
             await connection.execute(_BROADCASTS, row["user_id"])
             first = chosen.whole and row["applied_at"] is None
-            applied = Applied(row["user_id"], len(scheduled), len(redacted), chosen.whole, first)
+            applied = Applied(row["user_id"], len(waiting), len(redacted), chosen.whole, first)
             again = _next_look(row["erased_at"], applied, unsettled_after if unsettled else None)
             await _note(connection, row, applied, again)
         return applied
+
+    async def _bar(self, connection: Connection, names: Sequence[str]) -> list[UUID]:
+        """Bar the next notifications that a worker may have, unless it has begun to send them."""
+        ids = [row["id"] for row in await connection.fetch(_TAKEN, names, SETTLED, BATCH)]
+        return [one for one, is_barred in (await self._ledger.bar(ids)).items() if is_barred]
 
 
 def _cancellations(ids: Sequence[UUID]) -> list[StatusEvent]:
@@ -115,42 +123,45 @@ def _cancellations(ids: Sequence[UUID]) -> list[StatusEvent]:
     return [StatusEvent(notification_id=one, status=Status.CANCELLED, at=at, reason=reason) for one in ids]
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class _Chosen:
-    """The rows of a user for one step, selected without a lock."""
+    """The rows of a user for one step, selected without a lock. No worker can send the `barred` ones."""
 
     scheduled: list[UUID]
     settled: list[UUID]
     letters: list[UUID]
     caused: list[UUID]
+    barred: list[UUID]
 
     @property
     def whole(self) -> bool:
-        return all(len(ids) < BATCH for ids in (self.scheduled, self.settled, self.letters, self.caused))
+        return all(len(ids) < BATCH for ids in vars(self).values())
 
 
-async def _choose(connection: Connection, user_id: UUID, names: Sequence[str]) -> _Chosen:
+async def _choose(connection: Connection, user_id: UUID, names: Sequence[str], barred: list[UUID]) -> _Chosen:
     scheduled = await connection.fetch(_SCHEDULED, names, list(Channel), [Status.SCHEDULED], BATCH)
     settled = await connection.fetch(_SETTLED_ONES, names, list(Channel), SETTLED, BATCH)
     letters = await connection.fetch(_LETTER_IDS, names, BATCH)
     own = [[row["id"] for row in rows] for rows in (scheduled, settled, letters)]
-    return _Chosen(*[*own, await caused_by(connection, user_id, limit=BATCH)])
+    return _Chosen(*[*own, await caused_by(connection, user_id, limit=BATCH), barred])
 
 
 async def _lock(connection: Connection, chosen: _Chosen) -> tuple[list[UUID], list[UUID]]:
-    """Lock each table's rows in the order of ids; returns the scheduled and the finished ones.
+    """Lock each table's rows in the order of ids; returns the notifications to cancel and the finished ones.
 
     All code locks in this order, which prevents deadlocks: replay jobs, notifications, dead letters.
     """
-    own = {*chosen.scheduled, *chosen.settled}
+    own = {*chosen.scheduled, *chosen.settled, *chosen.barred}
     locked = await lock(connection, [*own, *chosen.caused])
     await connection.execute(_LOCK_LETTERS, chosen.letters, list(locked))
-    # The fallback of a cancelled notification belongs to the same user, even if this step has not chosen it.
-    fallbacks = {one.fallback_id for one in locked.values() if one.id in own and one.is_untouched}
-    scheduled = [
-        one.id for one in locked.values() if one.is_untouched and (one.id in own or one.id in fallbacks)
+    barred = set(chosen.barred)
+    unsent = [
+        one for one in locked.values() if one.is_untouched or (one.id in barred and not one.status.settled)
     ]
-    return scheduled, [one.id for one in locked.values() if one.status.settled and one.id in own]
+    # The fallback of a cancelled notification belongs to the same user, even if this step has not chosen it.
+    fallbacks = {one.fallback_id for one in unsent if one.id in own}
+    waiting = [one.id for one in unsent if one.id in own or one.id in fallbacks]
+    return waiting, [one.id for one in locked.values() if one.status.settled and one.id in own]
 
 
 def _next_look(erased_at: datetime, applied: Applied, unsettled_after: timedelta | None) -> datetime | None:
@@ -217,8 +228,11 @@ cross join lateral (
 ) as found limit $4
 """
 _SETTLED_ONES = _OF_PERSON.format(and_more="")
-# For the others that wait, a worker finds that the user was erased.
 _SCHEDULED = _OF_PERSON.format(and_more=f"and {UNTOUCHED}")
+_TAKEN = f"""
+select id from notifications
+where user_id = any($1::text[]) and status <> all($2::text[]) and ({UNTOUCHED}) is not true limit $3
+"""  # noqa: S608 - a constant of ours
 _LETTER_IDS = """
 select found.id from unnest($1::text[]) as name cross join lateral (
     select id from dead_letters where user_id >= name and user_id <= name order by user_id, id limit $2
