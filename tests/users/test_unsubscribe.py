@@ -248,34 +248,14 @@ async def test_links_after_changed_secret(browser: httpx.AsyncClient, add_user: 
 async def test_link_of_erased_user(
     users: httpx.AsyncClient, browser: httpx.AsyncClient, add_user: AddUser, news: str
 ) -> None:
-    """For an erased or unknown user, the page says that no more emails are sent."""
+    """A link without an address stores nothing for an erased or unknown user, and says so."""
     erased = await add_user()
     assert (await users.delete(f"/users/{erased}")).status_code == 204
     for user_id in (erased, str(uuid4())):
         path = link(user_id, news)
-        for answer in (await browser.get(path), await browser.post(path, data=ONE_CLICK)):
-            assert answer.status_code == 200
-            assert "We no longer send you anything" in page_of(answer).words
-
-
-@pytest.mark.parametrize("is_on", [True, False])
-async def test_link_of_erased_user_counts_for_its_address(users, add_user, is_on):
-    """Another user may have the address, now or later. So the link can only turn emails off."""
-    category = f"offers-{uuid4().hex}"
-    (await users.put(f"/categories/{category}", json={"name": "Offers", "email": is_on})).raise_for_status()
-    address = f"{category}@example.com"
-    erased, other = await add_user(email=address), await add_user(email=address)
-    await users.delete(f"/users/{erased}")
-    path = unsubscribe_path(SERVICE_SECRET, UUID(erased), category, address=address)
-    asking = await users.get(path)
-    assert (page_of(asking).buttons, "/preferences/" in asking.text) == (1, False)
-
-    assert page_of(await users.post(path, data=ONE_CLICK)).buttons == 0
-    await users.post(path, data={"resume": "1"})
-
-    for user_id in (other, await add_user(email=address)):
-        assert (await wishes(users, user_id))["categories"][category]["email"] is False
-    assert (await users.get(f"/users/{erased}")).json()["opt_outs"] == []
+        answers = await browser.get(path), await browser.post(path, data=ONE_CLICK)
+        assert [one.status_code for one in answers] == [200, 410]
+        assert all("This link no longer changes anything" in page_of(one).words for one in answers)
 
 
 async def test_link_of_a_test_notification(browser: httpx.AsyncClient, news: str) -> None:

@@ -43,13 +43,22 @@ class PreferencesStore:
 
     async def of_address(self, address: str, preferences: Preferences) -> Preferences:
         """These preferences with the opt-outs of an address."""
-        found = (await self.opt_outs_at([address])).get(address, ())
-        return chosen(preferences, [Choice(channel=one.channel, category=one.category) for one in found])
+        return chosen(preferences, await self._refused_at(address))
 
-    async def choose_at(self, address: str, choices: Sequence[Choice], *, erased_id: UUID) -> None:
-        """Store choices for the address of an erased user, which may get messages again."""
+    async def refuse_at(
+        self, address: str, refused: Sequence[Choice], *, erased_id: UUID, actor: str
+    ) -> None:
+        """Store opt-outs for the address of an erased user, which may get messages again."""
+        held = await self._refused_at(address)
         async with self._database.transaction() as connection:
-            await self._opt_outs.note(connection, erased_id, choices, address)
+            await self._opt_outs.note(connection, erased_id, refused, address)
+            if new := [_name(one) for one in refused if one not in held]:
+                detail = {"fields": [], "refused": new}
+                await record(connection, actor, "preferences.changed", str(erased_id), detail)
+
+    async def _refused_at(self, address: str) -> list[Choice]:
+        found = (await self.opt_outs_at([address])).get(address, ())
+        return [Choice(channel=one.channel, category=one.category) for one in found]
 
     async def read(self, user_id: UUID) -> Preferences:
         """The preferences of a user.

@@ -40,11 +40,11 @@ def _broken(request: PageRequest, _: InvalidLink) -> Response[str]:
     return page("notice.html", language, values, status=404)
 
 
-def _gone(request: PageRequest, _: Exception) -> Response[str]:
+def _gone(request: PageRequest, _: Exception | None, preferences_url: str | None = None) -> Response[str]:
     language = _language(request)
-    return page(
-        "notice.html", language, {"heading": language.words.gone, "text": language.words.gone_explained}
-    )
+    values = {"heading": language.words.gone, "text": language.words.gone_explained, "url": preferences_url}
+    # A mail program takes a 200 as the promise that the emails stop.
+    return page("notice.html", language, values, status=410 if request.method == "POST" else 200)
 
 
 def _only_test(request: PageRequest, _: LinkOfTest) -> Response[str]:
@@ -130,7 +130,8 @@ async def _mute(request: PageRequest, visit: RecipientVisit, centre: PreferenceC
     muted = form.get("mute", mute_id(visit.offered[0]) if unmuted is None else None)
     add, remove = ([one for one in visit.offered if mute_id(one) == name] for name in (muted, unmuted))
     try:
-        await centre.change_mutes(visit, MuteChanges(add=add, remove=remove))
+        if visit.user.erased_at is None:
+            await centre.change_mutes(visit, MuteChanges(add=add, remove=remove))
     except Conflict:
         return await _mute_page(request, visit, centre, is_full=True)
     return await _mute_page(request, visit, centre)
@@ -139,6 +140,9 @@ async def _mute(request: PageRequest, visit: RecipientVisit, centre: PreferenceC
 async def _mute_page(
     request: PageRequest, visit: RecipientVisit, centre: PreferenceCentre, *, is_full: bool = False
 ) -> Response[str]:
+    preferences_url = f"..{centre.preferences_path(visit)}"
+    if visit.user.erased_at is not None:  # mutes belong to a user, but the address can still opt out
+        return _gone(request, None, preferences_url)
     language = _language(request, visit.user.locale)
     words, held = language.words.topics, {mute_id(one) for one in await centre.mutes(visit)}
     heading, text = words.ask, words.ask_explained
@@ -153,7 +157,7 @@ async def _mute_page(
         "asks": heading == words.ask,
         "address": visit.address,
         "mutes": [_mute_row(one, visit, language, is_on=mute_id(one) in held) for one in visit.offered],
-        "preferences_url": f"..{centre.preferences_path(visit)}",
+        "preferences_url": preferences_url,
     }
     return page("mute.html", language, values, sender=visit.sender, status=409 if is_full else 200)
 
@@ -206,7 +210,7 @@ async def _unsubscribe_page(
         "offers_undo": visit.can_resume and not visit.always_gets,
         "resume": RESUME,
         # Relative, so that it is also right where a proxy serves the gateway below a path of its own.
-        "preferences_url": is_stored and f"..{centre.preferences_path(visit)}",
+        "preferences_url": f"..{centre.preferences_path(visit)}",
     }
     return page("unsubscribe.html", language, values, sender=visit.sender, status=status)
 
@@ -241,6 +245,7 @@ def _preferences_page(
     labels = [(channel, language.channels[channel]) for channel in visit.channels]
     values = {
         "saved": saved,
+        "can_opt_in": visit.user.erased_at is None,
         "address": visit.address,
         "channels_legend": filled(legend, sender=visit.sender.name),
         "channels": [
@@ -269,7 +274,7 @@ def _preferences_page(
 
 
 def _frequencies(category: Category, visit: RecipientVisit, language: Language) -> list[dict[str, object]]:
-    if category.digest is None:
+    if category.digest is None or visit.user.erased_at is not None:
         return []
     words, period = language.words.every, category.digest.period
     if isinstance(period, timedelta):

@@ -1,6 +1,6 @@
 """Actions for the holder of a signed link: unsubscribe, mute, and change preferences."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
 from uuid import UUID
 
 import msgspec
@@ -15,14 +15,16 @@ from tidings.client.internal.links import (
     preferences_path,
     read_link,
 )
+from tidings.contracts.channels import kind_of
 from tidings.contracts.codes import Channel
+from tidings.contracts.digests import Frequency
 from tidings.contracts.followers import MuteChanges
 from tidings.contracts.senders import DEFAULT_SENDER
 from tidings.contracts.topics import Mute, has_name, prefixes_of
 from tidings.contracts.users import Category, Preferences, User
 from tidings.contracts.users.choices import Choices
 from tidings.users.categories.store import CategoryStore
-from tidings.users.opt_outs.rules import Choice, chosen, switched
+from tidings.users.opt_outs.rules import Choice, chosen, staying_with
 from tidings.users.people.store import UserStore, erased_user
 from tidings.users.preferences.store import PreferencesStore
 from tidings.users.senders.store import SenderStore
@@ -115,19 +117,20 @@ class PreferenceCentre:
         Raises:
             InvalidLink: the token was changed, or is for another purpose.
             NotFound: there is no such user.
-            Gone: the user has been erased, and the link cannot unsubscribe an address.
+            Gone: the user has been erased, and the link has no address.
         """
         if purpose == UNSUBSCRIBE and is_mute_link(self._secrets, token):
             purpose = MUTE
         link = read_link(self._secrets, purpose, token)
         user, known = await self._people.user(link.user_id), await self._known()
-        preferences = user.preferences
+        preferences, channels = user.preferences, self._channels
         if user.erased_at is not None:
-            if purpose != UNSUBSCRIBE or link.address is None:
+            if link.address is None or (kind := kind_of(link.address)) is None:
                 raise erased_user(user.id)
+            channels = [one for one in channels if staying_with(kind, [Choice(channel=one)])]
             # Another user with the address may have opted in to a category that is off by default.
-            opted_in = switched(preferences, link.category, link.channel, wanted=True)
-            preferences = await self._preferences.of_address(link.address, opted_in)
+            opt_ins = [Choice(channel=link.channel, category=one.id, wanted=True) for one in known]
+            preferences = await self._preferences.of_address(link.address, chosen(preferences, opt_ins))
         category = next((category for category in known if category.id == link.category), None)
         sender = await self._sender(link.sender or (category and category.sender) or DEFAULT_SENDER)
         return RecipientVisit(
@@ -135,7 +138,7 @@ class PreferenceCentre:
             preferences=preferences,
             sender=sender,
             categories=[one for one in known if one.sender in {None, sender.id}],
-            channels=self._channels,
+            channels=channels,
             channel=link.channel,
             address=link.address,
             category=category,
@@ -209,12 +212,23 @@ class PreferenceCentre:
                 return visit.sender.everything(held, visit.channel, wanted=wanted)
             return [Choice(channel=visit.channel, category=visit.category.id, wanted=wanted)]
 
+        return await self._store(visit, choices_for)
+
+    async def _store(
+        self,
+        visit: RecipientVisit,
+        choices_for: Callable[[Preferences], Sequence[Choice]],
+        every: Mapping[str, Frequency | None] | None = None,
+    ) -> Preferences:
+        """Store the visitor's choices. An erased user can only opt out: the address may be someone else's."""
         if visit.user.erased_at is not None and visit.address is not None:
-            choices = choices_for(visit.preferences)
-            await self._preferences.choose_at(visit.address, choices, erased_id=visit.user.id)
-            return chosen(visit.preferences, choices)
+            refused = [one for one in choices_for(visit.preferences) if not one.wanted]
+            await self._preferences.refuse_at(
+                visit.address, refused, erased_id=visit.user.id, actor=RECIPIENT
+            )
+            return chosen(visit.preferences, refused)
         return await self._preferences.choose(
-            visit.user.id, choices_for, actor=RECIPIENT, address=visit.address
+            visit.user.id, choices_for, frequencies=every, actor=RECIPIENT, address=visit.address
         )
 
     async def save(self, visit: RecipientVisit, sent: Submitted) -> RecipientVisit:
@@ -223,12 +237,10 @@ class PreferenceCentre:
             held = [one for one in await self.mutes(visit) if mute_id(one) in sent.unmute]
             await self.change_mutes(visit, MuteChanges(remove=held))
             return visit
-        preferences = await self._preferences.choose(
-            visit.user.id,
+        preferences = await self._store(
+            visit,
             lambda held: turned(held, visit.categories, visit.channels, sent, visit.sender),
-            frequencies=frequencies(visit.categories, sent),
-            actor=RECIPIENT,
-            address=visit.address,
+            frequencies(visit.categories, sent),
         )
         log.info("preferences_saved", user_id=str(visit.user.id))
         return msgspec.structs.replace(visit, preferences=preferences)
@@ -243,6 +255,7 @@ class PreferenceCentre:
         """Mute and unmute as the recipient.
 
         Raises:
+            Gone: the user has been erased.
             Conflict: `too_many_mutes`.
         """
         await self._mutes.change(visit.user.id, changes, actor=RECIPIENT)
