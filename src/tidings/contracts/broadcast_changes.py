@@ -46,8 +46,6 @@ class NotRetried(StrEnum):
 
 
 FINAL_REASONS: Final[Mapping[str, NotRetried]] = {
-    Reason.HARD_BOUNCE: NotRetried.HARD_BOUNCE,
-    Reason.RECIPIENT_REFUSED: NotRetried.HARD_BOUNCE,
     Reason.OUTCOME_UNKNOWN: NotRetried.OUTCOME_UNKNOWN,
     # A worker may have sent these, and then failed to report it.
     Reason.DELIVERY_LIMIT: NotRetried.OUTCOME_UNKNOWN,

@@ -56,7 +56,7 @@ class DeadLetter(Outgoing, frozen=True, kw_only=True):
     `cause` is the part of `detail` that similar messages share. `notification_id`, `channel`, `user_id` and
     `template_id` are missing if the message cannot be read. `expires_at` applies to a replay. `replayed_as`
     lists the notifications that replayed it, in order. If `redacted_at` is set, the content was deleted and
-    cannot be replayed.
+    cannot be replayed. A replay follows the broadcast with the `broadcast_id`.
     """
 
     id: UUID
@@ -75,6 +75,7 @@ class DeadLetter(Outgoing, frozen=True, kw_only=True):
     edited: bool
     replayed_as: list[UUID]
     redacted_at: datetime | None = None
+    broadcast_id: UUID | None = None
 
 
 class DeadLetters(Outgoing, frozen=True, kw_only=True):
@@ -258,12 +259,16 @@ class ReplayItems(Outgoing, frozen=True, kw_only=True):
     next_cursor: str | None = None
 
 
-class ReplayPlan(Outgoing, frozen=True, kw_only=True):
-    """The result that a replay job would have now. Template and user problems only show when it runs."""
+class ReplayPlan(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
+    """The result that a replay job would have now. Template and user problems only show when it runs.
+
+    `broadcast_ids` lists the broadcasts that the dead letters come from, if there are any.
+    """
 
     matched: int
     replayable: int
     skipped: dict[str, int]
+    broadcast_ids: list[UUID] = []
 
 
 class Discarded(Outgoing, frozen=True, kw_only=True):

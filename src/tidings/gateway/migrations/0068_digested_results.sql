@@ -3,6 +3,8 @@ alter table results add digested integer not null default 0;
 alter table result_changes add is_digested boolean;
 
 -- Notifications that were accepted before this time have never been counted, so nothing can be subtracted for them.
+-- A notification that its broadcast has replaced leaves the results, unless it was sent or bounced: mailbox providers
+-- count those too.
 do $migration$
 begin
     execute format(
@@ -16,20 +18,19 @@ begin
                 hour, sandbox, channel, template_id, broadcast_id, labels, status, is_refused, is_digested, reactions, change
             )
             select date_bin('1 hour', accepted_at, timestamptz 'epoch'), coalesce(sandbox::boolean, false), channel,
-                template_id, broadcast_id, result_labels, status, reason = 'recipient_refused', reason = 'digested',
-                reactions, sum(change)
+                template_id, coalesce(broadcast_id, retried_in), result_labels, status, reason = 'recipient_refused',
+                reason = 'digested', reactions, sum(change)
             from (
-                select accepted_at, message ->> 'sandbox' as sandbox, channel, template_id,
-                    coalesce(broadcast_id, case when replay_of is null then retried_in end) as broadcast_id,
+                select accepted_at, message ->> 'sandbox' as sandbox, channel, template_id, broadcast_id, retried_in,
                     result_labels, status, reason, reactions, -1 as change
                 from old_rows where status not in ('accepted', 'scheduled', 'queued')
                 union all
-                select accepted_at, message ->> 'sandbox', channel, template_id,
-                    coalesce(broadcast_id, case when replay_of is null then retried_in end),
+                select accepted_at, message ->> 'sandbox', channel, template_id, broadcast_id, retried_in,
                     result_labels, status, reason, reactions, 1
                 from new_rows where status not in ('accepted', 'scheduled', 'queued')
             ) as each
             where accepted_at >= %1$I.results_begin()
+                and (retried_in is null or status in ('sent', 'delivered', 'bounced') or reason = 'recipient_refused')
             group by 1, 2, 3, 4, 5, 6, 7, 8, 9, 10 having sum(change) <> 0;
             return null;
         end

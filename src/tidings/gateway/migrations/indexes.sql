@@ -65,3 +65,6 @@ create index notifications_of_due_digests on notifications (send_at, digest_key)
     where digest_key is not null and status = 'scheduled' and dispatch_at = send_at;
 create index notifications_by_digest_key on notifications (digest_key, send_at, id)
     where digest_key is not null and status = 'scheduled' and dispatch_at = send_at;
+
+-- Repeats that do not count in a broadcast. A pause, a stop or a correction of their broadcast cancels them.
+create index notifications_repeated on notifications (request_id) where replay_of is not null and broadcast_id is null;

@@ -26,6 +26,7 @@ from tidings.gateway.sending.accept.templates import TemplateChecks
 from tidings.gateway.sending.batches.api import BatchSending
 from tidings.gateway.sending.batches.dry_runs import DryBatches
 from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadcasts
+from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.cancel.canceller import open_cancelling
 from tidings.gateway.sending.dead_letters.app import build_dead_letters
 from tidings.gateway.sending.digests.closing import DigestCloser
@@ -34,6 +35,7 @@ from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
 from tidings.gateway.sending.digests.store import NEXT_DIGEST, WHILE_HELD
 from tidings.gateway.sending.removals.store import NEXT_REMOVAL, RemovalStore
 from tidings.gateway.sending.removals.worker import Removals
+from tidings.gateway.sending.resend.origins import Origins
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.gateway.sending.resend.store import ResendStore
 from tidings.gateway.sending.schedules.planner import Planner
@@ -66,7 +68,9 @@ async def open_sending(
     resolver = _resolver(connections)
     channels = ChannelServices(connections.services(max(DRY_RUN_TIMEOUT, settings.look_up_seconds)))
     dry_runs = DryRuns(resolver, store, channels)
-    letters = build_dead_letters(database, dispatcher, states, resolver)
+    users = UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
+    origins = Origins(database, resolver, RunningChecks(users, resolver.templates))
+    letters = build_dead_letters(database, dispatcher, states, origins)
     async with open_cancelling(settings.cache_url, database, states) as canceller:
         removals = Removals(RemovalStore(database), canceller, dispatcher.hand_over)
         acceptance = Acceptance(store, dispatcher, resolver, removals)
@@ -76,7 +80,7 @@ async def open_sending(
             resolver,
             canceller,
             recorder=notifications.callbacks.recorder,
-            users=UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"]),
+            users=users,
             providers=ProviderReader(connections.services()),
         )
         yield SendingParts(
@@ -90,7 +94,7 @@ async def open_sending(
                 Planner(resolver),
                 canceller,
                 removals,
-                Resender(ResendStore(database), resolver, dispatcher, channels),
+                Resender(ResendStore(database), origins, dispatcher, channels),
                 *broadcasts.provides,
                 *letters.provides,
             ],

@@ -11,12 +11,31 @@ from support.world import World
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.queues import FAILED_QUEUE
 from tidings.kit.broker.port import Message
+from tidings.kit.ids import new_id
 
 DEAD_LETTER = """
 insert into dead_letters
     (id, fingerprint, notification_id, queue, reason, detail, cause, body, headers, recorded_at)
 values ($1, $2, $1, 'email.bulk', 'content_refused', '', '', '', '{}', now())
 """
+
+
+async def repeat_outside(admin, original: object) -> dict[str, str]:
+    """Store a repeat as earlier releases do: it does not replace its original in the broadcast."""
+    await admin.execute(
+        """
+        insert into notifications (id, owner, request_id, channel, user_id, template_id, message, headers,
+            accepted_at, updated_at, status, replay_of)
+        select $2, owner, request_id, channel, user_id, template_id,
+            whole_message(message, shared_part, id, user_id)
+                || jsonb_build_object('notification_id', $2::uuid),
+            headers, now(), now(), 'queued', id
+        from notifications where id = $1
+        """,
+        original,
+        made := new_id(),
+    )
+    return {"id": str(made)}
 
 
 async def test_retry(caster: Caster, audience: Audience, world: World, admin):
@@ -33,8 +52,7 @@ async def test_retry(caster: Caster, audience: Audience, world: World, admin):
     await caster.report([unknown], Status.FAILED, Reason.OUTCOME_UNKNOWN)
     await caster.wait_for(broadcast_id, "finished", failed=7)
     await admin.execute(DEAD_LETTER, UUID(refused["id"]), UUID(refused["id"]).bytes)
-    answer = await caster.http.post(f"/v1/notifications/{repeated['id']}/repeat", json={})
-    assert answer.is_success, answer.text
+    await repeat_outside(admin, repeated["id"])
     await caster.erase(world, erased["user_id"])
     await caster.http.run("apply_erasures")
     path = f"/v1/broadcasts/{broadcast_id}/retry"

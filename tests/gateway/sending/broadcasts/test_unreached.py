@@ -1,11 +1,10 @@
 """Audiences, retries and results follow what really happened to a failed notification and its repeats."""
 
-from typing import Any
 from uuid import UUID
 
 from gateway.sending.broadcasts.conftest import Audience, Caster, people
 from gateway.sending.broadcasts.test_receivers import DUE, got, members
-from gateway.sending.broadcasts.test_retrying import DEAD_LETTER, failed_one
+from gateway.sending.broadcasts.test_retrying import DEAD_LETTER, failed_one, repeat_outside
 from support.polling import eventually
 from tidings.contracts.codes import Reason, Status
 
@@ -15,12 +14,6 @@ async def receivers(caster: Caster, audience: Audience, broadcast_id: str) -> se
     answer = await caster.http.put(f"/v1/audiences/{name}", json={"name": name, "filter": got(broadcast_id)})
     assert answer.is_success, answer.text
     return await members(caster, name)
-
-
-async def repeat(caster: Caster, notification_id: object) -> dict[str, Any]:
-    answer = await caster.http.post(f"/v1/notifications/{notification_id}/repeat", json={})
-    assert answer.is_success, answer.text
-    return dict(answer.json())
 
 
 async def wait_for_count(caster: Caster, broadcast_id: str, recipients: int, **left_out: int) -> None:
@@ -52,10 +45,10 @@ async def test_shared_address(caster: Caster, audience: Audience):
 async def test_repeats(caster: Caster, audience: Audience, admin):
     """A repeat, or a repeat of a repeat, only counts until it fails. A retry then deletes its dead letter."""
     broadcast_id, failed = await failed_one(caster, audience)
-    first = await repeat(caster, failed)
+    first = await repeat_outside(admin, failed)
     await caster.report([first], Status.FAILED, Reason.CONTENT_REFUSED)
     await wait_for_count(caster, broadcast_id, 1)
-    second = await repeat(caster, first["id"])
+    second = await repeat_outside(admin, first["id"])
     await wait_for_count(caster, broadcast_id, 0, already_repeated=1)
     assert len(await receivers(caster, audience, broadcast_id)) == 1
     await caster.report([second], Status.FAILED, Reason.CONTENT_REFUSED)
@@ -71,7 +64,7 @@ async def test_repeats(caster: Caster, audience: Audience, admin):
     assert (await caster.http.get(f"/v1/dead-letters/{second['id']}")).status_code == 404
 
 
-async def test_bounces_and_complaints(caster: Caster, audience: Audience):
+async def test_bounces_and_complaints(caster: Caster, audience: Audience, admin):
     """A retry leaves out complaints and repeats that bounced, and the results keep what it replaces."""
     await audience.join(*people(3))
     broadcast_id = await caster.send(audience)
@@ -79,7 +72,7 @@ async def test_bounces_and_complaints(caster: Caster, audience: Audience):
     await caster.report(made, Status.BOUNCED, Reason.SOFT_BOUNCE)
     await caster.wait_for(broadcast_id, "finished", failed=3)
     await caster.report([angry], Status.DELIVERED, Reason.COMPLAINED)
-    await caster.report([await repeat(caster, repeated["id"])], Status.BOUNCED, Reason.HARD_BOUNCE)
+    await caster.report([await repeat_outside(admin, repeated["id"])], Status.BOUNCED, Reason.HARD_BOUNCE)
     await wait_for_count(caster, broadcast_id, 1, complained=1, hard_bounce=1)
     await caster.change(broadcast_id, "retry")
     await caster.report([soft], Status.DELIVERED, Reason.COMPLAINED)

@@ -64,7 +64,7 @@ def build_broadcasts(
     halter = BroadcastHalter(database, canceller, ending, states)
     watch = RefusalWatch(database, states)
     replacer = RevisionReplacer(database, canceller)
-    retrier = BroadcastRetrier(database, states)
+    retrier = BroadcastRetrier(database, states, resolver.recipients)
     wakeups = BroadcastWakeups()
     jobs = [
         *(

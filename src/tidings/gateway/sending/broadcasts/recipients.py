@@ -57,6 +57,12 @@ WAS_REPEATED: Final = f"""
 (select true from {REPEATS} as n where {MAY_REACH} limit 1) is true
 """  # noqa: S608 - constants of ours
 """SQL for whether a replay or a repeat of the notification `n` may reach the user."""
+WAITING_COPIES: Final = """
+select id from notifications
+where request_id = (select key from broadcasts where id = $1) and replay_of is not null
+    and broadcast_id is null and status = any($2::text[]) and broadcast_of(id) = $1
+"""
+"""SQL for the repeats in the states `$2` that come from the broadcast `$1`, but do not count in it."""
 
 
 class RecipientStore:

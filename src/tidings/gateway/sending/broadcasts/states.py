@@ -55,7 +55,7 @@ RESUME: Final = Transition((PAUSED,), RUNNING, unstarted=SCHEDULED, audit="broad
 STOP: Final = Transition(ONGOING, STOPPED, audit="broadcast.stopped")
 SETTLE: Final = Transition((STOPPED,), STOPPED, callback=True)  # its last notification is finished
 FINISH: Final = Transition((RUNNING, PAUSED), FINISHED, callback=True)  # all recipients have an outcome
-REOPEN: Final = Transition((FINISHED,), RUNNING)  # for a retry
+REOPEN: Final = Transition((FINISHED,), RUNNING)  # for a retry or a repeat
 
 BY_REQUEST: Final = "It was paused by request"
 ACTOR: Final = "gateway"
@@ -146,6 +146,12 @@ class BroadcastStates:
         await self._recorder.record_broadcast(connection, stored.owner, news)
 
 
+async def reopen(connection: Connection, broadcast_id: UUID, first: UUID) -> None:
+    """Let a finished broadcast run again. Only failures from the notification `first` on can pause it."""
+    if await connection.fetchval(_update(REOPEN), broadcast_id, None, now()):
+        await connection.execute(_WATCH_FROM, broadcast_id, first)
+
+
 def has_ended(broadcast_id: UUID, status: str) -> Conflict:
     """The error for a change of a broadcast that is stopped or finished."""
     message = f"The broadcast {broadcast_id} is {status}. Send another broadcast"
@@ -202,4 +208,5 @@ values ($1, $2, $3, $4, $5, $6, $7, '{SCHEDULED}', $8, $8, $9, $9, $10)
 on conflict (owner, key) do nothing
 returning {SHOWN}
 """
+_WATCH_FROM = "update broadcasts set first_notification = $2 where id = $1"
 _CAN_PAUSE = f"select id from broadcasts where {_is_in(*PAUSE.before)} order by id"

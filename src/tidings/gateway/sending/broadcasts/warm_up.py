@@ -23,7 +23,9 @@ LENGTHS: Final = {WarmUpPeriod.HOUR: timedelta(hours=1), WarmUpPeriod.DAY: timed
 MOST_FORECAST: Final = 1_000
 """A forecast of the end ignores the growth after so many periods."""
 FARTHEST_END: Final = timedelta(days=36_500)
-_SKIPPED: Final = {status for status, outcome in OUTCOMES.items() if outcome is BroadcastOutcome.SKIPPED}
+SKIPPED_STATES: Final = {
+    status for status, outcome in OUTCOMES.items() if outcome is BroadcastOutcome.SKIPPED
+}
 
 
 class WarmUpStep(msgspec.Struct, frozen=True, kw_only=True):
@@ -128,7 +130,7 @@ def _capped(limit: float, warm_up: WarmUp) -> float:
 
 def _not_skipped(counts: Counts) -> int:
     """The number of notifications that have reached a provider, or still can."""
-    skipped = sum(count for (status, _), count in counts.items() if status in _SKIPPED)
+    skipped = sum(count for (status, _), count in counts.items() if status in SKIPPED_STATES)
     return counts.get((CREATED, ""), 0) - skipped
 
 

@@ -27,6 +27,7 @@ from tidings.gateway.sending.dead_letters.filters import BY_QUERY, INVALID
 from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer, ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
+from tidings.gateway.sending.resend.origins import OF_BROADCAST
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import Unprocessable
 from tidings.kit.http.examples import example_of
@@ -139,9 +140,10 @@ async def edit_dead_letter(
     operation_class=example_of(request=examples.NEW_REPLAY, answer=examples.REPLAYED),
     errors={
         403: SENDER_NOT_ALLOWED,
-        409: "`already_replayed`, `already_sent`, `already_cancelled` or `dead_letter_changed`",
+        409: "`already_replayed`, `already_sent`, `already_cancelled`, `dead_letter_changed`, "
+        f"{OF_BROADCAST}",
         422: UNDELIVERABLE,
-        503: "`database_unavailable` or `templates_unavailable`",
+        503: "`database_unavailable`, `templates_unavailable` or `users_unavailable`",
     },
 )
 async def replay_dead_letter(
@@ -152,7 +154,8 @@ async def replay_dead_letter(
 ) -> Response[Replayed]:
     """Creates a new notification, whose `replay_of` names the original.
 
-    It uses the newest version of the template, unless an edit names another version.
+    It uses the newest version of the template, unless an edit names another version. The notification of a
+    broadcast gets the broadcast's current revision instead.
     """
     key = DEAD_LETTER.id_of(letter_id)
     caller = request.user

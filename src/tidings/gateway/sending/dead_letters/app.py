@@ -5,7 +5,6 @@ from tidings.gateway.history.search.store import SearchStore
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.parts import Parts, QueueConsumer
-from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.dead_letters.consumer import CONCURRENCY as DEAD_LETTERS_AT_ONCE
 from tidings.gateway.sending.dead_letters.consumer import DeadLetterRecorder
 from tidings.gateway.sending.dead_letters.editor import DeadLetterEditor
@@ -14,6 +13,7 @@ from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
 from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
+from tidings.gateway.sending.resend.origins import Origins
 from tidings.kit.database import Database
 from tidings.kit.jobs import Job
 
@@ -22,12 +22,13 @@ def build_dead_letters(
     database: Database,
     dispatcher: NotificationDispatcher,
     states: NotificationStates,
-    resolver: RequestResolver,
+    origins: Origins,
 ) -> Parts:
     letters, replays = DeadLetterStore(database, states), ReplayStore(database)
-    recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, resolver, dispatcher)
+    recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, origins, dispatcher)
     worker = ReplayWorker(replays, replayer)
-    reader, editor = DeadLetterReader(letters, SearchStore(database)), DeadLetterEditor(letters, resolver)
+    reader = DeadLetterReader(letters, SearchStore(database))
+    editor = DeadLetterEditor(letters, origins.resolver)
     return Parts(
         provides=[letters, reader, editor, replayer, replays, worker],
         consumers=[QueueConsumer(FAILED_QUEUE, recorder, DEAD_LETTERS_AT_ONCE)],

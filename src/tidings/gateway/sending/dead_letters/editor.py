@@ -52,7 +52,7 @@ def revised(letter: StoredDeadLetter) -> DeliveryMessage:
     """The message as a replay would send it.
 
     It has no template version unless an edit has chosen one: a replay uses the newest version, because fixing
-    a template creates one.
+    a template creates one. The notification of a broadcast keeps its version.
 
     Raises:
         Unprocessable: `unreadable_dead_letter` or `redacted_dead_letter`.
@@ -65,7 +65,8 @@ def revised(letter: StoredDeadLetter) -> DeliveryMessage:
         raise Unprocessable(message, code="redacted_dead_letter")
     edited = msgspec.structs.asdict(letter.edits or NO_EDITS)
     changes = {name: value for name, value in edited.items() if value is not UNSET}
-    return msgspec.structs.replace(original_of(letter), **{"template_version": None, **changes})
+    newest = {} if letter.summary.broadcast_id else {"template_version": None}
+    return msgspec.structs.replace(original_of(letter), **newest | changes)
 
 
 class DeadLetterEditor:

@@ -69,7 +69,7 @@ class DeadLetterStore:
     async def record(self, letters: Sequence[FailedMessage]) -> None:
         """Store dead letters, and mark notifications of unreported ones as failed.
 
-        Repeating it is harmless. Letters are left out if the retry of a broadcast has replaced their
+        Repeating it is harmless. Letters are left out if a broadcast has replaced their
         notification, because a replay would be a duplicate.
         """
         # If a dead letter arrives twice, the second insert waits for the first. The same order everywhere
@@ -225,7 +225,8 @@ from unnest($1::uuid[]) as id
 # Without the bodies, which can have megabytes each.
 _SUMMARY = """
     id, notification_id, "group", reason, cause, detail, queue, channel, user_id, template_id, provider,
-    recorded_at, expires_at, edits is not null as edited, replayed_as, redacted_at
+    recorded_at, expires_at, edits is not null as edited, replayed_as, redacted_at,
+    broadcast_of(notification_id) as broadcast_id
 """
 _PAGE = """
 select {summary} from {letters} where {where} and (${before}::uuid is null or id < ${before})

@@ -10,6 +10,7 @@ from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.resend import examples
+from tidings.gateway.sending.resend.origins import OF_BROADCAST
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
@@ -51,12 +52,12 @@ async def read_notification_content(
     summary="Send a notification again",
     operation_class=example_of(request=examples.NEW_REPEAT, answer=examples.REPEATED),
     errors={
-        409: "`content_lost`: An attachment was deleted. `already_sent`: A broadcast's retry has replaced it",
+        409: f"`content_lost`: An attachment was deleted. `already_sent`, {OF_BROADCAST}",
         403: SENDER_NOT_ALLOWED,
         422: "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
         " `template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`"
         ", `deleted_secret`, `secret_address`, `user_taken_over` or `invalid_request`",
-        503: "`database_unavailable`",
+        503: "`database_unavailable` or `users_unavailable`",
     },
 )
 async def repeat_notification(

@@ -27,9 +27,8 @@ from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.sending.accept.client import ChannelServices
 from tidings.gateway.sending.accept.inline_content import edited_content
-from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.stored_messages import resolve_again
-from tidings.gateway.sending.resend.addresses import readdressed
+from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat
+from tidings.gateway.sending.resend.origins import Original, Origins
 from tidings.gateway.sending.resend.store import ResendStore, StoredNotification
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Conflict, Gone, invalid_field
@@ -38,6 +37,7 @@ from tidings.kit.telemetry import trace_headers
 
 _LOCAL_PART = re.compile(r"[^\s<>@]{1,64}(?=@)")
 FAILED = {Status.FAILED, Status.DEAD_LETTERED}
+ARRIVED = {Status.SENT, Status.DELIVERED}
 
 
 class Resender:
@@ -46,12 +46,12 @@ class Resender:
     def __init__(
         self,
         store: ResendStore,
-        resolver: RequestResolver,
+        origins: Origins,
         dispatcher: NotificationDispatcher,
         channels: ChannelServices,
     ) -> None:
         self._store = store
-        self._resolver = resolver
+        self._origins = origins
         self._dispatcher = dispatcher
         self._channels = channels
 
@@ -79,33 +79,30 @@ class Resender:
         Raises:
             NotFound: the notification does not exist, or a test key cannot see it.
             Gone: the notification was redacted.
-            Conflict: one of its files was deleted, or a retry of its broadcast has replaced it.
+            Conflict: one of its files was deleted, or its broadcast rejects it.
             Forbidden: the caller cannot use the sender.
             Unprocessable: it has expired, could not be delivered, or secret values were deleted.
             TooManyRequests: one of the caller's limits is used up.
         """
         stored = await self._read(notification_id, caller)
-        if stored.retried_in and not options.again:
-            raise _already_retried(
-                stored.retried_in, await self._store.retry_of(stored.message.notification_id)
-            )
-        message, copies = with_own_files(_with_secrets(stored.message, options.variables, options.content))
+        message = _with_secrets(stored.message, options.variables, options.content)
+        # A notification that has arrived is sent unchanged. One that failed may need the fixed template.
+        if stored.status in FAILED and not stored.broadcast_id:
+            message = msgspec.structs.replace(message, template_version=None)
         if options.ignore_expiry:
             message = msgspec.structs.replace(message, expires_at=None)
         counted = await usage.count_notifications(message.user_id, [message.channel])
-        done = False
+        row = None
         try:
-            # A notification that has arrived is sent unchanged. One that failed may need the fixed template.
-            version = None if stored.status in FAILED else message.template_version
-            message = await resolve_again(
-                self._resolver, message, version=version, key_senders=caller.senders
+            message, claim = await self._origins.renew(
+                Original(message, stored.address, stored.broadcast_id),
+                caller.senders,
+                # The repeat of a notification that has arrived can only be meant as a second one.
+                again=options.again or stored.status in ARRIVED,
+                to_current=options.to_current_address,
+                fresh=False,
             )
-            message = await readdressed(
-                self._resolver.recipients,
-                message,
-                stored.address,
-                to_current_address=options.to_current_address,
-            )
+            message, copies = with_own_files(message)
             fresh = msgspec.structs.replace(
                 message,
                 notification_id=new_id(),
@@ -114,21 +111,22 @@ class Resender:
                 sandbox=message.sandbox or caller.sandbox,
                 note=options.reason,
             )
-            row = NewRow(
+            wanted = NewRow(
                 message=fresh,
                 body=msgspec.json.encode(fresh),
                 owner=stored.owner,
                 headers=trace_headers(),
                 replay_of=stored.message.notification_id,
             )
-            done = await self._store.repeat(row, copies, actor=caller.owner)
+            row = await self._store.repeat(Repeat(wanted, claim), copies, actor=caller.owner)
         finally:
-            if not done:
+            if row is None:
                 counted.refund()
-        if not done:
+        if row is None:
             text = "An attachment of this notification was deleted. Send a new notification"
             raise Conflict(text, code="content_lost")
-        self._dispatcher.hand_over(Dispatch.of(row))
+        if row.send_at is None:
+            self._dispatcher.hand_over(Dispatch.of(row))
         return fresh.notification_id
 
     async def _read(self, notification_id: str, caller: Principal) -> StoredNotification:
@@ -141,12 +139,6 @@ class Resender:
                 code="redacted_notification",
             )
         return found
-
-
-def _already_retried(broadcast_id: UUID, retry: tuple[UUID, Status] | None) -> Conflict:
-    other = f" with notification {retry[0]} ({retry[1]})" if retry else ""
-    text = f"A retry of the broadcast {broadcast_id} has replaced this notification{other}"
-    return Conflict(f"{text}. To send it anyway, set `again`", code="already_sent")
 
 
 def _without_address(content: NotificationContent) -> NotificationContent:

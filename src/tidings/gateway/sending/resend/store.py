@@ -14,17 +14,20 @@ from tidings.gateway.notifications.storage.attachments import copy_files
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
-from tidings.gateway.notifications.store import ATTACHMENTS_TIMEOUT, add_notifications
+from tidings.gateway.notifications.store import ATTACHMENTS_TIMEOUT
+from tidings.gateway.sending.broadcasts.corrections.repeating import Repeat, lock_origins
+from tidings.gateway.sending.resend.origins import add_repeats
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import Database
+from tidings.kit.errors import Conflict
 
 
 @dataclass(frozen=True, slots=True)
 class StoredNotification:
     """A stored notification with its variables. `owner` is the API key that has sent it.
 
-    `address` is the one that its last attempt used, or that its request named. `retried_in` is the
-    broadcast whose retry has replaced it.
+    `address` is the one that its last attempt used, or that its request named. `broadcast_id` is the
+    broadcast that it comes from, directly or through repeats.
     """
 
     message: DeliveryMessage
@@ -32,7 +35,7 @@ class StoredNotification:
     status: Status
     redacted_at: datetime | None
     address: str | None
-    retried_in: UUID | None
+    broadcast_id: UUID | None
 
 
 class ResendStore:
@@ -53,43 +56,36 @@ class ResendStore:
             Status(row["status"]),
             row["redacted_at"],
             row["address"],
-            row["retried_in"],
+            row["broadcast_id"],
         )
 
-    async def retry_of(self, notification_id: UUID) -> tuple[UUID, Status] | None:
-        """The notification that a retry of its broadcast has created instead; None if there is none now."""
-        row = await self._database.fetchrow(_RETRY, notification_id)
-        return None if row is None else (row["id"], Status(row["status"]))
+    async def repeat(self, repeat: Repeat, copies: Mapping[UUID, UUID], *, actor: str) -> NewRow | None:
+        """Commit a repeat with copies of its files; None if a file was deleted.
 
-    async def repeat(self, row: NewRow, copies: Mapping[UUID, UUID], *, actor: str) -> bool:
-        """Commit a repeat of `row.replay_of` with copies of its files; False if a file was deleted."""
-        made = row.message.notification_id
+        Raises:
+            Conflict: its broadcast rejects it.
+        """
+        made = repeat.row.message.notification_id
         async with self._database.transaction(limit=ATTACHMENTS_TIMEOUT) as connection:
             if await copy_files(connection, [(old, new, made) for old, new in copies.items()]) < len(copies):
-                return False
-            await add_notifications(connection, [row])
+                return None
+            await lock_origins(connection, [repeat])
+            (row,) = await add_repeats(connection, [repeat])
+            if isinstance(row, Conflict):
+                raise row
             # The dead letter, if there is one, shows that the notification was sent again.
             await connection.execute(_LINK, row.replay_of, made)
             if row.replay_of is not None:
                 await end_secrets(connection, row.replay_of)
             detail = {"notification_id": str(made)}
             await audit(connection, actor, "notification.repeated", str(row.replay_of), detail)
-        return True
+        return row
 
 
 _READ = f"""
-select {WHOLE_MESSAGE.format(row="n")} as message, owner, status, redacted_at, retried_in,
-    {RECIPIENT.format(row="n")} ->> 'address' as address
+select {WHOLE_MESSAGE.format(row="n")} as message, owner, status, redacted_at,
+    broadcast_of(id) as broadcast_id, {RECIPIENT.format(row="n")} ->> 'address' as address
 from notifications n where id = $1 and (not $2::boolean or (message ->> 'sandbox')::boolean)
-"""
-# `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast.
-_RETRY = """
-select retry.id, retry.status from notifications n cross join lateral (
-    select id, status from notifications
-    where user_id = n.user_id and id > n.id and broadcast_id is not distinct from n.retried_in
-    order by id desc limit 1
-) as retry
-where n.id = $1 and n.user_id <> 'erased'
 """
 _LINK = """
 update dead_letters

@@ -85,7 +85,7 @@ async def retry_broadcast(
     broadcast_wakeups: NamedDependency[BroadcastWakeups],
     dry_run: DryRunFlag = False,
 ) -> BroadcastRetry:
-    """Sends the current revision to the recipients who failed, except after a hard bounce or unknown outcome.
+    """Sends the current revision to the recipients who failed, unless they may have it or cannot get it.
 
     A finished broadcast runs again. You can safely repeat the request: no recipient gets the broadcast twice.
     """

@@ -6,7 +6,7 @@ A pause cancels them too, but only until the broadcast is resumed, which may be 
 from typing import Final
 
 from tidings.gateway.notifications.states import WAITING
-from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND
+from tidings.gateway.sending.broadcasts.recipients import MAY_HAVE_ARRIVED, ROUND, WAITING_COPIES
 from tidings.gateway.sending.broadcasts.store import BY_KEY
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
@@ -51,6 +51,8 @@ select id from notifications n
 where broadcast_id = $1 and status = any($2::text[])
     and {ROUND} <= (select max(last_round) from broadcast_revisions where broadcast_id = $1)
     and not (status = 'retrying' and {MAY_HAVE_ARRIVED})
+union all {WAITING_COPIES}
+    and accepted_at < (select max(replaced_at) from broadcast_revisions where broadcast_id = $1)
 order by id
 """  # noqa: S608 - constants of ours
 _DONE = "update broadcasts set replacing_at = null where id = $1 and revision = $2"

@@ -10,8 +10,12 @@ from uuid import UUID
 
 from tidings.contracts.broadcast_changes import FINAL_REASONS, BroadcastRetry
 from tidings.contracts.broadcasts import OUTCOMES, BroadcastOutcome, BroadcastStatus
+from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import Channel
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.notifications.storage.recipients import RECIPIENT
+from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.broadcasts.counts import change_counts, counts_of
 from tidings.gateway.sending.broadcasts.recipients import (
     ITS_RECIPIENT,
@@ -49,18 +53,25 @@ class _Retry(NamedTuple):
 
 
 class _Failure(NamedTuple):
-    """A failed notification, with the `obstacle` to its retry, if any."""
+    """A failed notification, with the `obstacle` to its retry, if any.
+
+    `bounced_at` is the address, if its own hard bounce is the only obstacle.
+    """
 
     id: UUID
+    user_id: str
+    channel: Channel
     reason: str
     obstacle: str | None
+    bounced_at: str | None
     has_same_content: bool | None
 
 
 class BroadcastRetrier:
     """Counts the recipients who can be retried, and makes them due in steps that any gateway can take."""
 
-    def __init__(self, database: Database, states: BroadcastStates) -> None:
+    def __init__(self, database: Database, states: BroadcastStates, finder: RecipientFinder) -> None:
+        self._finder = finder
         self._database = database
         self._states = states
 
@@ -75,6 +86,7 @@ class BroadcastRetrier:
             await _check(connection, _READ, broadcast_id)
             counts = await counts_of(connection, broadcast_id)
             rows = await _failed(connection, broadcast_id, _FIRST, _LAST, limit=MOST_CHECKED)
+        rows = await self._without_old_bounces(rows)
         left_out = Counter(row.obstacle for row in rows if row.obstacle)
         is_exact = len(rows) < MOST_CHECKED
         failed = [(reason, count) for (status, reason), count in counts.items() if status in FAILURES]
@@ -119,16 +131,28 @@ class BroadcastRetrier:
         """Make the next recipients due. The transaction has locked the broadcast."""
         broadcast_id, is_stopped, after, up_to = retry
         found = [] if is_stopped else await _failed(connection, broadcast_id, after, up_to, limit=BATCH)
-        if ids := [one.id for one in found if not one.obstacle]:
+        if ids := [one.id for one in await self._without_old_bounces(found) if not one.obstacle]:
             with_repeats = [*ids, *await connection.fetchval(_THEIR_REPEATS, ids)]
             await connection.execute(_LOCK_NOTIFICATIONS, *span_of(with_repeats))
             await connection.execute(_LOCK_LETTERS, with_repeats)
             # A replay or a late receipt may have come before the locks.
             again = await _failed(connection, broadcast_id, after, found[-1].id, limit=BATCH)
-            still = {one.id for one in again if not one.obstacle}
+            still = {one.id for one in set(again).intersection(found)}
             await self._make_due(connection, broadcast_id, [one for one in ids if one in still])
         position = (found[-1].id, up_to) if len(found) == BATCH else (None, None)
         await connection.execute(_MOVE_ON, broadcast_id, *position)
+
+    async def _without_old_bounces(self, failures: list[_Failure]) -> list[_Failure]:
+        """The failures, without the obstacle of a hard bounce if the user has another address by now."""
+        contacts = await self._finder.contacts([one.user_id for one in failures if one.bounced_at])
+
+        def has_moved(one: _Failure) -> bool:
+            address = (
+                CHANNELS[one.channel].address_of(contact) if (contact := contacts.get(one.user_id)) else None
+            )
+            return bool(address and one.bounced_at and address.casefold() != one.bounced_at.casefold())
+
+        return [one._replace(obstacle=None) if has_moved(one) else one for one in failures]
 
     async def _make_due(self, connection: Connection, broadcast_id: UUID, ids: list[UUID]) -> None:
         due = await connection.fetchval(_MAKE_DUE, broadcast_id, *span_of(ids)) if ids else 0
@@ -197,7 +221,10 @@ order by id limit 1 for no key update skip locked
 _MOVE_ON = "update broadcasts set retry_after = $2, retry_up_to = $3 where id = $1"
 # Each state is read in the order of the index, as in recipients.py.
 _FAILED = f"""
-select id, reason, case
+select id, user_id, channel, reason, has_same_content,
+    coalesce(other, case when is_hard then 'hard_bounce' end) as obstacle,
+    case when is_hard and other is null then {RECIPIENT.format(row="n")} ->> 'address' end as bounced_at
+from (select *, reason in ('hard_bounce', 'recipient_refused') as is_hard, case
     when (select true from {ITS_RECIPIENT}) is null then 'erased'
     when {MAY_HAVE_ARRIVED} then 'outcome_unknown'
     when {WAS_REPEATED} then 'already_repeated'
@@ -211,18 +238,18 @@ select id, reason, case
             limit 1
         ) as e limit 1
     )
-end as obstacle, case when reason in ('render_failed', 'content_refused') then
+end as other, case when reason in ('render_failed', 'content_refused') then
     {ROUND} > all(select last_round from broadcast_revisions where broadcast_id = $1)
 end as has_same_content
 from (
     select found.* from unnest($2::text[]) as its (status) cross join lateral (
-        select id, user_id, reason from notifications
+        select id, user_id, channel, message, reason from notifications
         where broadcast_id = $1 and (status, id) > (its.status, $4) and (status, id) <= (its.status, $5)
             and status between its.status and its.status and coalesce(reason, '') <> all($3::text[])
         order by status, id limit $6
     ) as found
     order by id limit $6
-) as n
+) as n offset 0) as n
 order by id
 """  # noqa: S608 - constants of ours
 _THEIR_REPEATS = f"""

@@ -10,6 +10,7 @@ from uuid import UUID
 from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.gateway.notifications.states import WAITING
 from tidings.gateway.sending.broadcasts.counts import counts_of
+from tidings.gateway.sending.broadcasts.recipients import WAITING_COPIES
 from tidings.gateway.sending.broadcasts.rules import held, unfinished, untried
 from tidings.gateway.sending.broadcasts.running.ending import BroadcastEnding
 from tidings.gateway.sending.broadcasts.states import IS_HALTED, SETTLE, BroadcastStates
@@ -73,8 +74,9 @@ where id = any(array(
 ))
 returning id, status
 """  # noqa: S608 - a constant of ours
-_UNSENT = """
-select id from notifications where broadcast_id = $1 and status = any($2::text[]) order by id
-"""
+_UNSENT = f"""
+select id from notifications where broadcast_id = $1 and status = any($2::text[])
+union all {WAITING_COPIES} order by id
+"""  # noqa: S608 - the same
 _LOCK = "select status, listing_at is null as complete from broadcasts where id = $1 for no key update"
 _LOOK_AGAIN = "update broadcasts set due_at = clock_timestamp() + make_interval(secs => $2) where id = $1"

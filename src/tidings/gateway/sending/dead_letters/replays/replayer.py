@@ -13,12 +13,11 @@ from tidings.contracts.codes import Status
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.attachments import with_own_files
-from tidings.gateway.sending.accept.resolver import RequestResolver
-from tidings.gateway.sending.accept.stored_messages import resolve_again
-from tidings.gateway.sending.dead_letters.editor import found, revised
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.sending.dead_letters.editor import NO_EDITS, found, revised
 from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, Slice
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
-from tidings.gateway.sending.resend.addresses import readdressed
+from tidings.gateway.sending.resend.origins import Original, Origins
 from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import new_id, now
@@ -56,12 +55,12 @@ class Replayer:
         self,
         letters: DeadLetterStore,
         replays: ReplayStore,
-        resolver: RequestResolver,
+        origins: Origins,
         dispatcher: NotificationDispatcher,
     ) -> None:
         self._letters = letters
         self._replays = replays
-        self._resolver = resolver
+        self._origins = origins
         self._dispatcher = dispatcher
 
     async def replay(self, letter_id: UUID, terms: ReplayTerms) -> UUID:
@@ -69,18 +68,18 @@ class Replayer:
 
         Raises:
             NotFound: there is no such dead letter.
-            Conflict: it was replayed or has arrived before, or it changes at this moment.
+            Conflict: it was replayed or has arrived before, it changes now, or its broadcast rejects it.
             Forbidden: the caller cannot use the sender.
             Unprocessable: it has expired, or could not be delivered.
         """
         letter = await found(self._letters, letter_id, only_tests=terms.sandbox)
         replay = await self._prepared(letter, terms)
-        if not await self._replays.commit(replay, actor=terms.actor):
+        if not (committed := await self._replays.commit(replay, actor=terms.actor)):
             raise Conflict(
                 f"Another request has edited or replayed the dead letter {letter_id}. Read it again",
                 code="dead_letter_changed",
             )
-        self._hand_over([replay])
+        self._hand_over(committed)
         return replay.row.message.notification_id
 
     async def replay_slice(self, claimed: Slice) -> None:
@@ -105,8 +104,9 @@ class Replayer:
             if isinstance(outcome, str)
         }
         replays = [outcome for outcome in outcomes if isinstance(outcome, Replay)]
-        self._hand_over(await self._replays.commit_slice(claimed, replays, skipped))
-        for reason in skipped.values():
+        committed, rejected = await self._replays.commit_slice(claimed, replays, skipped)
+        self._hand_over(committed)
+        for reason in (skipped | rejected).values():
             REPLAYS.labels(reason).inc()
 
     async def _outcome(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay | str:
@@ -127,12 +127,11 @@ class Replayer:
             _refuse_second(letter)
         if not terms.skip_expired and message.expires_at is not None and message.expires_at <= now():
             message = msgspec.structs.replace(message, expires_at=None)
+        is_edited = msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=msgspec.UNSET) != NO_EDITS
+        original = Original(message, letter.address, letter.summary.broadcast_id, is_edited)
         # The template may just have been fixed, and an older version would fail the same way.
-        message = await resolve_again(
-            self._resolver, message, version=message.template_version, key_senders=terms.senders, fresh=True
-        )
-        message = await readdressed(
-            self._resolver.recipients, message, letter.address, to_current_address=terms.to_current_address
+        message, claim = await self._origins.renew(
+            original, terms.senders, again=terms.again, to_current=terms.to_current_address, fresh=True
         )
         message, copies = with_own_files(message)
         renewed = msgspec.structs.replace(
@@ -141,13 +140,19 @@ class Replayer:
             accepted_at=now(),
             sandbox=message.sandbox or terms.sandbox,
         )
-        return Replay.of(
-            letter, renewed, owner=letter.owner or terms.actor, headers=trace_headers(), copies=copies
+        row = NewRow(
+            message=renewed,
+            body=msgspec.json.encode(renewed),
+            owner=letter.owner or terms.actor,
+            headers=trace_headers(),
+            replay_of=letter.summary.notification_id,
         )
+        return Replay(letter.summary.id, letter.revision, row, copies, claim)
 
     def _hand_over(self, replays: Sequence[Replay]) -> None:
         for one in replays:
-            self._dispatcher.hand_over(Dispatch.of(one.row))
+            if one.row.send_at is None:
+                self._dispatcher.hand_over(Dispatch.of(one.row))
         REPLAYS.labels("replayed").inc(len(replays))
 
 

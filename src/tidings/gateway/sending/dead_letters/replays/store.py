@@ -1,8 +1,8 @@
 """SQL for replays, which turn dead letters into new notifications, and for jobs with many replays."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Self
+from dataclasses import dataclass, replace
 from uuid import UUID
 
 import asyncpg
@@ -12,15 +12,22 @@ from cachetools import LRUCache
 from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import NewReplayJob, ReplayItem, ReplayPlan, ReplayState
 from tidings.contracts.dead_letters import ReplayJob as Job
-from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.notifications.storage.attachments import copy_files
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.broadcasts.corrections.repeating import (
+    OTHER,
+    BroadcastClaim,
+    Repeat,
+    foresee,
+    lock_origins,
+)
+from tidings.gateway.sending.broadcasts.recipients import MAY_REACH
 from tidings.gateway.sending.dead_letters.filters import LETTERS, conditions
-from tidings.gateway.sending.dead_letters.store import StoredDeadLetter
+from tidings.gateway.sending.resend.origins import add_repeats
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import BACKGROUND_TIMEOUT, DATABASE_TIMEOUT, Connection, Database
+from tidings.kit.errors import Conflict
 from tidings.kit.ids import new_id, now
 
 START_TIMEOUT = 25.0
@@ -50,26 +57,7 @@ class Replay:
     revision: int
     row: NewRow
     copies: Mapping[UUID, UUID]
-
-    @classmethod
-    def of(
-        cls,
-        letter: StoredDeadLetter,
-        message: DeliveryMessage,
-        *,
-        owner: str,
-        headers: dict[str, str],
-        copies: Mapping[UUID, UUID],
-    ) -> Self:
-        """The replay of a dead letter as `message`."""
-        row = NewRow(
-            message=message,
-            body=msgspec.json.encode(message),
-            owner=owner,
-            headers=headers,
-            replay_of=letter.summary.notification_id,
-        )
-        return cls(letter.summary.id, letter.revision, row, copies)
+    claim: BroadcastClaim | None
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,11 +87,17 @@ class ReplayStore:
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             await connection.execute(_EACH_LIST_ONCE)
             rows = await connection.fetch(statement, wanted.again, wanted.skip_expired, ARRIVED, *values)
-        counts = {row["verdict"]: row["count"] for row in rows}
+            counts: Counter[str] = Counter()
+            for verdict, broadcast_id, count in rows:
+                counts[verdict] += count
+                if broadcast_id and verdict == REPLAYED:
+                    rejected, code = await foresee(connection, broadcast_id, count)
+                    counts.update({REPLAYED: -rejected, code: rejected})
         return ReplayPlan(
             matched=sum(counts.values()),
             replayable=counts.pop(REPLAYED, 0),
-            skipped=dict(sorted(counts.items())),
+            skipped=dict(sorted((+counts).items())),
+            broadcast_ids=sorted({row["broadcast_id"] for row in rows} - {None}),
         )
 
     async def start(self, wanted: NewReplayJob, *, actor: str, sandbox: bool) -> UUID:
@@ -182,36 +176,43 @@ class ReplayStore:
         terms = {name: job[name] for name in ("actor", "sandbox", "senders", "again", "skip_expired")}
         return Slice(job_id=job["id"], letter_ids=[row["dead_letter_id"] for row in rows], **terms)
 
-    async def commit(self, replay: Replay, *, actor: str) -> bool:
-        """Replay a dead letter; returns False if it was edited or replayed since it was read."""
+    async def commit(self, replay: Replay, *, actor: str) -> list[Replay]:
+        """Replay a dead letter, and return it unless it was edited or replayed since it was read.
+
+        Raises:
+            Conflict: its broadcast rejects it.
+        """
         async with self._database.transaction(limit=DATABASE_TIMEOUT) as connection:
-            committed = await _commit(connection, [replay])
+            committed, rejected = await _commit(connection, [replay])
+            if rejected:
+                raise rejected[replay.letter_id]
             if committed:
                 detail = {"notification_id": str(replay.row.message.notification_id)}
                 await audit(connection, actor, "dead_letter.replayed", str(replay.letter_id), detail)
-        return bool(committed)
+        return committed
 
     async def commit_slice(
         self, claimed: Slice, replays: Sequence[Replay], skipped: Mapping[UUID, str]
-    ) -> list[Replay]:
-        """Finish the claimed dead letters in one transaction; returns the replays that were committed.
+    ) -> tuple[list[Replay], dict[UUID, str]]:
+        """Finish claimed dead letters in one transaction; returns the replays, and why others were rejected.
 
         A cancelled job replays nothing. Dead letters that another gateway has finished do not change. If one
         was edited or replayed meanwhile, it is checked again.
         """
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             if await connection.fetchval(_LOCK_JOB, claimed.job_id) != ReplayState.RUNNING:
-                return []
+                return [], {}
             rows = await connection.fetch(_LOCK_ITEMS, claimed.job_id, claimed.letter_ids)
             ours = {row["dead_letter_id"] for row in rows}
-            committed = await _commit(connection, [one for one in replays if one.letter_id in ours])
+            committed, errors = await _commit(connection, [one for one in replays if one.letter_id in ours])
+            rejected = {one: error.code for one, error in errors.items()}
             settled: list[tuple[UUID, str, UUID | None]] = [
                 (one.letter_id, REPLAYED, one.row.message.notification_id) for one in committed
             ]
-            settled += [(one, reason, None) for one, reason in skipped.items() if one in ours]
+            settled += [(one, reason, None) for one, reason in {**skipped, **rejected}.items() if one in ours]
             if settled:
                 await connection.execute(_SETTLE, claimed.job_id, *map(list, zip(*settled, strict=True)))
-        return committed
+        return committed, rejected
 
 
 def _job(row: asyncpg.Record, outcomes: Outcomes) -> Job:
@@ -228,34 +229,42 @@ def _job(row: asyncpg.Record, outcomes: Outcomes) -> Job:
     )
 
 
-async def _commit(connection: Connection, replays: Sequence[Replay]) -> list[Replay]:
-    """Commit the replays whose dead letters have not changed since they were read."""
+async def _commit(
+    connection: Connection, replays: Sequence[Replay]
+) -> tuple[list[Replay], dict[UUID, Conflict]]:
+    """Commit the replays whose dead letters have not changed, except those that their broadcasts reject."""
+    await lock_origins(connection, [Repeat(one.row, one.claim) for one in replays])
     locked = await connection.fetch(_LOCK_LETTERS, [one.letter_id for one in replays])
     revisions = {row["id"]: row["revision"] for row in locked}
-    fresh = [one for one in replays if revisions.get(one.letter_id) == one.revision]
-    await add_notifications(connection, [one.row for one in fresh])
+    same = [one for one in replays if revisions.get(one.letter_id) == one.revision]
+    outcomes = await add_repeats(connection, [Repeat(one.row, one.claim) for one in same])
+    judged = list(zip(same, outcomes, strict=True))
+    fresh = [replace(one, row=row) for one, row in judged if isinstance(row, NewRow)]
     files = [(old, new, one.row.message.notification_id) for one in fresh for old, new in one.copies.items()]
     await copy_files(connection, files)
     await connection.execute(
         _LINK, [one.letter_id for one in fresh], [one.row.message.notification_id for one in fresh]
     )
-    return fresh
+    return fresh, {one.letter_id: error for one, error in judged if isinstance(error, Conflict)}
 
 
+_OTHER = OTHER.format(user="chosen.user_id", broadcast="chosen.broadcast_id")
 # Without a nested loop, PostgreSQL reads each list only once.
 _EACH_LIST_ONCE = f"set local enable_nestloop = off; {PLAN_ONCE}"
 # Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one by
-# one. If the filter matches few dead letters, only a part of that list is read.
-_PLAN = """
+# one. If the filter matches few dead letters, only a part of that list is read. Broadcasts only send
+# with the priority `bulk`.
+_PLAN = f"""
 with chosen as materialized (
-    select notification_id,
+    select notification_id, user_id, edits - 'expires_at' <> '{{{{}}}}' as is_edited,
+        case when queue !~ '(critical|normal)$' then broadcast_of(notification_id) end as broadcast_id,
         case
             when redacted_at is not null then 'redacted_dead_letter'
             when notification_id is null then 'unreadable_dead_letter'
             when not $1 and cardinality(replayed_as) > 0 then 'already_replayed'
         end as verdict,
         case when $2 and expires_at <= now() then 'already_expired' else 'replayed' end as otherwise
-    from {letters} where {where}
+    from {{letters}} where {{where}}
 ), dead as materialized (
     select id from notifications where status = 'dead_lettered' and not $1
     order by id desc limit (select 3 * count(*) from chosen)
@@ -267,11 +276,20 @@ with chosen as materialized (
                 when status = 'cancelled' then 'already_cancelled' end
             from notifications where id = notification_id
         ) end,
+        case when broadcast_id is not null then (
+            select case
+                when is_edited and accepted_at < any(
+                    select replaced_at from broadcast_revisions r where r.broadcast_id = chosen.broadcast_id
+                ) then 'broadcast_changed'
+                when $1 then null
+                when {MAY_REACH} or n.broadcast_id is null and {_OTHER} is not null then 'already_sent' end
+            from notifications n where id = notification_id
+        ) end,
         otherwise
-    ) as verdict
+    ) as verdict, broadcast_id
     from chosen left join dead on dead.id = notification_id
 )
-select verdict, count(*) as count from judged group by verdict
+select verdict, broadcast_id, count(*) as count from judged group by verdict, broadcast_id
 """
 _START = """
 insert into replay_jobs (id, actor, sandbox, state, filter, rate, again, skip_expired, created_at, due_at)

@@ -1,0 +1,192 @@
+"""Makes a repeat or a replay follow the broadcast of its original: its revision, state, speed and counts.
+
+The new notification replaces the one that did not reach the recipient. If there is no such notification, the
+new one is an extra copy, which does not count in the progress.
+"""
+
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+from typing import Final, NamedTuple
+from uuid import UUID
+
+import msgspec
+from msgspec.structs import replace
+
+from tidings.contracts.broadcasts import PERSON, BroadcastStatus
+from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.warm_up import MAX_LIMIT, WarmUp
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.sending.broadcasts.corrections.retrying import FAILURES, check_can_send
+from tidings.gateway.sending.broadcasts.recipients import MAY_REACH
+from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
+from tidings.gateway.sending.broadcasts.states import has_ended, reopen
+from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_used, read_room
+from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Conflict
+
+OTHER: Final = f"""coalesce(
+    (select format('the notification %s (%s)', id, status) from notifications n where user_id = {{user}}
+        and coalesce(broadcast_id, retried_in, case when replay_of is not null then broadcast_of(id) end)
+            = {{broadcast}} and {MAY_REACH} limit 1),
+    (select 'a notification left to send' from broadcast_recipients where user_id = {{user}}::uuid
+        and broadcast_id is not distinct from {{broadcast}} and due_at is not null)
+)"""  # noqa: S608 - a constant of ours
+"""SQL for the words for a notification with which a `broadcast` may reach a `user`; null if there is none."""
+
+
+class BroadcastClaim(NamedTuple):
+    """The broadcast and the revision that a repeat sends. With `again`, the user may get it twice."""
+
+    broadcast_id: UUID
+    revision: int
+    again: bool
+
+
+class Repeat(NamedTuple):
+    """A repeat or a replay that is about to be stored. It has a `claim` if it comes from a broadcast."""
+
+    row: NewRow
+    claim: BroadcastClaim | None
+
+
+class _Broadcast(msgspec.Struct, frozen=True):
+    """A broadcast that can still be sent. Its speed allows the next notification at `next_at`."""
+
+    id: UUID
+    status: BroadcastStatus
+    revision: int
+    corrected_at: datetime | None
+    message: DeliveryMessage
+    per_second: float | None
+    warm_up: WarmUp | None
+    next_at: datetime
+
+    def time_after(self, count: int) -> datetime | None:
+        """The time of the notification that follows `count` more; None if the speed has no limit."""
+        return self.next_at + timedelta(seconds=count / self.per_second) if self.per_second else None
+
+    async def room(self, connection: Connection, *, begin: bool) -> tuple[int, Conflict]:
+        """The number of repeats that it allows now, and the error for the others."""
+        if self.status is BroadcastStatus.PAUSED:
+            text = f"The broadcast {self.id} is paused. Resume it first"
+            return 0, Conflict(text, code="broadcast_paused")
+        room = await read_room(connection, self.id, self.warm_up, begin=begin) if self.warm_up else MAX_LIMIT
+        text = f"The warm-up of the broadcast {self.id} has reached its limit. Retry the broadcast instead"
+        return room, Conflict(text, code="warm_up_used")
+
+
+async def current_revision(
+    database: Database, checks: RunningChecks, broadcast_id: UUID, old: DeliveryMessage, *, is_edited: bool
+) -> tuple[DeliveryMessage, int]:
+    """The message as its broadcast would send it now, and the number of that revision.
+
+    Raises:
+        Conflict: `broadcast_ended`, `redacted_broadcast`, or `broadcast_changed` for edits of an old text.
+        Unavailable: the user service is not responding.
+    """
+    broadcast = await _read(database, broadcast_id)
+    if broadcast.corrected_at is None or (is_edited and old.accepted_at > broadcast.corrected_at):
+        return old, broadcast.revision
+    if is_edited:
+        raise _corrected(broadcast_id, "since, so the edits are outdated. Retry the broadcast instead")
+    new = broadcast.message.of_broadcast(broadcast_id)
+    if PERSON in new.variables and (person := (await checks.people([old.user_id])).get(old.user_id)):
+        new = replace(new, variables={**new.variables, PERSON: person})
+    own = {"notification_id": old.notification_id, "user_id": old.user_id, "expires_at": old.expires_at}
+    return replace(new, **own), broadcast.revision
+
+
+async def foresee(connection: Connection, broadcast_id: UUID, count: int) -> tuple[int, str]:
+    """How many of `count` repeats a broadcast would reject now, and the code of the error."""
+    try:
+        room, error = await (await _read(connection, broadcast_id)).room(connection, begin=False)
+    except Conflict as ended:
+        room, error = 0, ended
+    return max(0, count - room), error.code
+
+
+async def lock_origins(connection: Connection, repeats: Sequence[Repeat]) -> None:
+    """Lock the broadcasts of repeats, then their originals. As in a retry, dead letters are locked last."""
+    if origins := {one.row.replay_of: one.claim.broadcast_id for one in repeats if one.claim}:
+        await connection.execute(_LOCK_BROADCASTS, list(origins.values()))
+        await connection.execute(_LOCK_ORIGINALS, list(origins))
+
+
+async def admit(
+    connection: Connection, broadcast_id: UUID, repeats: Sequence[Repeat]
+) -> list[NewRow | Conflict]:
+    """The row to store for each repeat of a broadcast, or the error. Call `lock_origins` first."""
+    try:
+        broadcast = await _read(connection, broadcast_id)
+    except Conflict as ended:
+        return [ended] * len(repeats)
+    room, no_room = await broadcast.room(connection, begin=True)
+    found = await connection.fetch(_PLACES, broadcast_id, [one.row.message.user_id for one in repeats])
+    places = {user_id: place for user_id, *place in found}
+    outcomes: list[NewRow | Conflict] = []
+    replaced, admitted, uncounted = {}, 0, 0
+    for row, claim in repeats:
+        user_id = row.message.user_id
+        other, old_id, status = places[user_id]
+        if claim is None or claim.revision != broadcast.revision:
+            outcomes.append(_corrected(broadcast_id, "during this request. Send the request again"))
+        elif other and not claim.again:
+            text = f"The broadcast {broadcast_id} has {other} for this user. To send it anyway, set `again`"
+            outcomes.append(Conflict(text, code="already_sent"))
+        elif admitted == room:
+            outcomes.append(no_room)
+        else:
+            if takes_place := status in FAILURES or status in SKIPPED_STATES:
+                replaced[old_id] = row.message
+            place_in = broadcast_id if takes_place else None
+            outcomes.append(replace(row, broadcast_id=place_in, send_at=broadcast.time_after(admitted)))
+            places[user_id] = [f"the notification {row.message.notification_id}", None, None]
+            # The counts only show a warm-up that it has less room if a skipped notification is replaced.
+            admitted, uncounted = admitted + 1, uncounted + (status not in SKIPPED_STATES)
+    if replaced:
+        await connection.execute(
+            _REPLACE, broadcast_id, list(replaced), [one.user_id for one in replaced.values()]
+        )
+        await reopen(connection, broadcast_id, min(one.notification_id for one in replaced.values()))
+    await keep_used(connection, broadcast_id, removed=uncounted)
+    if admitted and broadcast.per_second:
+        await connection.execute(_POSTPONE, broadcast_id, broadcast.time_after(admitted))
+    return outcomes
+
+
+async def _read(source: Database | Connection, broadcast_id: UUID) -> _Broadcast:
+    row = await source.fetchrow(_READ, broadcast_id)
+    if row is None:
+        raise has_ended(broadcast_id, "deleted")
+    check_can_send(broadcast_id, row["status"], is_redacted=not row["message"])
+    return msgspec.convert(dict(row), _Broadcast)
+
+
+def _corrected(broadcast_id: UUID, rest: str) -> Conflict:
+    return Conflict(f"The broadcast {broadcast_id} was corrected {rest}", code="broadcast_changed")
+
+
+_READ = """
+select id, status, revision, message, request -> 'per_second' as per_second, request -> 'warm_up' as warm_up,
+    greatest(due_at, clock_timestamp()) as next_at,
+    (select max(replaced_at) from broadcast_revisions where broadcast_id = $1) as corrected_at
+from broadcasts where id = $1
+"""
+_LOCK_BROADCASTS = "select from broadcasts where id = any($1::uuid[]) order by id for no key update"
+_LOCK_ORIGINALS = "select from notifications where id = any($1::uuid[]) order by id for update"
+# `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast.
+_PLACES = f"""
+select wanted.id, {OTHER.format(user="wanted.id", broadcast="$1")}, its.id, its.status
+from unnest($2::text[]) as wanted (id) left join lateral (
+    select id, status from notifications
+    where user_id = wanted.id and broadcast_id is not distinct from $1 order by id desc limit 1
+) as its on true
+"""  # noqa: S608 - a constant of ours
+# The new notifications take the places of the old ones, so the number of created ones does not change.
+_REPLACE = """
+with released as (update notifications set broadcast_id = null, retried_in = $1 where id = any($2::uuid[]))
+insert into broadcast_recipients (user_id, broadcast_id, round)
+select unnest($3::uuid[]), id, round from broadcasts where id = $1
+on conflict (user_id, broadcast_id) do update set round = excluded.round
+"""
+_POSTPONE = "update broadcasts set due_at = $2 where id = $1"

@@ -1,0 +1,79 @@
+"""Prepares and stores repeats and replays, which follow whatever their originals were made from."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from uuid import UUID
+
+from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.accept.resolver import RequestResolver
+from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.broadcasts.corrections.repeating import (
+    BroadcastClaim,
+    Repeat,
+    admit,
+    current_revision,
+)
+from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
+from tidings.gateway.sending.resend.addresses import readdressed
+from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Conflict
+
+OF_BROADCAST = (
+    "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
+    "The broadcast of the notification rejects it"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Original:
+    """A message to send again. Without a template version, it gets the newest one.
+
+    `address` is that of its last attempt. `is_edited`: a person has changed its text.
+    """
+
+    message: DeliveryMessage
+    address: str | None
+    broadcast_id: UUID | None
+    is_edited: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Origins:
+    """Brings messages up to date, and checks them like new requests."""
+
+    database: Database
+    resolver: RequestResolver
+    checks: RunningChecks
+
+    async def renew(
+        self, original: Original, senders: Sequence[str], *, again: bool, to_current: bool, fresh: bool
+    ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
+        """The message to send, still with its old id, and the claim that its broadcast must `admit`.
+
+        It raises the errors of `current_revision`, `resolve_again` and `readdressed`.
+        """
+        message, claim = original.message, None
+        if original.broadcast_id:
+            message, revision = await current_revision(
+                self.database, self.checks, original.broadcast_id, message, is_edited=original.is_edited
+            )
+            claim = BroadcastClaim(original.broadcast_id, revision, again)
+        message = await resolve_again(
+            self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
+        )
+        finder = self.resolver.recipients
+        return await readdressed(finder, message, original.address, to_current_address=to_current), claim
+
+
+async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list[NewRow | Conflict]:
+    """Store repeats after `lock_origins`; returns each row as it is stored, or the error of its broadcast."""
+    outcomes: list[NewRow | Conflict] = [one.row for one in repeats]
+    origins = [one.claim.broadcast_id if one.claim else None for one in repeats]
+    for broadcast_id in set(filter(None, origins)):
+        its = {place: one for place, one in enumerate(repeats) if origins[place] == broadcast_id}
+        for place, outcome in zip(its, await admit(connection, broadcast_id, [*its.values()]), strict=True):
+            outcomes[place] = outcome
+    await add_notifications(connection, [one for one in outcomes if isinstance(one, NewRow)])
+    return outcomes
