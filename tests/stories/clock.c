@@ -22,8 +22,9 @@
 /* The function of the C library that this library hides. */
 #define REAL(name) ({ static typeof(name) *real; real ?: (real = dlsym(RTLD_NEXT, #name)); })
 
-/* Times are in nanoseconds. `start` shifts only the date, and `jumped` shifts every clock. */
-static const volatile struct { int64_t start, jumped, is_held; } *shared;
+/* Times are in nanoseconds. Each clock is the real monotonic time plus `shift`, and a date also has `epoch` added.
+ * `held_since` is 0, or the real time from which the clocks run `slowness` times slower. */
+static const volatile struct { int64_t epoch, shift, held_since, slowness; } *shared;
 
 static void wake(int number) {}
 
@@ -37,28 +38,22 @@ __attribute__((constructor)) static void map_file(void) {
   sigaction(SIGURG, &(struct sigaction){.sa_handler = wake, .sa_flags = SA_RESTART}, NULL);
 }
 
-static int64_t shift_of(clockid_t clock) {
-  if (!shared) return 0;
-  switch (clock) {
-  case CLOCK_REALTIME: case CLOCK_REALTIME_COARSE:
-    return shared->start + shared->jumped;
-  case CLOCK_MONOTONIC: case CLOCK_MONOTONIC_COARSE: case CLOCK_MONOTONIC_RAW: case CLOCK_BOOTTIME:
-    return shared->jumped;
-  default:
-    return 0;
-  }
-}
-
-static struct timespec shifted(struct timespec at, int64_t shift) {
-  __int128 sum = (__int128)at.tv_sec * SECOND + at.tv_nsec + shift;
+static struct timespec plus(struct timespec at, __int128 nanoseconds) {
+  __int128 sum = (__int128)at.tv_sec * SECOND + at.tv_nsec + nanoseconds;
   return sum < 0 ? (struct timespec){0} : (struct timespec){sum / SECOND, sum % SECOND};
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {
   /* Valkey's allocator reads the clock before this library has started, and `dlsym` would need that allocator. */
-  int failed = shared ? REAL(clock_gettime)(clock, now) : syscall(SYS_clock_gettime, clock, now);
-  if (!failed) *now = shifted(*now, shift_of(clock));
-  return failed;
+  if (!shared) return syscall(SYS_clock_gettime, clock, now);
+  int is_date = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
+  if (!is_date && clock != CLOCK_MONOTONIC && clock != CLOCK_MONOTONIC_COARSE) return REAL(clock_gettime)(clock, now);
+  REAL(clock_gettime)(CLOCK_MONOTONIC, now);
+  int64_t at = now->tv_sec * SECOND + now->tv_nsec, since = shared->held_since;
+  if (since && at > since) at = since + (at - since) / shared->slowness;
+  at += shared->shift + (is_date ? shared->epoch : 0);
+  *now = (struct timespec){at / SECOND, at % SECOND};
+  return 0;
 }
 
 int gettimeofday(struct timeval *now, void *zone) {
@@ -74,27 +69,32 @@ time_t time(time_t *now) {
   return now ? *now = exact.tv_sec : exact.tv_sec;
 }
 
-/* The kernel keeps the real time, so the next three functions shift their deadlines back. */
+/* The kernel keeps the real time, so the next three functions give it this deadline. */
+static struct timespec in_real_time(clockid_t clock, const struct timespec *until) {
+  struct timespec ours, theirs;
+  clock_gettime(clock, &ours);
+  REAL(clock_gettime)(clock, &theirs);
+  return plus(*until, (theirs.tv_sec - ours.tv_sec) * SECOND + theirs.tv_nsec - ours.tv_nsec);
+}
 
 int clock_nanosleep(clockid_t clock, int flags, const struct timespec *until, struct timespec *left) {
-  struct timespec deadline = shifted(*until, flags & TIMER_ABSTIME ? -shift_of(clock) : 0);
+  struct timespec deadline = flags & TIMER_ABSTIME ? in_real_time(clock, until) : *until;
   return REAL(clock_nanosleep)(clock, flags, &deadline, left);
 }
 
 int sem_clockwait(sem_t *semaphore, clockid_t clock, const struct timespec *until) {
-  struct timespec deadline = shifted(*until, -shift_of(clock));
+  struct timespec deadline = in_real_time(clock, until);
   return REAL(sem_clockwait)(semaphore, clock, &deadline);
 }
 
 int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex, const struct timespec *until) {
   /* A condition does not reveal its clock. Only a date is later than the year 2001. */
   clockid_t clock = until->tv_sec > 1000000000 ? CLOCK_REALTIME : CLOCK_MONOTONIC;
-  struct timespec deadline = shifted(*until, -shift_of(clock));
+  struct timespec deadline = in_real_time(clock, until);
   return pthread_cond_clockwait(condition, mutex, clock, &deadline);
 }
 
 /* While the clock is held, timers do not wake an event loop. PostgreSQL and Valkey use another function. */
 int epoll_pwait(int poll, struct epoll_event *events, int most, int timeout, const sigset_t *signals) {
-  int ready = REAL(epoll_pwait)(poll, events, most, timeout, signals);
-  return ready == 0 && timeout > 0 && shared->is_held ? REAL(epoll_pwait)(poll, events, most, -1, signals) : ready;
+  return REAL(epoll_pwait)(poll, events, most, timeout && shared->held_since ? -1 : timeout, signals);
 }

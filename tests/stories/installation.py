@@ -38,15 +38,13 @@ READY_SECONDS = 300.0
 RETRY_DELAYS = (timedelta(minutes=10), timedelta(hours=1))
 """These delays are so long that no retry becomes due unless a test brings the clock forward."""
 MAX_ATTEMPTS = 3
-LONGEST_JUMP = timedelta(days=1)
-"""Schedules cannot have a longer grace, so a longer jump would skip occurrences."""
 
 _LIMITS = ("REQUESTS_PER_SECOND", "NOTIFICATIONS_PER_MINUTE", "RECIPIENT_PER_HOUR", "OWN_REQUESTS_PER_MINUTE")
 _SETTINGS = {
     "TIDINGS_LOG_LEVEL": "warning",
     "TIDINGS_RETRY_DELAYS": ",".join(f"{delay.total_seconds():g}" for delay in RETRY_DELAYS),
     "TIDINGS_MAX_ATTEMPTS": str(MAX_ATTEMPTS),
-    "TIDINGS_SCHEDULE_GRACE_SECONDS": f"{LONGEST_JUMP.total_seconds():g}",
+    "TIDINGS_POOL_SIZE": "3",  # a jump closes connections, and each new one plans all statements again
     # Stories share the installation, so one must not use up the limits of another.
     **{f"TIDINGS_LIMIT_{name}": "0" for name in _LIMITS},
     "TIDINGS_SMS_NUMBER_PER_HOUR": "1000000",

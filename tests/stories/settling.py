@@ -68,20 +68,18 @@ class Settler:
         jobs = _WORK | _LOOKS
         self._next_times = "select " + ", ".join(f'({query}) as "{name}"' for name, query in jobs.items())
 
-    async def settle(self, *, down: Collection[str], not_before: datetime | None = None) -> None:
-        """Jump to `not_before`, and return when a round of all polls has caused no further work.
+    async def settle(self, *, down: Collection[str], goal: datetime) -> None:
+        """Finish the work that is due, and jump to `goal`. Return when a round of polls finds no more work.
 
         The messages of channels that are `down` may stay in their queues.
         """
         with self._clock.held():
             await self._processes.until_idle()
-            if not_before:
-                await self._step(max(not_before - self._clock.now(), timedelta(0)))
-            limit = self._clock.now() + LONGEST_SETTLING
-            await self._finish_work(down, limit)
+            await self._finish_work(down, self._clock.now() + LONGEST_SETTLING)
+            limit = max(goal, self._clock.now()) + LONGEST_SETTLING
             while True:
                 published = await self._database.fetchval(_PUBLISHED)
-                await self._step(POLL)
+                await self._step(max(POLL, goal - self._clock.now()))
                 had_work = await self._finish_work(down, limit)
                 # A channel that is down reports its probes for as long as the outage lasts.
                 if not had_work and (down or published == await self._database.fetchval(_PUBLISHED)):

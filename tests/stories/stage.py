@@ -19,7 +19,7 @@ import aiohttp
 import asyncpg
 
 from stories.arrivals import Arrival, take_arrivals
-from stories.installation import LONGEST_JUMP, OWN_SOURCE, RETRY_DELAYS, Installation, open_installation
+from stories.installation import OWN_SOURCE, RETRY_DELAYS, Installation, open_installation
 from stories.settling import Settler
 
 CONNECTIONS = 16
@@ -93,17 +93,14 @@ class Stage:
 
     async def settle(self) -> None:
         """Return when no work is due anywhere. This moves the clock by five seconds or more."""
-        await self._settler.settle(down=self._outages)
+        await self.advance(timedelta(0))
 
     async def advance(self, distance: timedelta) -> None:
-        """Bring the clock forward, and settle. Work that becomes due on the way is done after the jump.
+        """Bring the clock forward in one jump, and settle.
 
-        The clock also stops once a day. Call `settle` first, so that earlier changes have taken effect.
+        The jump is like a pause of the installation: work that becomes due on the way is done at its end.
         """
-        goal = self.now() + distance
-        while (stop := self.now() + LONGEST_JUMP) < goal:
-            await self._settler.settle(down=self._outages, not_before=stop)
-        await self._settler.settle(down=self._outages, not_before=goal)
+        await self._settler.settle(down=self._outages, goal=self.now() + distance)
 
     async def add_fault(self, fault: Mapping[str, Any]) -> str:
         """Add a fault to the simulator. Returns its id."""
@@ -151,6 +148,10 @@ class Stage:
         """Insert a row into the outbox table, as an application does. Returns its id."""
         insert = "insert into tidings_outbox (request, send_at) values ($1, coalesce($2, now())) returning id"
         return await self.shop.fetchval(insert, json.dumps(request), send_at)
+
+    async def delete_from_outbox(self, row_id: UUID) -> None:
+        """Delete a row from the outbox table."""
+        await self.shop.execute("delete from tidings_outbox where id = $1", row_id)
 
     def errors(self) -> list[str]:
         """The errors that the services have logged since the last call."""

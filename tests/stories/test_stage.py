@@ -91,9 +91,9 @@ def tomorrow_at(stage: Stage, hour: int) -> datetime:
 
 
 async def test_all_clocks_agree_after_a_jump(stage: Stage, ada: Person) -> None:
-    """Services, ids, PostgreSQL and the simulator show the time of the stage."""
-    before = stage.now() + timedelta(hours=5)
-    await stage.advance(timedelta(hours=5))
+    """Services, ids, PostgreSQL and the simulator show the stage's time, also beyond the last partition."""
+    before = stage.now() + timedelta(weeks=6)
+    await stage.advance(timedelta(weeks=6))
     accepted = await ada.send(ada.request())
     [arrival] = await stage.arrivals()
     of_gateway = [datetime.fromisoformat(accepted["accepted_at"]), time_of(UUID(accepted["id"]))]
