@@ -2,6 +2,7 @@
 
 from uuid import UUID, uuid4
 
+import asyncpg
 import pytest
 
 from support.servers import SERVICE_SECRET
@@ -92,3 +93,62 @@ async def test_undo_through_the_link_of_a_former_address(users, add_user):
     assert not await wanted(users, heir)
     await users.post(link(ada, old), data={"resume": "1"})
     assert [await wanted(users, one) for one in (ada, heir)] == [True, True]
+
+
+@pytest.mark.parametrize("then", ["moves", "is erased"])
+async def test_opt_in_of_the_next_user_only_ends_the_opt_out_at_that_address(users, add_user, then):
+    """The user who opted out keeps the opt-out, and so does that user's later address."""
+    old, new = new_address(), new_address()
+    ada = await add_user(email=old)
+    await choose(users, ada, "email", wants=False)
+    await move(users, ada, email=new)
+    if then == "is erased":
+        await users.delete(f"/users/{ada}")
+        ada = await add_user(email=new)
+    bob = await add_user(email=old)
+
+    await choose(users, bob, "email", wants=True)
+
+    assert [await wanted(users, one) for one in (ada, bob)] == [False, True]
+    await move(users, bob, email=new_address())
+    await move(users, ada, email=old)
+    assert [await wanted(users, one) for one in (ada, bob)] == [False, True]
+
+
+@pytest.fixture
+async def connection(users, users_settings):  # noqa: ARG001 - the service creates the tables
+    """A connection to the database of the user service."""
+    opened = await asyncpg.connect(users_settings.database_url, server_settings={"search_path": "users"})
+    yield opened
+    await opened.close()
+
+
+async def test_opt_outs_do_not_name_an_erased_user(users, add_user, connection):
+    """Neither the copies at addresses and other users do, nor an opt-out through a link after the erasure."""
+    shared = new_address()
+    ada, heir = await add_user(email=shared), await add_user(email=shared)
+    await choose(users, ada, "email", wants=False)
+    await move(users, heir, email=new_address())
+    query = "select count(*) from opt_outs where said_by = $1 or subject = uuid_send($1)"
+    assert await connection.fetchval(query, ada) == 4
+    await users.delete(f"/users/{ada}")
+    (await users.post(link(ada, new_address()), data=ONE_CLICK)).raise_for_status()
+    assert await connection.fetchval(query, ada) == 0
+
+
+@pytest.mark.parametrize("earlier", [0, 2000])
+async def test_new_opt_outs_do_not_read_each_other(connection, earlier):
+    """An import stores many in one statement, while the statistics say that none has an author."""
+    insert = """
+        insert into opt_outs (subject, channel, said_by)
+        select uuid_send(gen_random_uuid()), 'email', $2 from generate_series(1, $1)
+    """
+    read = """
+        select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class where relname like 'opt\\_outs%'
+    """
+    await connection.execute("begin; truncate opt_outs")
+    await connection.execute(insert, earlier, None)
+    await connection.execute("analyze opt_outs")
+    before = await connection.fetchval(read)
+    await connection.execute(insert, 200, uuid4())
+    assert await connection.fetchval(read) - before <= 200

@@ -3,11 +3,13 @@
 alter table opt_outs add said_by uuid;
 
 -- These are triggers, because processes of earlier releases also store opt-outs and erase users.
-create function share_opt_out() returns trigger language plpgsql set search_path from current as $$
+-- Only the primary key may find the row. By outdated statistics, each row of an import would read all the others.
+create function share_opt_out() returns trigger language plpgsql set search_path from current set enable_seqscan = off as $$
 begin
-    update opt_outs set said_by = null
-    where (subject, channel, category) = (new.subject, new.channel, new.category)
-        and said_by is not null and said_by is distinct from new.said_by;
+    if (select said_by is not null and said_by is distinct from new.said_by from opt_outs
+        where (subject, channel, category) = (new.subject, new.channel, new.category)) then
+        update opt_outs set said_by = null where (subject, channel, category) = (new.subject, new.channel, new.category);
+    end if;
     return new;
 end
 $$;
