@@ -192,6 +192,17 @@ async def test_results_count_digested_events_apart(comments):
         await gateway.run("results")
 
 
+async def test_digested_events_do_not_count_for_the_order_of_groups(comments):
+    """A group's place follows its `total`. A group with nothing but digested events is still listed."""
+    await comments.close(*await comments.send(3))
+    (digest,) = await comments.digests()
+    await comments.report(digest["notification_id"], Status.SENT)
+    groups = (await comments.site.gateway.get("/v1/results?split=template_id")).json()["groups"]
+    totals = {one["name"]: one["counts"]["total"] for one in groups}
+    assert totals[comments.name] == 0
+    assert list(totals.values()) == sorted(totals.values(), reverse=True)
+
+
 async def test_channel_that_the_digest_lacks_is_not_held(site):
     """If the digest's template has no push form, only the email waits."""
     short = await site.world.add_template(f"short-{uuid4().hex}", {"email": {"subject": "Hi", "text": "Hi"}})

@@ -89,7 +89,7 @@ def _whole_days(periods: Sequence[Span]) -> Span:
 def _figures(row: asyncpg.Record) -> Figures:
     attempted = row["sent"] + row["refused"] + row["failed"]
     counts = ResultCounts(
-        total=row["total"] - row["digested"],
+        total=row["total"],
         skipped=row["skipped"] - row["digested"],
         attempted=attempted,
         sent=row["sent"] - row["returned"],
@@ -150,7 +150,7 @@ select hour, sandbox, channel, template_id, coalesce(broadcast_id::text, '') as 
     case when {_WAS_SENT} then change * coalesce(label[1]::integer, 0) else 0 end as parts
 from (select *, string_to_array(labels, ' ') as label from changes offset 0) as changes
 """
-_TOTAL = "sum(waiting + skipped + sent + refused + failed)"
+_TOTAL = "sum(waiting + skipped - digested + sent + refused + failed)"
 # One statement reads both tables, so that changes that are being added are counted once.
 _READ = f"""
 with changes as (select * from result_changes), summed as materialized (
@@ -170,7 +170,7 @@ with changes as (select * from result_changes), summed as materialized (
 )
 select name, period, {_TOTAL} as total, {_SUMS}, {", ".join(map(_could_be, Reaction))}
 from summed group by cube (name, period)
-having {_TOTAL} > 0 and (name is null or name in (select name from largest))
+having {_TOTAL} + sum(digested) > 0 and (name is null or name in (select name from largest))
 order by total desc, name
 """
 _AT_LEVELS = " union all ".join(
