@@ -18,6 +18,13 @@ SENT_AGAIN = "[sent again: "
 """The start of a remark at the end of the `detail` of a send that may be a duplicate."""
 
 
+class EventFacts(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Facts about all events of a digest, including those that it does not list."""
+
+    some_have_fallbacks: bool = False
+    some_name_no_address: bool = False
+
+
 class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=False):
     """One notification on its way to a channel worker. The broker's message id is `notification_id`."""
 
@@ -54,6 +61,19 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """All channels of the request in order, if its template chose them. The user may lack their addresses."""
     is_digest: bool = False
     """Its `variables` are `DigestVariables`."""
+    of_events: EventFacts | msgspec.UnsetType = msgspec.UNSET
+    """Set by gateways that can replace a digest: in digests, and in single events that left a closed one."""
+
+    @property
+    def has_events(self) -> bool:
+        """Whether other notifications may have it as their `digest_id`."""
+        return self.is_digest or bool(self.of_events)
+
+    @property
+    def listed_events(self) -> list[dict[str, Any]]:
+        """The events in a digest. The variables of a dead letter can be edited, so they may have any form."""
+        events = self.variables.get("events") if self.is_digest else None
+        return [one for one in events if isinstance(one, dict)] if isinstance(events, list) else []
 
     @property
     def begins_at(self) -> datetime:

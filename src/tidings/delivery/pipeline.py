@@ -99,7 +99,9 @@ class Pipeline(Generic[Content, Target]):
                 return Attempt(found)
             history = found
             _note_history(trace, history)
-        prepared = await self._preparation.prepare(message, trace, at=now(), looked_up=contact)
+        prepared = await self._preparation.prepare(
+            message, trace, at=now(), looked_up=contact, is_begun=bool(history)
+        )
         if isinstance(prepared, Prepared):
             await self._quotes.remember(message)
             is_single = self._channel.name in prepared.outbound_messages
@@ -117,7 +119,7 @@ class Pipeline(Generic[Content, Target]):
 
     async def send_again(self, message: DeliveryMessage, key: str, *, after: str) -> Outcome:
         """Send to one device again, because the send with the provider's id `after` did not arrive."""
-        prepared = await self._preparation.prepare(message, Trace(), at=now())
+        prepared = await self._preparation.prepare(message, Trace(), at=now(), is_begun=True)
         if not isinstance(prepared, Prepared):
             return prepared
         if key not in prepared.outbound_messages:

@@ -59,7 +59,7 @@ class ProvidedVariables:
         return self._default if sender is None else {name: getattr(sender, name) for name in TEMPLATE_FIELDS}
 
     async def _people(self, wanted: set[str], message: DeliveryMessage, contact: Contact) -> dict[str, Any]:
-        events = _events_in(message) if message.is_digest else []
+        events = message.listed_events
         named = [event.get("actor_id") for event in reversed(events)] or [message.actor_id]
         actor_ids = list(dict.fromkeys(one for one in named if isinstance(one, str)))
         user_id = str(contact.user_id)
@@ -80,12 +80,6 @@ class ProvidedVariables:
             "events": [{**event, "actor": actors.get(str(event.get("actor_id")))} for event in events],
         }
         return {name: value for name, value in people.items() if name in wanted}
-
-
-def _events_in(message: DeliveryMessage) -> list[dict[str, Any]]:
-    """The events of a digest. The variables of a dead letter can be edited, so they may have any form."""
-    events = message.variables.get("events")
-    return [one for one in events if isinstance(one, dict)] if isinstance(events, list) else []
 
 
 def with_stand_ins(added: Variables, locale: str) -> Iterator[Variables]:

@@ -6,7 +6,7 @@ and `variables` check the values that callers send. `handlebars` and `merge_tags
 services.
 """
 
-from tidings.rendering.faults import Fault, RenderError
+from tidings.rendering.faults import Fault, RenderError, UnfitResult
 from tidings.rendering.locales import pick_locale
 from tidings.rendering.renderer import Renderer
 from tidings.rendering.schemas import check_schema
@@ -20,6 +20,7 @@ __all__ = [
     "RenderError",
     "Renderer",
     "TemplateReader",
+    "UnfitResult",
     "check_partial",
     "check_schema",
     "check_variables",

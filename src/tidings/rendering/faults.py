@@ -28,6 +28,10 @@ class RenderError(ValueError):
         self.faults = tuple(faults)
 
 
+class UnfitResult(RenderError):
+    """A template was rendered, but its channel cannot send the result, for example because it is too long."""
+
+
 def without_place(message: str) -> tuple[int | None, str]:
     """Split an error message into its line number and its text, to show them beside the field.
 

@@ -13,7 +13,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering.engine import Engine, EngineError
-from tidings.rendering.faults import Fault, RenderError
+from tidings.rendering.faults import Fault, RenderError, UnfitResult
 from tidings.rendering.fitting import fitted
 from tidings.rendering.locales import format_locale, pick_locale
 from tidings.rendering.meaning import may_have_zeros
@@ -95,7 +95,7 @@ class Renderer:
             return cast("M", template.forms[locale].on(channel).filled(filled))
         except UnfitText as error:
             message = f"{channel}.{error.field} ({locale}) {error}"
-            raise RenderError([Fault(path=path_to(locale, channel, error.field), message=message)]) from error
+            raise UnfitResult([Fault(path=path_to(locale, channel, error.field), message=message)]) from error
 
     def _fill(
         self,

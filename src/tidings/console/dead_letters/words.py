@@ -78,8 +78,14 @@ CAUSES: Final = {
 }
 SKIPPED: Final = {
     "already_replayed": "already replayed",
-    "already_sent": "delivered after all",
+    "already_sent": "that the user may already have",
+    "broadcast_ended": "of a stopped broadcast",
+    "broadcast_paused": "of a paused broadcast",
+    "broadcast_changed": "edited before their broadcast was corrected",
+    "redacted_broadcast": "of a broadcast whose content was deleted",
+    "warm_up_used": "over the limit of a broadcast's warm-up",
     "already_cancelled": "cancelled",
+    "removed_from_topic": "about topics that the user was removed from",
     "already_expired": "expired",
     "missing_variable": "without a required variable",
     "invalid_variables": "with invalid variables",

@@ -6,7 +6,6 @@ from typing import Self
 from uuid import UUID
 
 from tidings.contracts.codes import Reached, Reason, Status
-from tidings.contracts.messages import StatusEvent
 
 _ORDER = list(Reached)
 _BY_STATE = {Status.SENT: Reached.SENT, Status.DELIVERED: Reached.DELIVERED}
@@ -24,13 +23,13 @@ class First:
 
     @classmethod
     def of(
-        cls, fallback_id: UUID, status: Status, reason: Reason | None, events: Iterable[StatusEvent]
+        cls, fallback_id: UUID, status: Status, reason: Reason | None, remarks: Iterable[Reason | None]
     ) -> Self:
-        """A first notification with its state and the latest events.
+        """A first notification with its state and the reasons of its latest events.
 
         A displayed notification counts as displayed even if its state says that it bounced on another device.
         """
-        signs = [_BY_STATE.get(status), *(_BY_REMARK.get(event.reason) for event in events if event.reason)]
+        signs = [_BY_STATE.get(status), *(_BY_REMARK.get(one) for one in remarks if one)]
         return cls(fallback_id, status, reason, max(filter(None, signs), key=_ORDER.index, default=None))
 
     @property
@@ -58,7 +57,7 @@ def decide_fallback(first: First, unless: Reached) -> NotSent | AtOnce | None:
     if first.status is Status.CANCELLED:
         return NotSent(first.reason, "The first notification was cancelled")
     if first.reason is Reason.DIGESTED:
-        return NotSent(Reason.NOT_NEEDED, "The first notification went into a digest")
+        return None  # the digest's outcome decides (sending/digests/following.py)
     if first.status.settled and first.status not in _BY_STATE:
         return AtOnce()
     return None

@@ -67,7 +67,7 @@ class Progress:
             First.of(
                 one.fallback_id,
                 *self._states[one.id],
-                (event for event in self.events if event.notification_id == one.id),
+                (event.reason for event in self.events if event.notification_id == one.id),
             )
             for one in self.locked.values()
             if one.fallback_id

@@ -5,9 +5,10 @@
 | `mark_queued` | the broker has confirmed the message |
 | `NotificationStates.advance` | workers and providers have reported events |
 | `NotificationStates.finish` | the gateway ends notifications, for example by a cancel or with a digest |
+| `NotificationStates.decide` | the outcome of a digest ends the fallbacks of its events, or makes them due |
 
-The last two also write the timeline, decide about fallbacks and store callbacks, in the same transaction. So
-a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it like any other.
+`advance` and `finish` also write the timeline, decide about fallbacks and store callbacks, in the same
+transaction. So a fallback that is still `scheduled` when it is due is needed, and the sweeper sends it.
 
 Notifications are locked together with their fallbacks, in the order of their ids. All code that locks several
 notifications does so, which prevents deadlocks.
@@ -108,6 +109,10 @@ class NotificationStates:
         """
         ended, firsts = await _end(connection, endings, digests)
         await self._callbacks.record(connection, moves=[*ended, *await _decide_fallbacks(connection, firsts)])
+
+    async def decide(self, connection: Connection, firsts: Iterable[First]) -> None:
+        """Decide about the fallbacks of events, from the states of their digests, inside a `transaction`."""
+        await self._callbacks.record(connection, moves=await _decide_fallbacks(connection, firsts))
 
 
 async def mark_queued(database: Database, ids: Sequence[UUID], *, at: Sequence[datetime]) -> None:

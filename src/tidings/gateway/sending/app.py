@@ -29,7 +29,9 @@ from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadca
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.cancel.canceller import open_cancelling
 from tidings.gateway.sending.dead_letters.app import build_dead_letters
+from tidings.gateway.sending.digests.closed_store import NEXT_CHANGE
 from tidings.gateway.sending.digests.closing import DigestCloser
+from tidings.gateway.sending.digests.following import DigestFollower
 from tidings.gateway.sending.digests.holding import DigestHolds
 from tidings.gateway.sending.digests.rescheduling import DigestRescheduler
 from tidings.gateway.sending.digests.store import NEXT_DIGEST, WHILE_HELD
@@ -71,8 +73,9 @@ async def open_sending(
     users = UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     origins = Origins(database, resolver, RunningChecks(users, resolver.templates))
     letters = build_dead_letters(database, dispatcher, states, origins)
+    digests = DigestFollower(database, users, states, dispatcher.hand_over)
     async with open_cancelling(settings.cache_url, database, states) as canceller:
-        removals = Removals(RemovalStore(database), canceller, dispatcher.hand_over)
+        removals = Removals(RemovalStore(database), canceller, digests)
         acceptance = Acceptance(store, dispatcher, resolver, removals)
         broadcasts = build_broadcasts(
             database,
@@ -101,7 +104,7 @@ async def open_sending(
             consumers=letters.consumers,
             jobs=[
                 _schedule_job(connections, resolver, access.limits, acceptance),
-                *_digest_and_time_zone_jobs(connections, notifications),
+                *_digest_and_time_zone_jobs(connections, notifications, digests),
                 Job("removals", removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
                 *broadcasts.jobs,
                 *letters.jobs,
@@ -130,7 +133,9 @@ def _schedule_job(
     return Job("schedules", worker.work, due=NEXT_SCHEDULE, waits="schedules_wait", failed="schedules_failed")
 
 
-def _digest_and_time_zone_jobs(connections: Connections, notifications: NotificationParts) -> list[Job]:
+def _digest_and_time_zone_jobs(
+    connections: Connections, notifications: NotificationParts, follower: DigestFollower
+) -> list[Job]:
     """The jobs of digests, and the job that follows users' time zones, for digests and schedules."""
     database, users = connections.database, UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
     closer = DigestCloser(database, users, notifications.states, notifications.dispatcher)
@@ -139,6 +144,7 @@ def _digest_and_time_zone_jobs(connections: Connections, notifications: Notifica
     job = partial(Job, waits="digests_wait", failed="digests_failed", outages=(RemoteProblem,))
     return [
         job("digests", closer.close_due, due=NEXT_DIGEST),
+        job("digest_changes", follower.follow_changes, due=NEXT_CHANGE),
         job("digest_periods", times.follow_categories, due=WHILE_HELD, pause=5),
         job("moves", moves.follow, every=5, retry=10, waits="moves_wait", failed="moves_failed"),
     ]

@@ -240,17 +240,6 @@ async def test_held_fallback_keeps_its_time(comments):
     )
 
 
-async def test_digested_events_need_no_fallback(comments):
-    """The fallbacks of digested events are cancelled, even if the digest closes after their time."""
-    await comments.site.world.add_device(comments.user_id, uuid4().hex)
-    pairs = [await comments.send_all(channel="push", fallback=TO_EMAIL) for _ in range(2)]
-    ids = [one for pair in pairs for one in pair]
-    await comments.make_due(*ids)
-    await comments.site.gateway.run("sweep.normal")
-    await comments.site.gateway.drain()
-    assert await comments.states(*ids) == [DIGESTED, NOT_NEEDED] * 2
-
-
 async def test_fallback_of_a_single_event_counts_from_its_sending(comments):
     """An event that is sent as itself has the whole time before its fallback."""
     await comments.site.world.add_device(comments.user_id, uuid4().hex)

@@ -108,13 +108,17 @@ def next_dispatch(priority: Priority) -> str:
     """
 
 
-# A trigger makes short rows whole. If a digest is late, the fallbacks of its events wait for it.
+# A trigger makes short rows whole. The fallbacks of events wait if their digest is late, or if its outcome
+# has not been applied to them yet.
 _LEASE_DUE = f"""
 with due as materialized (
     select id from notifications n
     where message ->> 'priority' = $4 and dispatch_at <= $1 and channel = any($5::text[])
         and ({HELD}) is not true
-        and (fallback_of is null or (select {HELD} from notifications where id = n.fallback_of) is not true)
+        and (fallback_of is null or (
+            select {HELD} or digest_id in (select digest_id from digest_changes)
+            from notifications where id = n.fallback_of
+        ) is not true)
     order by dispatch_at limit $3 for update skip locked
 )
 update notifications set dispatch_at = $2

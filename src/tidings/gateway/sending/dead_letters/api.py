@@ -27,7 +27,7 @@ from tidings.gateway.sending.dead_letters.filters import BY_QUERY, INVALID
 from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer, ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
-from tidings.gateway.sending.resend.origins import OF_BROADCAST
+from tidings.gateway.sending.resend.origins import OF_ORIGIN
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.errors import Unprocessable
 from tidings.kit.http.examples import example_of
@@ -140,8 +140,7 @@ async def edit_dead_letter(
     operation_class=example_of(request=examples.NEW_REPLAY, answer=examples.REPLAYED),
     errors={
         403: SENDER_NOT_ALLOWED,
-        409: "`already_replayed`, `already_sent`, `already_cancelled`, `dead_letter_changed`, "
-        f"{OF_BROADCAST}",
+        409: f"`already_replayed`, `already_sent`, `already_cancelled`, `dead_letter_changed`, {OF_ORIGIN}",
         422: UNDELIVERABLE,
         503: "`database_unavailable`, `templates_unavailable` or `users_unavailable`",
     },

@@ -6,8 +6,6 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from uuid import UUID
 
-import asyncpg
-import structlog
 from prometheus_client import Counter
 
 from tidings.client.internal.users import UsersClient
@@ -18,10 +16,8 @@ from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.states import NotificationStates
-from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.digests import store
-from tidings.gateway.sending.digests.contents import digests_of
+from tidings.gateway.sending.digests.contents import add_digests
 from tidings.gateway.sending.digests.holding import category_of, needs_fallback
 from tidings.gateway.sending.digests.rescheduling import due_too_early
 from tidings.gateway.sending.digests.store import HeldNotification
@@ -33,8 +29,6 @@ CLOSING_TIMEOUT = 60.0
 """No caller waits for it, and a digest that took too long would never be closed."""
 
 EVENTS = Counter("tidings_digest_events_total", "Events of due digests, by outcome", ["outcome"])
-
-log = structlog.get_logger(__name__)
 
 _ENDINGS: dict[Reason, tuple[Status, str | None]] = {
     Reason.DIGESTED: (Status.SUPPRESSED, None),
@@ -129,7 +123,7 @@ class DigestCloser:
     async def _apply(self, connection: Connection, plan: _Plan) -> list[Dispatch]:
         if plan.postponed:
             await store.reschedule(connection, plan.postponed)
-        rows = await _add_digests(connection, plan.digests) if plan.digests else []
+        rows = await add_digests(connection, plan.digests)
         dispatches = [Dispatch.of(row) for row in rows if row]
         digest_ids: dict[UUID, UUID] = {}
         for row, (_, events) in zip(rows, plan.digests, strict=True):
@@ -138,39 +132,30 @@ class DigestCloser:
             else:
                 plan.alone += events
         plan.digests = [digest for row, digest in zip(rows, plan.digests, strict=True) if row]
+        # The time of a fallback counts from now, as if its event were sent alone.
+        if firsts := [one for _, events in plan.digests for one in events if one.fallback_id]:
+            await store.reschedule(connection, dict.fromkeys(firsts, now()))
         if plan.alone:
             dispatches += await store.release(connection, plan.alone)
         await self._states.finish(connection, _endings(plan.left_out, digest_ids), digests=digest_ids)
         return dispatches
 
 
+def by_address(events: Sequence[HeldNotification], contact: Contact | None) -> list[list[HeldNotification]]:
+    """The events of a key for each address. Those that name none go to the user's own."""
+    kind = CHANNELS[Channel(events[0].channel)].single_kind
+    own = (getattr(contact, kind.name) or "") if kind and contact else ""
+    groups = defaultdict(list)
+    for event in events:
+        groups[kind.key(event.address or own) if kind else own].append(event)
+    return list(groups.values())
+
+
 def _due_by_address(
     events: Sequence[HeldNotification], contact: Contact | None
 ) -> list[list[HeldNotification]]:
-    """The events of a key for each address that has a due one. Those that name none go to the user's own."""
-    kind, moment = CHANNELS[Channel(events[0].channel)].single_kind, now()
-    own = (getattr(contact, kind.name) or "") if kind and contact else ""
-    by_address = defaultdict(list)
-    for event in events:
-        by_address[kind.key(event.address or own) if kind else own].append(event)
-    return [same for same in by_address.values() if any(one.send_at <= moment for one in same)]
-
-
-async def _add_digests(
-    connection: Connection, digests: Sequence[tuple[str, list[HeldNotification]]]
-) -> Sequence[NewRow | None]:
-    """Store digests. None stands for one that its events make impossible. It must not stop all others."""
-    wanted = [(template_id, [one.id for one in events]) for template_id, events in digests]
-    try:
-        async with connection.transaction():
-            rows = await digests_of(connection, wanted)
-            await add_notifications(connection, rows)
-    except (ValueError, RecursionError, asyncpg.DataError, asyncpg.ProgramLimitExceededError) as error:
-        if len(digests) > 1:
-            return [row for one in digests for row in await _add_digests(connection, [one])]
-        log.warning("digest_not_built", notification_id=str(wanted[0][1][0]), error=type(error).__name__)
-        return [None]
-    return rows
+    moment = now()
+    return [same for same in by_address(events, contact) if any(one.send_at <= moment for one in same)]
 
 
 def _endings(left_out: Mapping[HeldNotification, Reason], digested: Iterable[UUID]) -> list[StatusEvent]:

@@ -1,19 +1,23 @@
 """Builds digests from their events."""
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 from uuid import UUID
 
 import asyncpg
 import msgspec
+import structlog
 from msgspec.structs import replace
 
 from tidings.contracts.codes import Priority
 from tidings.contracts.digests import BRAND, MOST_LISTED, DigestedEvent, DigestVariables
-from tidings.contracts.messages import DeliveryMessage
+from tidings.contracts.messages import DeliveryMessage, EventFacts
+from tidings.contracts.topics import has_name, prefixes_of
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.digests.holding import category_of
+from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
 
@@ -22,8 +26,62 @@ LISTED_BYTES: Final = 256 * 1024
 
 _message = msgspec.json.Decoder(DeliveryMessage).decode
 
+log = structlog.get_logger(__name__)
 
-async def digests_of(connection: Connection, wanted: Sequence[tuple[str, Sequence[UUID]]]) -> list[NewRow]:
+
+class Origin(NamedTuple):
+    """The properties that notifications inherit from the digest that they replace."""
+
+    replay_of: UUID | None = None
+    keeps_addresses: bool = True
+
+
+_NEW: Final = Origin()
+
+
+async def add_digests(
+    connection: Connection, digests: Sequence[tuple[str, list[HeldNotification]]], origin: Origin = _NEW
+) -> Sequence[NewRow | None]:
+    """Store digests. None stands for one that its events make impossible. It must not stop all others."""
+    if not digests:
+        return []
+    wanted = [(template_id, [one.id for one in events]) for template_id, events in digests]
+    try:
+        async with connection.transaction():
+            rows = await digests_of(connection, wanted, origin)
+            await add_notifications(connection, rows)
+    except (ValueError, RecursionError, asyncpg.DataError, asyncpg.ProgramLimitExceededError) as error:
+        if len(digests) > 1:
+            return [row for one in digests for row in await add_digests(connection, [one], origin)]
+        log.warning("digest_not_built", notification_id=str(wanted[0][1][0]), error=type(error).__name__)
+        return [None]
+    return rows
+
+
+async def add_singles(
+    connection: Connection, events: Sequence[HeldNotification], origin: Origin
+) -> dict[HeldNotification, NewRow]:
+    """Store a copy of each event of a closed digest. The events are finished, so they cannot be sent."""
+    by_id, rows = {one.id: one for one in events}, {}
+    for found in await connection.fetch(_SINGLES, *span_of(by_id)):
+        event, copy_id = by_id[found["id"]], new_id()
+        message = replace(
+            _message(found["rest"]),
+            notification_id=copy_id,
+            request_id=f"digest-{copy_id}",
+            variables=msgspec.Raw(found["variables"]),  # they may be the reason why no digest can be built
+            accepted_at=now(),
+            due_at=None,
+            of_events=EventFacts(some_have_fallbacks=event.fallback_id is not None),
+        )
+        rows[event] = _row(message, found, origin)
+    await add_notifications(connection, list(rows.values()))
+    return rows
+
+
+async def digests_of(
+    connection: Connection, wanted: Sequence[tuple[str, Sequence[UUID]]], origin: Origin = _NEW
+) -> list[NewRow]:
     """A new digest for each pair of a template's id and the ids of locked events for one digest."""
     places = {one: place for place, (_, ids) in enumerate(wanted) for one in ids}
     span = span_of(places)
@@ -32,24 +90,36 @@ async def digests_of(connection: Connection, wanted: Sequence[tuple[str, Sequenc
     listed: list[list[asyncpg.Record]] = [[] for _ in wanted]
     for event in await connection.fetch(_LISTED, *newest, [places[one] for one in newest.ids], LISTED_BYTES):
         listed[event["place"]].append(event)
-    return [_digest(wanted[row["place"]][0], row, listed[row["place"]]) for row in rows]
+    return [
+        _row(_digest(template_id, summary, events), events[-1], origin)
+        for (template_id, _), summary, events in zip(wanted, rows, listed, strict=True)
+    ]
 
 
-def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]) -> NewRow:
+def _row(message: DeliveryMessage, event: asyncpg.Record, origin: Origin) -> NewRow:
+    if not origin.keeps_addresses:
+        message = replace(message, address=None)
+    body, owner, headers = msgspec.json.encode(message), event["owner"], event["headers"]
+    return NewRow(message=message, body=body, owner=owner, headers=headers, replay_of=origin.replay_of)
+
+
+def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.Record]) -> DeliveryMessage:
     """The digest has what its events have in common. Otherwise it is like the newest."""
     messages = [_message(event["message"]) for event in listed]
     newest, last, digest_id = messages[-1], listed[-1], new_id()
+    sender = newest.variables.get(BRAND, msgspec.UNSET)
+    has_one_sender = all(one.variables.get(BRAND, msgspec.UNSET) == sender for one in messages)
     variables = DigestVariables(
         category=category_of(last["digest_key"]),
         count=summary["count"],
         actor_count=summary["actor_count"],
         events=[_event(message) for message in messages],
-        sender=newest.variables.get(BRAND, msgspec.UNSET),
+        sender=sender if has_one_sender else msgspec.UNSET,
     )
     email = newest.email
     if email and not summary["has_one_name"]:
         email = replace(email, from_name=None, from_name_for=None)
-    message = DeliveryMessage(
+    return DeliveryMessage(
         notification_id=digest_id,
         request_id=f"digest-{digest_id}",
         channel=newest.channel,
@@ -62,12 +132,21 @@ def _digest(template_id: str, summary: asyncpg.Record, listed: Sequence[asyncpg.
         accepted_at=now(),
         email=email,
         sandbox=newest.sandbox,
-        topic=newest.topic if summary["has_one_topic"] else None,
+        topic=_common_topic(summary["first_topic"], summary["last_topic"]),
         template_channels=newest.template_channels,
         is_digest=True,
+        of_events=EventFacts(
+            some_have_fallbacks=summary["some_have_fallbacks"],
+            some_name_no_address=summary["some_name_no_address"],
+        ),
     )
-    body = msgspec.json.encode(message)
-    return NewRow(message=message, body=body, owner=last["owner"], headers=last["headers"])
+
+
+def _common_topic(first: str, last: str) -> str | None:
+    """The topic or the longest prefix that covers all topics from `first` to `last`, if there is one."""
+    if first == last:
+        return first or None
+    return next((one for one in reversed(prefixes_of(first)) if last.startswith(one) and has_name(one)), None)
 
 
 def _event(message: DeliveryMessage) -> DigestedEvent:
@@ -89,7 +168,9 @@ cross join lateral (select * from notifications where id = event_id and id betwe
 _SUMMARIES = f"""
 select place, count(*), count(distinct actor_id) as actor_count,
     (array_agg(id order by accepted_at desc, id desc))[:$5] as newest,
-    count(distinct coalesce(topic, '')) = 1 as has_one_topic,
+    min(coalesce(topic, '')) as first_topic, max(coalesce(topic, '')) as last_topic,
+    bool_or(fallback_id is not null) as some_have_fallbacks,
+    bool_or(message ->> 'address' is null) as some_name_no_address,
     count(distinct coalesce(message #>> '{{email,from_name}}', '')) = 1 as has_one_name,
     max(message ->> 'address') as address,
     bool_and(message ->> 'priority' = 'bulk') as is_bulk
@@ -103,3 +184,7 @@ select place, owner, headers, digest_key, message::text from (
 ) as newest
 where bytes <= $5 or number = 1 order by number desc
 """  # noqa: S608 - the same
+_SINGLES = """
+select id, owner, headers, (message - 'variables')::text as rest, (message -> 'variables')::text as variables
+from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id
+"""

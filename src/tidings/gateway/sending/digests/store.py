@@ -26,12 +26,19 @@ MOST_KEYS: Final = 250
 _OURS: Final = f"{HELD} and channel = any('{{{','.join(Channel)}}}'::text[])"
 NEXT_DIGEST: Final = f"select send_at from notifications where {_OURS} order by send_at limit 1"
 WHILE_HELD: Final = f"select now() from ({NEXT_DIGEST}) as held"
+EVENT_COLUMNS: Final = """
+id, digest_key, user_id, channel, message ->> 'address', topic, accepted_at, send_at,
+case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
+fallback_id, fallback_of, group_id
+"""
+"""SQL for the fields of a `HeldNotification`."""
 
+_LISTED_IDS = '$.variables.events[*].id ? (@ like_regex "^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$")'
 _WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].address is None]
 
 
 class HeldNotification(msgspec.Struct, frozen=True, gc=False):
-    """A notification that waits for a digest. Only a fallback has an `earliest` time."""
+    """A notification that waits for a digest, or is in one. Only a fallback has an `earliest` time."""
 
     id: UUID
     key: bytes
@@ -45,6 +52,19 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     fallback_id: UUID | None
     fallback_of: UUID | None
     group_id: UUID | None
+
+
+def events_of(digest: str) -> str:
+    """SQL for whether the notification `e` is an event of the row `digest`.
+
+    The events of a repeat keep the id of the digest that was sent, so only its list leads to them. That list
+    can be edited in a dead letter.
+    """
+    return f"""e.digest_id is not null and e.user_id = {digest}.user_id and e.id = any(array(
+        select id from notifications where digest_id = {digest}.id
+        union
+        select (listed #>> '{{}}')::uuid from jsonb_path_query({digest}.message, '{_LISTED_IDS}') as listed
+    ))"""
 
 
 async def due_keys(connection: Connection) -> dict[bytes, str]:
@@ -145,9 +165,7 @@ select held.* from unnest($1::bytea[]) as key cross join lateral (
 ) as held limit $2
 """
 _LOCK = f"""
-select {HELD}, id, digest_key, user_id, channel, message ->> 'address', topic, accepted_at, send_at,
-    case when fallback_of is not null then (message ->> 'due_at')::timestamptz end,
-    fallback_id, fallback_of, group_id
+select {HELD}, {EVENT_COLUMNS}
 from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id for update
 """
 # The ids of a group begin with its own, and have the same time. So the index by user leads to a few rows,

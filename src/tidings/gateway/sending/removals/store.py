@@ -6,14 +6,10 @@ from datetime import datetime, timedelta
 from typing import Final
 from uuid import UUID
 
-from tidings.contracts.codes import Channel, Status
-from tidings.gateway.notifications.redaction import redact
-from tidings.gateway.notifications.storage.id_spans import span_of
-from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.notifications.store import add_notifications
+from tidings.contracts.codes import Channel
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
-from tidings.gateway.sending.digests.contents import digests_of
-from tidings.kit.database import Connection, Database
+from tidings.gateway.sending.digests.store import events_of
+from tidings.kit.database import Database
 from tidings.kit.ids import now
 
 NEXT_REMOVAL: Final = "select min(look_again_at) from removals"
@@ -52,7 +48,8 @@ class RemovalStore:
         return [FollowerRemoval(**row) for row in await self._database.fetch(_SINCE, moment)]
 
     async def delete(self, removal: FollowerRemoval) -> None:
-        await self._database.execute("delete from removals where id = $1", removal.id)
+        """End the watch for late events. Some past removals that concern no notification are deleted too."""
+        await self._database.execute(_DELETE, removal.id, MOST_SELECTED, limit=CANCEL_MANY_TIMEOUT)
 
     async def waiting(self, removal: FollowerRemoval, *, without: Collection[UUID]) -> list[UUID]:
         """Some of the notifications to cancel. The digests among them are noted as withdrawn."""
@@ -63,40 +60,17 @@ class RemovalStore:
             rows = await connection.fetch(_WAITING, *terms, list(Channel), list(without), MOST_SELECTED)
         return [row["id"] for row in rows]
 
-    async def replace_digests(self, removal: FollowerRemoval) -> list[NewRow]:
-        """Store a new digest for the other events of each cancelled one; returns the new digests."""
-        made = []
-        for found in await self._database.fetch(_WITHDRAWN, removal.user_ids):
-            async with self._database.transaction(limit=CANCEL_MANY_TIMEOUT) as connection:
-                made += await _replace(connection, found["id"])
-        return made
-
-
-async def _replace(connection: Connection, digest_id: UUID) -> list[NewRow]:
-    old = await connection.fetchrow(_DIGEST, digest_id)
-    if old and not Status(old["status"]).settled:
-        return []
-    is_first = await connection.fetchval(
-        "delete from withdrawn_digests where id = $1 returning true", digest_id
-    )
-    if not is_first or not old or old["status"] != Status.CANCELLED or old["redacted_at"]:
-        return []
-    made = []
-    if others := [row["id"] for row in await connection.fetch(_OTHER_EVENTS, digest_id)]:
-        made = await digests_of(connection, [(old["template_id"], others)])
-        await add_notifications(connection, made)
-        await connection.execute(_MOVE_EVENTS, *span_of(others), made[0].message.notification_id)
-    # Otherwise it could be sent again, with the text that the user must not read.
-    await redact(connection, [digest_id], erased=False)
-    await connection.execute(_EXPLAIN, digest_id, REASON)
-    return made
-
 
 def _covers(name: str, topic: str) -> str:
     """SQL for `contracts.topics.covers`."""
     return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
 
 
+WAS_REMOVED: Final = f"""exists (
+    select from past_removals r
+    where r.user_id = e.user_id and e.accepted_at <= r.removed_at and {_covers("r.topic", "e.topic")}
+)"""
+"""SQL for whether the user of the event `e` has been removed from its topic since."""
 _COLUMNS = "id, user_ids, topic, actor, removed_at"
 # Only gateways of earlier releases read `only_tests`.
 _ADD = f"insert into removals ({_COLUMNS}, look_again_at, only_tests) values ($1, $2, $3, $4, $5, $6, false)"
@@ -111,25 +85,20 @@ _SINCE = f"select {_COLUMNS} from removals where removed_at >= $1"
 # Each part of the union fits an index (migrations/indexes.sql).
 _WAITING = f"""
 with of_users as (
-    select id, user_id, topic, accepted_at, message from notifications
+    select id, request_id, user_id, topic, accepted_at, message from notifications
     where user_id = any($1::text[]) and channel = any($4::text[])
         and status in ('scheduled', 'parked', 'retrying')
     union all
-    select id, user_id, topic, accepted_at, message from notifications
+    select id, request_id, user_id, topic, accepted_at, message from notifications
     where user_id = any($1::text[]) and status in ('accepted', 'queued')
 ), found as (
     select id, user_id, message @> '{{"is_digest": true}}' as is_digest from of_users n
     where id <> all($5::uuid[]) and case
-        when message @> '{{"is_digest": true}}' then exists (
-            with recursive originals (id) as (
-                select n.id union
-                select (select replay_of from notifications where id = originals.id) from originals
-            )
+        when accepted_at <= $3 and {_covers("$2::text", "topic")} then true
+        when starts_with(request_id, 'digest-') then exists (
             select from notifications e
-            where e.digest_id = any(array(table originals)) and e.accepted_at <= $3
-                and {_covers("$2::text", "e.topic")}
+            where {events_of("n")} and e.accepted_at <= $3 and {_covers("$2::text", "e.topic")} offset 0
         )
-        else accepted_at <= $3 and {_covers("$2::text", "topic")}
     end
     limit $6
 ), noted as (
@@ -138,25 +107,10 @@ with of_users as (
 )
 select id from found
 """
-_WITHDRAWN = "select id from withdrawn_digests where user_id = any($1::text[])"
-_DIGEST = "select status, redacted_at, template_id from notifications where id = $1"
-# All removals count, because the same user may be removed from several topics at once. The events of a replay
-# name the digest that failed. Those of a digest that was sent and then repeated need no new one.
-_OTHER_EVENTS = f"""
-with recursive unsent (id) as (
-    select $1::uuid union
-    select (
-        select id from notifications
-        where id = (select replay_of from notifications where id = unsent.id)
-            and status in ('failed', 'dead_lettered')
-    ) from unsent
-)
-select id from notifications e
-where digest_id = any(array(table unsent)) and redacted_at is null and not exists (
-    select from removals r
-    where e.user_id = any(r.user_ids) and e.accepted_at <= r.removed_at and {_covers("r.topic", "e.topic")}
-)
-order by id for update
+_DELETE = """
+with done as (delete from removals where id = $1)
+delete from past_removals where ctid = any(array(
+    select ctid from past_removals where removal_id < (select id from notifications order by id limit 1)
+    limit $2 for update skip locked
+))
 """
-_MOVE_EVENTS = "update notifications set digest_id = $4 where id = any($1::uuid[]) and id between $2 and $3"
-_EXPLAIN = "update events set detail = $2 where notification_id = $1 and status = 'cancelled'"

@@ -4,7 +4,7 @@ An event may read the followers before a removal, and be committed after it. Eac
 and then looks for the other, so at least one of them finds it. If that gateway dies, a job looks again.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from datetime import timedelta
 from typing import Final
@@ -13,9 +13,9 @@ from uuid import UUID
 from tidings.contracts.cancels import MAX_CANCELS, CancelItem
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.topics import covers
-from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.sending.cancel.canceller import Canceller
 from tidings.gateway.sending.cancel.store import CancelTerms
+from tidings.gateway.sending.digests.following import DigestFollower
 from tidings.gateway.sending.removals.store import REASON, FollowerRemoval, RemovalStore
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unavailable
@@ -28,12 +28,10 @@ WATCHED: Final = timedelta(minutes=1)
 class Removals:
     """Applies removals. Every step can be repeated, by several gateways at once."""
 
-    def __init__(
-        self, store: RemovalStore, canceller: Canceller, hand_over: Callable[[Dispatch], None]
-    ) -> None:
+    def __init__(self, store: RemovalStore, canceller: Canceller, digests: DigestFollower) -> None:
         self._store = store
         self._canceller = canceller
-        self._hand_over = hand_over
+        self._digests = digests
 
     async def apply(self, user_ids: Sequence[UUID], topic: str, caller: Principal) -> int:
         """Cancel the notifications about a topic or prefix that wait for these users; returns how many.
@@ -73,8 +71,7 @@ class Removals:
         # Until nothing is found, because an event may go into a digest just before it is cancelled. Replacing
         # comes first: it waits for another gateway that is replacing a digest and does not know this removal.
         while True:
-            for digest in await self._store.replace_digests(removal):
-                self._hand_over(Dispatch.of(digest))
+            await self._digests.replace_outdated(removal.user_ids)
             waiting = await self._store.waiting(removal, without=[one.id for one in items if one.problem])
             if not waiting:
                 break

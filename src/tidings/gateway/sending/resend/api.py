@@ -10,7 +10,7 @@ from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.search.store import NOTIFICATION
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.resend import examples
-from tidings.gateway.sending.resend.origins import OF_BROADCAST
+from tidings.gateway.sending.resend.origins import OF_ORIGIN
 from tidings.gateway.sending.resend.resender import Resender
 from tidings.kit.auth import AuthenticatedRequest, requires
 from tidings.kit.http.examples import example_of
@@ -52,7 +52,7 @@ async def read_notification_content(
     summary="Send a notification again",
     operation_class=example_of(request=examples.NEW_REPEAT, answer=examples.REPEATED),
     errors={
-        409: f"`content_lost`: An attachment was deleted. `already_sent`, {OF_BROADCAST}",
+        409: f"`content_lost`: An attachment was deleted. `already_sent`, {OF_ORIGIN}",
         403: SENDER_NOT_ALLOWED,
         422: "`already_expired`, `unknown_user`, `unknown_sender`, `unknown_template`, `unknown_version`,"
         " `template_lacks_channel`, `archived_template`, `missing_variable`, `invalid_variables`"

@@ -16,13 +16,14 @@ from tidings.gateway.sending.broadcasts.corrections.repeating import (
     current_revision,
 )
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
+from tidings.gateway.sending.digests.copies import take_over_events, without_removed
 from tidings.gateway.sending.resend.addresses import readdressed
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict
 
-OF_BROADCAST = (
+OF_ORIGIN = (
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
-    "The broadcast of the notification rejects it"
+    "The broadcast of the notification rejects it. `removed_from_topic`: No event of the digest is left"
 )
 
 
@@ -52,9 +53,9 @@ class Origins:
     ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
         """The message to send, still with its old id, and the claim that its broadcast must `admit`.
 
-        It raises the errors of `current_revision`, `resolve_again` and `readdressed`.
+        It raises the errors of `without_removed`, `current_revision`, `resolve_again` and `readdressed`.
         """
-        message, claim = original.message, None
+        message, claim = await without_removed(self.database, original.message), None
         if original.broadcast_id:
             message, revision = await current_revision(
                 self.database, self.checks, original.broadcast_id, message, is_edited=original.is_edited
@@ -75,5 +76,7 @@ async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list
         its = {place: one for place, one in enumerate(repeats) if origins[place] == broadcast_id}
         for place, outcome in zip(its, await admit(connection, broadcast_id, [*its.values()]), strict=True):
             outcomes[place] = outcome
-    await add_notifications(connection, [one for one in outcomes if isinstance(one, NewRow)])
+    rows = [one for one in outcomes if isinstance(one, NewRow)]
+    await add_notifications(connection, rows)
+    await take_over_events(connection, rows)
     return outcomes

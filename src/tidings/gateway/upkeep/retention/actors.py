@@ -39,13 +39,16 @@ where actor_id = $1 and (status = any($2::text[]) or {UNTOUCHED})
     and coalesce((select status = any($2::text[]) from notifications where id = n.digest_id), true)
 limit $3
 """  # noqa: S608 - a constant of ours
-# With the notifications that send them again.
+# With the notifications that send them again, and those that they have sent again: events move to a replay.
 _DIGESTS = """
 with recursive digests (id) as (
     select digest_id from notifications
     where id = any($1::uuid[]) and id between $2 and $3 and digest_id is not null
     union
-    select unnest(array(select id from notifications where replay_of = digests.id)) from digests
+    select unnest(
+        array(select id from notifications where replay_of = digests.id)
+        || array(select replay_of from notifications where id = digests.id and replay_of is not null)
+    ) from digests
 )
 select id from digests
 """

@@ -182,7 +182,8 @@ class ReplayStore:
         Raises:
             Conflict: its broadcast rejects it.
         """
-        async with self._database.transaction(limit=DATABASE_TIMEOUT) as connection:
+        limit = BACKGROUND_TIMEOUT if replay.row.message.is_digest else DATABASE_TIMEOUT  # its events move
+        async with self._database.transaction(limit=limit) as connection:
             committed, rejected = await _commit(connection, [replay])
             if rejected:
                 raise rejected[replay.letter_id]

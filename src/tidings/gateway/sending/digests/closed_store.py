@@ -1,0 +1,142 @@
+"""SQL for closed digests: their changes, their events, and the moves of events to other digests."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Final
+from uuid import UUID
+
+import asyncpg
+
+from tidings.contracts.codes import Reason, Status
+from tidings.contracts.decoding import known
+from tidings.gateway.notifications.fallbacks import First
+from tidings.gateway.notifications.redaction import redact
+from tidings.gateway.notifications.states import SETTLED
+from tidings.gateway.notifications.storage.id_spans import span_of
+from tidings.gateway.sending.digests.store import EVENT_COLUMNS, MOST_KEYS, HeldNotification, events_of
+from tidings.gateway.sending.removals.store import WAS_REMOVED
+from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
+
+NEXT_CHANGE: Final = "select now() from digest_changes limit 1"
+_UNSENT: Final = [status for status in SETTLED if status not in {Status.SENT, Status.DELIVERED}]
+
+
+@dataclass(frozen=True, slots=True)
+class ClosedDigest:
+    """A digest with the `events` that can still be sent. `has_removed`: a removal has ended others.
+
+    `is_unfit`: a worker has found that the events cannot be sent as a digest.
+    """
+
+    id: UUID
+    template_id: str
+    replay_of: UUID | None
+    has_address: bool
+    is_unfit: bool
+    events: list[HeldNotification]
+    has_removed: bool
+
+
+async def read(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
+    """A digest with its events; None if it was deleted or redacted."""
+    digest = await connection.fetchrow(_DIGEST, digest_id)
+    if digest is None:
+        return None
+    rows = await connection.fetch(_EVENTS, digest_id)
+    events = [HeldNotification(*row[2:]) for row in rows if not row["is_removed"] and not row["is_redacted"]]
+    return ClosedDigest(**digest, events=events, has_removed=any(row["is_removed"] for row in rows))
+
+
+async def next_changes(database: Database) -> list[asyncpg.Record]:
+    """The oldest changes of digests, without a lock."""
+    return await database.fetch(_CHANGES, MOST_KEYS, limit=BACKGROUND_TIMEOUT)
+
+
+async def take_firsts(connection: Connection, changes: Sequence[asyncpg.Record]) -> list[First]:
+    """Delete changes; returns the events of their digests that have fallbacks, with the digests' outcomes."""
+    await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
+    rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
+    return [
+        First.of(fallback_id, Status(row["status"]), reason, [known(one, Reason) for one in row["remarks"]])
+        for row in rows
+        # An event that a replaced digest has left behind is not sent on this channel.
+        for reason in [None if row["reason"] == Reason.DIGESTED else known(row["reason"], Reason)]
+        for fallback_id in row["fallback_ids"]
+    ]
+
+
+async def outdated(database: Database, user_ids: Sequence[str]) -> list[UUID]:
+    """The digests of these users that may have to be replaced."""
+    return [row["id"] for row in await database.fetch(_OUTDATED, user_ids, limit=BACKGROUND_TIMEOUT)]
+
+
+async def withdraw(connection: Connection, digest_id: UUID) -> ClosedDigest | None:
+    """Redact a locked digest that has to be replaced, and return it. None: there is nothing to do now."""
+    state = await connection.fetchrow(_STATE, digest_id)
+    if state and not Status(state["status"]).settled:
+        return None
+    is_withdrawn = await connection.fetchval(_TAKE_WITHDRAWN, digest_id)
+    is_due = state and (
+        state["reason"] == Reason.DIGESTED or (is_withdrawn and state["status"] == Status.CANCELLED)
+    )
+    old = await read(connection, digest_id) if is_due else None
+    if state and old:
+        # Otherwise it could be sent again, with the text that the user must not read.
+        await redact(connection, [digest_id], erased=False)
+        await connection.execute(_EXPLAIN, digest_id, state["status"], state["detail"])
+    return old
+
+
+async def move(connection: Connection, digests: Mapping[UUID, UUID]) -> None:
+    """Give events the ids of other `digests`, unless their present digest was sent or still waits."""
+    span = span_of(digests)
+    await connection.execute(_MOVE, *span, [digests[one] for one in span.ids], _UNSENT)
+
+
+_DIGEST = """
+select id, template_id, replay_of, message ->> 'address' is not null as has_address,
+    exists (select from events where notification_id = $1 and trace @> '[["render", "stopped"]]') as is_unfit
+from notifications where id = $1 and redacted_at is null
+"""
+_EVENTS = f"""
+select found.* from notifications digest cross join lateral (
+    select {WAS_REMOVED} as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
+    from notifications e where {events_of("digest")} order by id
+) as found
+where digest.id = $1
+"""
+_CHANGES = "select number, digest_id, user_id from digest_changes order by number limit $1"
+_FORGET_CHANGES = """
+delete from digest_changes
+where number = any(array(select number from digest_changes where number = any($1) for update skip locked))
+"""
+_FIRSTS = """
+select digest.* from unnest($1::uuid[]) as changed (id) cross join lateral (
+    select status, reason, array(select reason from events where notification_id = changed.id) as remarks,
+        array(select fallback_id from notifications where digest_id = changed.id and fallback_id is not null)
+            as fallback_ids
+    from notifications where id = changed.id offset 0
+) as digest
+"""
+_OUTDATED = """
+select id from withdrawn_digests where user_id = any($1::text[])
+union select digest_id from digest_changes where user_id = any($1::text[]) and is_outdated
+"""
+_STATE = """
+select status, reason,
+    (select max(detail) from events where notification_id = $1 and status = n.status) as detail
+from notifications n where id = $1
+"""
+_TAKE_WITHDRAWN = "delete from withdrawn_digests where id = $1 returning true"
+_EXPLAIN = "update events set detail = $3 where notification_id = $1 and status = $2"
+_MOVE = """
+with locked as (
+    select id from notifications e
+    where id = any($1::uuid[]) and id between $2 and $3
+        and (select status = any($5::text[]) from notifications where id = e.digest_id)
+    order by id for update
+)
+update notifications n set digest_id = moved.digest_id
+from locked join unnest($1::uuid[], $4::uuid[]) as moved (id, digest_id) using (id)
+where n.id = locked.id and n.id between $2 and $3
+"""

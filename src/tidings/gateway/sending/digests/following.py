@@ -1,0 +1,92 @@
+"""Follows closed digests: replaces those that are out of date, and decides about their events' fallbacks."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from uuid import UUID
+
+from msgspec.structs import replace
+
+from tidings.client.http import RemoteProblem, RemoteUnavailable
+from tidings.client.internal.users import UsersClient
+from tidings.contracts.codes import Channel
+from tidings.contracts.users import Category, Contact
+from tidings.gateway.notifications.dispatch.store import Dispatch
+from tidings.gateway.notifications.states import NotificationStates, lock
+from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.sending.digests import closed_store
+from tidings.gateway.sending.digests.closed_store import ClosedDigest
+from tidings.gateway.sending.digests.closing import CLOSING_TIMEOUT, by_address
+from tidings.gateway.sending.digests.contents import Origin, add_digests, add_singles
+from tidings.gateway.sending.digests.holding import category_of
+from tidings.gateway.sending.digests.store import HeldNotification
+from tidings.kit.database import Connection, Database
+from tidings.kit.errors import Unavailable
+
+
+@dataclass(frozen=True, slots=True)
+class DigestFollower:
+    """Acts on the outcomes of digests. Every step can be repeated, by several gateways at once."""
+
+    database: Database
+    users: UsersClient
+    states: NotificationStates
+    hand_over: Callable[[Dispatch], None]
+
+    async def follow_changes(self) -> bool:
+        """Act on the next changes of digests; returns whether there were any."""
+        changes = await closed_store.next_changes(self.database)
+        if changes:
+            # Replacing comes first, because the fallbacks of events that move follow their new digest.
+            await self.replace_outdated([one["user_id"] for one in changes])
+            async with self.states.transaction(limit=CLOSING_TIMEOUT) as connection:
+                await self.states.decide(connection, await closed_store.take_firsts(connection, changes))
+        return bool(changes)
+
+    async def replace_outdated(self, user_ids: Sequence[str]) -> None:
+        """Replace these users' digests that a removal has cancelled, or that a worker has found outdated.
+
+        Raises:
+            Unavailable: PostgreSQL or the user service is not responding.
+        """
+        for digest_id in await closed_store.outdated(self.database, user_ids):
+            for row in await self._replace(digest_id):
+                self.hand_over(Dispatch.of(row))
+
+    async def _replace(self, digest_id: UUID) -> list[NewRow]:
+        async with self.database.connection(limit=CLOSING_TIMEOUT) as connection:
+            old = await closed_store.read(connection, digest_id)
+        events, contact, category = old.events if old else [], None, None
+        if events:
+            name = category_of(events[0].key)
+            try:
+                [contact] = await self.users.contacts([events[0].user_id])
+                category = await self.users.category(name) or Category(id=name, name=name)
+            except (RemoteUnavailable, RemoteProblem) as error:
+                text = f"Cannot replace a digest, because the user service is not responding: {error}"
+                raise Unavailable(text, code="users_unavailable") from error
+        async with self.database.transaction(limit=CLOSING_TIMEOUT) as connection:
+            await lock(connection, [digest_id, *(one.id for one in events)])
+            old = await closed_store.withdraw(connection, digest_id)
+            return await _rebuild(connection, old, category, contact) if old and category and contact else []
+
+
+async def _rebuild(
+    connection: Connection, old: ClosedDigest, category: Category, contact: Contact
+) -> list[NewRow]:
+    """Store notifications for the events that are still wanted. The others keep the id of the old digest."""
+    wanted = [
+        one if old.has_address else replace(one, address=None)  # a replay may go `to_current_address`
+        for one in old.events
+        if not contact.has_muted(one.topic, category, Channel(one.channel))
+        and not contact.was_taken_over_after(old.id, Channel(one.channel))
+    ]
+    groups = by_address(wanted, contact) if wanted else []
+    together = [] if old.is_unfit else [events for events in groups if len(events) > 1]
+    origin = Origin(old.id if old.replay_of else None, keeps_addresses=old.has_address)
+    rows = await add_digests(connection, [(old.template_id, events) for events in together], origin)
+    made: dict[HeldNotification, NewRow] = {
+        one: row for row, events in zip(rows, together, strict=True) if row for one in events
+    }
+    made |= await add_singles(connection, [one for one in wanted if one not in made], origin)
+    await closed_store.move(connection, {one.id: row.message.notification_id for one, row in made.items()})
+    return list({row.message.notification_id: row for row in made.values()}.values())

@@ -1,0 +1,58 @@
+"""Digests that cannot be replaced, because they may have arrived or are from an earlier release."""
+
+from uuid import uuid4
+
+import pytest
+
+from delivery.outside import emails_to, misbehave
+from support.world import fresh_address
+from tidings.contracts.codes import Reason
+from tidings.contracts.messages import EventFacts
+from tidings.kit.broker.port import Acknowledge, Delay, Reject
+
+LISTING = "{{ count }} by {{ actor_count }}:{% for one in events %} {{ one.topic }}{% endfor %}"
+
+
+@pytest.fixture
+async def new_digest(world, new_message):
+    template_id = f"digest-{uuid4()}"
+    await world.add_template(template_id, {"email": {"subject": LISTING, "text": "Text"}})
+    events = [{"topic": topic, "actor_id": str(uuid4())} for topic in "ab"]
+    variables = {"category": "general", "count": 2, "actor_count": 2, "events": events}
+    return lambda **fields: new_message(
+        template_id=template_id, is_digest=True, variables=variables, **fields
+    )
+
+
+async def mute(world, user_id, topic):
+    answer = await world.users.http.post(f"/users/{user_id}/mutes", json={"add": [{"topic": topic}]})
+    answer.raise_for_status()
+
+
+async def test_digest_in_doubt_keeps_its_id(*, world, handler, simulator, user_id, address, new_digest):
+    """After a send without a response, the retry only leaves out the muted event."""
+    message = new_digest(of_events=EventFacts())
+    await misbehave(simulator, {"drop_response": True})
+    assert isinstance(await handler.deliver(message), Delay)
+    await misbehave(simulator)
+    await mute(world, user_id, "a")
+    assert await handler.deliver(message, attempt=2) == Acknowledge()
+    assert "1 by 1: b" in [one["subject"] for one in await emails_to(simulator, address)]
+
+
+async def test_digest_in_doubt_is_not_split(*, world, handler, simulator, user_id, address, new_digest):
+    """If a new address would split a digest that may have arrived, it becomes a dead letter."""
+    message = new_digest(of_events=EventFacts(some_name_no_address=True), address=address)
+    await misbehave(simulator, {"drop_response": True})
+    assert isinstance(await handler.deliver(message), Delay)
+    (await world.users.http.patch(f"/users/{user_id}", json={"email": fresh_address()})).raise_for_status()
+    settlement = await handler.deliver(message, attempt=2)
+    assert isinstance(settlement, Reject)
+    assert settlement.reason == Reason.OUTCOME_UNKNOWN
+
+
+async def test_digest_of_an_earlier_release(*, world, handler, simulator, user_id, address, new_digest):
+    """Its gateway could not replace it, so it is sent without the muted event."""
+    await mute(world, user_id, "b")
+    assert await handler.deliver(new_digest()) == Acknowledge()
+    assert [one["subject"] for one in await emails_to(simulator, address)] == ["1 by 1: a"]

@@ -1,0 +1,128 @@
+"""What the outcome of a closed digest means for its events and their fallbacks."""
+
+import asyncio
+from datetime import timedelta
+from uuid import uuid4
+
+import pytest
+
+from gateway.sending.digests.conftest import DIGESTED, NOT_NEEDED, QUEUED, WAITING
+from tidings.contracts.codes import Reason, Status
+from tidings.kit.ids import now
+
+
+async def close_pushes(comments, *topics, unless="displayed"):
+    """Close a push digest whose events have emails as fallbacks; returns it, the events and the fallbacks."""
+    await comments.site.world.add_device(comments.user_id, uuid4().hex)
+    fallback = {"channel": "email", "after_seconds": 300, "unless": unless}
+    pairs = [await comments.send_all(channel="push", fallback=fallback, topic=topic) for topic in topics]
+    events, fallbacks = map(list, zip(*pairs, strict=True))
+    await comments.close(events[0])
+    return (await comments.read(events[0]))["digest_id"], events, fallbacks
+
+
+async def mute(comments, topic):
+    body = {"add": [{"topic": topic, "channel": "push"}]}
+    (await comments.site.gateway.post(f"/v1/users/{comments.user_id}/mutes", json=body)).raise_for_status()
+
+
+@pytest.mark.parametrize(
+    ("status", "reason", "expected"),
+    [
+        (Status.FAILED, Reason.RECIPIENT_REFUSED, QUEUED),
+        (Status.SUPPRESSED, Reason.FREQUENCY_CAPPED, QUEUED),
+        (Status.DEAD_LETTERED, Reason.ATTEMPTS_EXHAUSTED, QUEUED),
+        (Status.RETRYING, Reason.PROVIDER_UNAVAILABLE, WAITING),
+        (Status.SENT, None, NOT_NEEDED),
+        (Status.CANCELLED, None, ("cancelled", None)),
+    ],
+)
+async def test_fallbacks_follow_the_digest(comments, status, reason, expected):
+    """Each fallback is decided as if its event had the outcome of the digest."""
+    digest, events, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
+    assert await comments.states(*events, *fallbacks) == [DIGESTED] * 2 + [WAITING] * 2
+    await comments.report(digest, status, reason)
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [expected] * 2
+
+
+async def test_fallbacks_wait_for_the_digest_to_be_seen(comments):
+    """Their time counts from the closing. One that is due is sent, and a click cancels the other."""
+    before = now()
+    digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="clicked")
+    assert before <= await comments.time_of(fallbacks[1]) - timedelta(seconds=300) <= now()
+    await comments.report(digest, Status.DELIVERED, Reason.DISPLAYED)
+    await comments.close(fallbacks[0])
+    await comments.report(digest, Status.DELIVERED, Reason.CLICKED)
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [QUEUED, NOT_NEEDED]
+
+
+async def test_due_fallbacks_wait_for_a_known_outcome(comments):
+    """The sweeper does not send fallbacks while the outcome of their digest has not been applied."""
+    digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
+    await comments.report(digest, Status.SENT)
+    await comments.make_due(*fallbacks)
+    await comments.site.gateway.run("sweep.normal")
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [NOT_NEEDED] * 2
+
+
+@pytest.mark.parametrize("topics", ["122", "12"], ids=["digest", "single"])
+async def test_fallbacks_follow_a_replacement(comments, topics):
+    """Two gateways replace a digest once. The muted event's fallback is sent, and the others follow it."""
+    digest, events, fallbacks = await close_pushes(comments, *topics, unless="sent")
+    await mute(comments, "1")
+    await comments.report(digest, Status.SUPPRESSED, Reason.DIGESTED)
+    await asyncio.gather(comments.site.gateway.drain(), comments.site.other.drain())
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [QUEUED] + [WAITING] * (len(topics) - 1)
+    pushes = (
+        "select array_agg(id::text order by id) from notifications where user_id = $1 and channel = 'push'"
+    )
+    *earlier, new = await comments.site.admin.fetchval(pushes, comments.user_id)
+    assert {*earlier} == {*events, digest}
+    assert [(await comments.read(one))["digest_id"] for one in events] == [digest] + [new] * (len(topics) - 1)
+    await comments.report(new, Status.SENT)
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks[1:]) == [NOT_NEEDED] * (len(topics) - 1)
+
+
+async def test_removal_keeps_the_other_fallbacks(comments):
+    """A removal cancels the digest, but only the fallback of the removed event."""
+    digest, events, fallbacks = await close_pushes(comments, "1", "2", "2")
+    await comments.site.admin.execute(
+        "insert into withdrawn_digests values ($1, $2)", digest, comments.user_id
+    )
+    await comments.report(digest, Status.CANCELLED)
+    path = f"/v1/users/{comments.user_id}/topics"
+    (await comments.site.gateway.delete(path, params={"topic": "1"})).raise_for_status()
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [("cancelled", None), WAITING, WAITING]
+    assert [one["id"] for one in (await comments.digests())[-1]["variables"]["events"]] == events[1:]
+
+
+@pytest.mark.parametrize(
+    ("topics", "common"),
+    [
+        (["acme/doc:1", "acme/doc:2"], "acme/"),
+        (["acme/a/1", "acme/a/1/2", "acme/a/3"], "acme/a/"),
+        (["acme/1", "acme-2/1"], None),
+        (["acme/1", None], None),
+        (["https://one.example/1", "https://two.example/1"], None),
+    ],
+)
+async def test_digest_has_the_common_prefix(comments, topics, common):
+    """The topic of a digest is the longest prefix of all its events that has a name."""
+    events = [(await comments.send(topic=topic))[0] for topic in topics]
+    await comments.close(*events)
+    [digest] = await comments.digests()
+    assert (await comments.read(digest["notification_id"]))["topic"] == common
+
+
+async def test_digest_has_no_sender_that_differs(comments):
+    """A text variable `sender` is only passed on if the events agree on it."""
+    events = [(await comments.send(variables={"text": "Hello", "sender": one}))[0] for one in ("Bo", "Cy")]
+    await comments.close(*events)
+    [digest] = await comments.digests()
+    assert "sender" not in digest["variables"]
