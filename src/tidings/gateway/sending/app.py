@@ -1,7 +1,5 @@
 """Puts together every way to create a notification, and to stop or repeat one."""
 
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -27,7 +25,9 @@ from tidings.gateway.sending.batches.api import BatchSending
 from tidings.gateway.sending.batches.dry_runs import DryBatches
 from tidings.gateway.sending.broadcasts.app import BroadcastParts, build_broadcasts
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
-from tidings.gateway.sending.cancel.canceller import open_cancelling
+from tidings.gateway.sending.cancel.canceller import Canceller
+from tidings.gateway.sending.cancel.ledger import CancelLedger
+from tidings.gateway.sending.cancel.store import CancelStore
 from tidings.gateway.sending.dead_letters.app import build_dead_letters
 from tidings.gateway.sending.digests.closed_store import NEXT_CHANGE
 from tidings.gateway.sending.digests.closing import DigestCloser
@@ -60,11 +60,10 @@ class SendingParts(Parts):
     broadcasts: BroadcastParts
 
 
-@asynccontextmanager
-async def open_sending(
-    connections: Connections, access: AccessParts, notifications: NotificationParts
-) -> AsyncIterator[SendingParts]:
-    """Keep the connection to the delivery ledger, for cancels, while the block runs."""
+def build_sending(
+    connections: Connections, access: AccessParts, notifications: NotificationParts, ledger: CancelLedger
+) -> SendingParts:
+    """The parts of this group. `ledger` decides the cancels of notifications that a worker may have."""
     settings, database = connections.settings, connections.database
     store, states, dispatcher = notifications.store, notifications.states, notifications.dispatcher
     resolver = _resolver(connections)
@@ -74,42 +73,42 @@ async def open_sending(
     origins = Origins(database, resolver, RunningChecks(users, resolver.templates))
     letters = build_dead_letters(database, dispatcher, states, origins)
     digests = DigestFollower(database, users, states, dispatcher.hand_over)
-    async with open_cancelling(settings.cache_url, database, states) as canceller:
-        removals = Removals(RemovalStore(database), canceller, digests)
-        acceptance = Acceptance(store, dispatcher, resolver, removals)
-        broadcasts = build_broadcasts(
-            database,
+    canceller = Canceller(CancelStore(database, states), ledger)
+    removals = Removals(RemovalStore(database), canceller, digests)
+    acceptance = Acceptance(store, dispatcher, resolver, removals)
+    broadcasts = build_broadcasts(
+        database,
+        acceptance,
+        resolver,
+        canceller,
+        recorder=notifications.callbacks.recorder,
+        users=users,
+        providers=ProviderReader(connections.services()),
+    )
+    return SendingParts(
+        plain_accepts=PlainAccepts(access.authenticator, acceptance=acceptance, limits=access.limits),
+        broadcasts=broadcasts,
+        provides=[
             acceptance,
-            resolver,
+            Sending(acceptance, dry_runs),
+            BatchSending(acceptance, DryBatches(dry_runs)),
+            ScheduleStore(database),
+            Planner(resolver),
             canceller,
-            recorder=notifications.callbacks.recorder,
-            users=users,
-            providers=ProviderReader(connections.services()),
-        )
-        yield SendingParts(
-            plain_accepts=PlainAccepts(access.authenticator, acceptance=acceptance, limits=access.limits),
-            broadcasts=broadcasts,
-            provides=[
-                acceptance,
-                Sending(acceptance, dry_runs),
-                BatchSending(acceptance, DryBatches(dry_runs)),
-                ScheduleStore(database),
-                Planner(resolver),
-                canceller,
-                removals,
-                Resender(ResendStore(database), origins, dispatcher, channels),
-                *broadcasts.provides,
-                *letters.provides,
-            ],
-            consumers=letters.consumers,
-            jobs=[
-                _schedule_job(connections, resolver, access.limits, acceptance),
-                *_digest_and_time_zone_jobs(connections, notifications, digests),
-                Job("removals", removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
-                *broadcasts.jobs,
-                *letters.jobs,
-            ],
-        )
+            removals,
+            Resender(ResendStore(database), origins, dispatcher, channels),
+            *broadcasts.provides,
+            *letters.provides,
+        ],
+        consumers=letters.consumers,
+        jobs=[
+            _schedule_job(connections, resolver, access.limits, acceptance),
+            *_digest_and_time_zone_jobs(connections, notifications, digests),
+            Job("removals", removals.look_again, due=NEXT_REMOVAL, waits="removals_wait"),
+            *broadcasts.jobs,
+            *letters.jobs,
+        ],
+    )
 
 
 def _resolver(connections: Connections) -> RequestResolver:

@@ -5,8 +5,7 @@ worker, the delivery ledger decides, because the worker has to claim it there ju
 The state changes only after that. If this process dies in between, the worker reports the cancellation.
 """
 
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+from collections.abc import Sequence
 from uuid import UUID
 
 from prometheus_client import Counter
@@ -14,11 +13,9 @@ from prometheus_client import Counter
 from tidings.contracts.cancels import MAX_CANCELS, CancelAnswer, CancelItem, CancelProblem, NewCancels
 from tidings.contracts.codes import Status
 from tidings.gateway.history.search.store import NOTIFICATION
-from tidings.gateway.notifications.states import NotificationStates
-from tidings.gateway.sending.cancel.ledger import CancelLedger, open_cancel_ledger
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.gateway.sending.cancel.store import CancelStore, CancelTerms, CurrentState
 from tidings.kit.auth import Principal
-from tidings.kit.database import Database
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 
 CANCELS = Counter("tidings_cancels_total", "Requests to cancel a notification, by result", ["answer"])
@@ -95,15 +92,6 @@ class Canceller:
         for _, problem in decided:
             CANCELS.labels("cancelled" if problem is None else problem.code).inc()
         return decided
-
-
-@asynccontextmanager
-async def open_cancelling(
-    cache_url: str | None, database: Database, states: NotificationStates
-) -> AsyncIterator[Canceller]:
-    """Cancel while the block runs. Without a `cache_url`, only notifications that are not due yet."""
-    async with open_cancel_ledger(cache_url) as ledger:
-        yield Canceller(CancelStore(database, states), ledger)
 
 
 def _subject(wanted: NewCancels) -> str:

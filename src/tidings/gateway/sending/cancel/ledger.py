@@ -74,6 +74,6 @@ class CancelLedger:
 
 @asynccontextmanager
 async def open_cancel_ledger(cache_url: str | None) -> AsyncIterator[CancelLedger]:
-    """Keep the connection to the ledger while the block runs."""
+    """Connect while the block runs. Without a `cache_url`, notifications that are due cannot be cancelled."""
     async with nullcontext() if cache_url is None else open_redis(cache_url) as redis:
         yield CancelLedger(redis)
