@@ -192,9 +192,7 @@ async def test_topics_and_actors(watched):
     watched.forget()
     for wanted in ({"topic": "team:4/"}, {"topic": "team:4/issue:17"}, {"digest_id": BROADCAST}):
         await SearchStore(watched).page(NotificationFilter(**wanted), before=None, limit=50, only_tests=False)
-    removal = FollowerRemoval(
-        BROADCAST, [str(BUSY_PERSON)], "team:4/", only_tests=False, actor="", removed_at=now()
-    )
+    removal = FollowerRemoval(BROADCAST, [str(BUSY_PERSON)], "team:4/", actor="", removed_at=now())
     await RemovalStore(watched).waiting(removal, without=[])
     async with watched.transaction() as connection:
         await caused_by(connection, BUSY_PERSON, limit=500)

@@ -7,7 +7,7 @@ from uuid import UUID
 from gateway.growth.plans import watching, work_of
 from tidings.contracts.codes import Reason, Status
 from tidings.gateway.notifications.dispatch.store import next_dispatch
-from tidings.gateway.sending.digests import store
+from tidings.gateway.sending.digests import closed_store, store
 from tidings.gateway.sending.digests.contents import digests_of
 from tidings.kit.ids import first_id_at, new_id, time_of
 
@@ -17,6 +17,12 @@ insert into notifications
 select copy.* from notifications n, unnest($2::uuid[]) as new_id, jsonb_populate_record(
     n, jsonb_build_object('id', new_id, 'user_id', new_id, 'digest_key', n.digest_key || uuid_send(new_id))
 ) as copy where n.id = $1
+"""
+IN_OTHER_DIGESTS = """
+insert into notifications
+select copy.* from notifications n, unnest($2::uuid[]) as new_id,
+    jsonb_populate_record(n, jsonb_build_object('id', new_id, 'digest_id', new_id)) as copy
+where n.id = $1
 """
 COPY_AS = """
 insert into notifications
@@ -46,6 +52,25 @@ async def test_closing_reads_only_its_own_events(comments, open_quiet):
             await store.already_seen(connection, events)
             await digests_of(connection, [("comments-digest", [one.id for one in events])])
         assert [one.id for one in events] == [UUID(event), UUID(second)]
+        for sent in watched.forget():
+            for mode in ("force_custom_plan", "force_generic_plan"):
+                async with watched.transaction(limit=60) as connection:
+                    await connection.execute(f"set local plan_cache_mode = {mode}; {sent.settings}")
+                    assert (await work_of(connection, sent)).rows < 100, sent.text
+
+
+async def test_closed_digest_reads_only_its_own_events(comments, open_quiet):
+    """No statement that follows a closed digest reads the events of its user's other digests."""
+    site, events = comments.site, await comments.send(2)
+    await comments.close(*events)
+    digest = UUID((await comments.read(events[0]))["digest_id"])
+    await site.admin.execute(IN_OTHER_DIGESTS, events[0], [new_id() for _ in range(OTHERS)])
+    await site.admin.execute("analyze notifications")
+    async with watching(open_quiet.keywords["database_url"]) as watched:
+        async with watched.transaction(limit=60) as connection:
+            assert len((await closed_store.read(connection, digest)).events) == 2
+            await closed_store.take_firsts(connection, [{"number": 0, "digest_id": digest}])
+            await closed_store.move(connection, {UUID(one): digest for one in events})
         for sent in watched.forget():
             for mode in ("force_custom_plan", "force_generic_plan"):
                 async with watched.transaction(limit=60) as connection:
