@@ -80,6 +80,31 @@ async def test_emails_of_an_unconfirmed_batch_go_alone(*, ways, reports, several
     assert all(SENT_AGAIN in event.detail for event in await ends_of(reports, messages))
 
 
+async def test_repeated_batch_pauses_its_provider(ways, simulator, reports, several):
+    """Later emails go to the next provider, instead of into further batches with an unknown outcome."""
+    later = several(2, priority=Priority.BULK)
+    async with (
+        answering(http(503, Retry_After="300")) as server,
+        open_handler(ways(resend("resend", server.url), smtp("two", simulator))) as handler,
+    ):
+        batch = [delivery_of(one) for one in several(2, priority=Priority.BULK)]
+        repeating = asyncio.create_task(handler.deliver_list(batch))
+        await eventually(lambda: handler.runtime.routes.by_name["resend"].breaker.wait() > 0)
+        assert await handler.deliver_list([delivery_of(one) for one in later]) == [Acknowledge()] * 2
+        repeating.cancel()
+        await asyncio.wait([repeating])
+    assert len(server.requests) == 1
+    for event in await ends_of(reports, later):
+        assert (event.provider, SENT_AGAIN in event.detail) == ("two", False)
+
+
+async def test_retry_after_outlasts_an_unconfirmed_batch(ways, several):
+    """Its emails wait in the broker, so that no other worker sends them earlier."""
+    async with answering(LONG_OUTAGE) as server:
+        settlements = await deliver(ways(resend("resend", server.url)), several(2, priority=Priority.BULK))
+    assert all(one.seconds >= 3600 for one in settlements)
+
+
 async def test_batch_is_not_repeated_after_an_email_expires(ways, several):
     """The repetition could be the first request that arrives."""
     messages = several(1, priority=Priority.BULK)

@@ -91,6 +91,9 @@ class Send(Generic[Content, Target]):
         """For how many seconds from now its provider may repeat a request whose outcome is unknown."""
         return inf
 
+    def note_failure(self, refused: Refused) -> None:
+        """Tell the circuit breaker about a failed request that the provider is going to repeat."""
+
     async def pace(self) -> None:
         """Wait for a place in the provider's budget, before a request that the pipeline does not expect."""
 

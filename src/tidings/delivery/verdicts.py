@@ -48,8 +48,6 @@ def outcome_of(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float
             longer = min(waited * WAITED_SHARE, LONGEST_THROTTLED_SECONDS)
             after = max(refused.retry_after or THROTTLED_SECONDS, longer)
             return Retry(reason, detail, provider, after=after, counted=False)
-        case ErrorOwner.THROTTLE | ErrorOwner.OUTAGE:
-            return Retry(reason, detail, provider, after=refused.retry_after)
         case ErrorOwner.CREDENTIAL:
             after = refused.retry_after or CREDENTIAL_SECONDS
             # This uses up no attempt, because an operator has to act. A problem with a single device does use
@@ -57,8 +55,8 @@ def outcome_of(refused: Refused, when_ambiguous: WhenAmbiguous, *, waited: float
             return Retry(reason, detail, provider, after=after, counted=not refused.provider_wide)
         case ErrorOwner.AMBIGUOUS if when_ambiguous in {WhenAmbiguous.WAIT, WhenAmbiguous.GIVE_UP}:
             return unknown_outcome(when_ambiguous, detail, provider)
-        case ErrorOwner.AMBIGUOUS:
-            return Retry(reason, detail, provider)
+        case ErrorOwner.THROTTLE | ErrorOwner.OUTAGE | ErrorOwner.AMBIGUOUS:
+            return Retry(reason, detail, provider, after=refused.retry_after)
 
 
 def parked(held: Held) -> Retry:

@@ -110,6 +110,8 @@ class BatchProvider(HttpProvider[Content, Target]):
         unknown, delay = lost, 0.0
         while monotonic() + (wait := max(delay, unknown.retry_after or 0)) < ends_at:
             log.warning("batch_repeated", provider=self.name, messages=len(sends), after_seconds=wait)
+            # Otherwise batch after batch would end in doubt, and hold its messages for the whole time.
+            sends[0].note_failure(_for_each(unknown, sends)[0])
             await asyncio.sleep(wait)
             await sends[0].pace()
             for send in sends:
@@ -159,7 +161,7 @@ class BatchProvider(HttpProvider[Content, Target]):
         return replace(super()._rejected(reply, verdict), may_have_arrived=in_doubt)
 
 
-def _for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Answer]:
+def _for_each(error: Refused, sends: Sequence[Send[Any, Any]]) -> list[Refused]:
     """The error of a request for each of its messages, without the secrets and addresses of any of them."""
     detail = error.detail
     for send in sends:

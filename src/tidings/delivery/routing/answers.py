@@ -38,11 +38,12 @@ def summary(refusals: Sequence[Refused]) -> Refused:
     if len(refusals) == 1:
         return last
     details = "; ".join(f"{refused.provider}: {refused.detail}" for refused in refusals)[:DETAIL_CHARS]
-    waits = [refused.retry_after for refused in refusals if refused.retry_after is not None]
     if last.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
         return replace(last, detail=details)
     rank = (ErrorOwner.AMBIGUOUS, ErrorOwner.OUTAGE, ErrorOwner.THROTTLE, ErrorOwner.CREDENTIAL)
     chosen = min(suited, key=lambda refused: rank.index(refused.owner))
+    asking = [chosen] if chosen.owner is ErrorOwner.AMBIGUOUS else refusals
+    waits = [refused.retry_after for refused in asking if refused.retry_after is not None]
     return replace(chosen, detail=details, retry_after=min(waits, default=None))
 
 

@@ -51,6 +51,11 @@ class CallPermit:
         """Whether the breaker has opened since then, so that the call should not be made."""
         return self._breaker.generation != self._generation
 
+    def note(self, answer: Answer) -> None:
+        """Report the result of one request, while the call continues."""
+        if not self.lapsed:
+            self._breaker.take_note(answer)
+
     def end(self, answer: Answer | None) -> None:
         """Report the result of the call; None if it was not made, or was cancelled."""
         self._breaker.ended(self, answer)
@@ -131,11 +136,12 @@ class Breaker:
         if self._rest is not None:
             self._under_way = max(0, self._under_way - 1)
         if answer is not None:
-            self._take_note(answer)
+            self.take_note(answer)
         if self._rest is not None:
             self._changed()
 
-    def _take_note(self, answer: Answer) -> None:
+    def take_note(self, answer: Answer) -> None:
+        """For `CallPermit.note`."""
         if isinstance(answer, ProviderAccepted) or _shows_that_it_works(answer):
             self._succeeded()
         elif not answer.provider_wide or answer.is_echo:

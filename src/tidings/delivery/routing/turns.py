@@ -68,6 +68,10 @@ class OpenSend(Send[Any, Any]):
     def patience(self) -> float:
         return inf if self.claim is None else self.claim.patience
 
+    def note_failure(self, refused: Refused) -> None:
+        if self.permit is not None:
+            self.permit.note(refused)
+
     async def pace(self) -> None:
         if self.budget is not None:
             await self.budget.pace(self.outbound.message.priority)
