@@ -7,6 +7,7 @@ import pytest
 from msgspec.structs import replace
 
 from chat.posting import Posting
+from support.answering import answering, http
 from support.polling import eventually
 from tidings.chat.app import open_app
 from tidings.chat.settings import ChatSettings
@@ -30,6 +31,11 @@ def fault(room: str, status: int, **more: object) -> dict[str, object]:
 async def requests(posting: Posting) -> list[int]:
     """How often each fault has occurred."""
     return [one["fired"] for one in (await posting.simulator.http.get("/api/faults")).json()["faults"]]
+
+
+def sent_to(posting: Posting, message: DeliveryMessage) -> set[str]:
+    """The destinations that have the message."""
+    return {one.target for one in posting.events([message]) if one.target and one.status is Status.SENT}
 
 
 async def step(posting: Posting, message: DeliveryMessage, status: Status) -> StatusEvent:
@@ -165,3 +171,43 @@ async def test_group_with_old_and_new_id_gets_message_once(posting: Posting) -> 
     assert (await step(posting, message, Status.FAILED)).reason is Reason.RECIPIENT_REFUSED
     assert [(await posting.arrivals(one))["total"] for one in (old, new)] == [0, 1]
     assert len(await posting.destinations(user_id)) == 1
+
+
+@pytest.mark.usefixtures("service")
+async def test_rejected_destination_gets_no_further_request(posting: Posting) -> None:
+    """A room that has rejected the message is left alone while another room is retried."""
+    rejecting, busy = names(2)
+    await posting.faults(fault(rejecting, 400), fault(busy, 500, times=2))
+    (message,) = await posting.post(await user_with(posting, rejecting, busy))
+    await step(posting, message, Status.SENT)
+    assert await requests(posting) == [1, 2]
+
+
+async def test_further_attempts_apply_to_a_destination_that_had_none_left(
+    posting: Posting, chat_settings: ChatSettings
+) -> None:
+    """If `max_attempts` is raised while the message waits for another room, both rooms get it."""
+    broken, busy = names(2)
+    await posting.faults(fault(broken, 500), fault(busy, 429, retry_after=1))
+    async with open_app(replace(chat_settings, max_attempts=1)):
+        (message,) = await posting.post(await user_with(posting, broken, busy))
+        await step(posting, message, Status.FAILED)
+    await posting.faults()
+    async with open_app(chat_settings):
+        await eventually(lambda: len(sent_to(posting, message)) == 2)
+
+
+async def test_retry_survives_an_outage_of_the_template_service(
+    posting: Posting, chat_settings: ChatSettings
+) -> None:
+    """One room has the message. The other still gets it, although a worker could not prepare its retry."""
+    working, busy = names(2)
+    await posting.faults(fault(busy, 429, retry_after=1))
+    async with open_app(chat_settings):
+        (message,) = await posting.post(await user_with(posting, working, busy))
+        await step(posting, message, Status.SENT)
+    await posting.faults()
+    async with answering(http(503)) as down, open_app(replace(chat_settings, templates_url=down.url)):
+        await eventually(lambda: len(down.requests) > 3)  # each delivery makes three requests
+    async with open_app(chat_settings):
+        await eventually(lambda: len(sent_to(posting, message)) == 2)

@@ -47,7 +47,9 @@ def stopped_after(
             f"Nothing proves that it was sent, but it may have arrived. It is not tried again ({why.reason})"
         )
         copies |= dict.fromkeys(unknown, Failed(Reason.OUTCOME_UNKNOWN, detail))
-    return Attempt(combine([*sent.values(), why] if copies or unknown else [*sent.values()]), copies)
+    # Without a record of its own, it has devices or destinations, and the ledger lists none that still wait.
+    is_open = copies or unknown or own is None
+    return Attempt(combine([*sent.values(), why] if is_open else [*sent.values()]), copies)
 
 
 def as_copy(outcome: Outcome) -> Outcome:

@@ -171,7 +171,7 @@ class Pipeline(Generic[Content, Target]):
         sent, left = _sent_in(history) if history else {}, prepared.outbound_messages
         skipped: Mapping[str, Outcome] = sent
         if waits and not first:
-            skipped = {key: one for key, one in (await waits.load()).items() if key in left} | sent
+            skipped = {**{key: one for key, one in (await waits.load()).items() if key in left}, **sent}
         if skipped:
             left = {key: one for key, one in left.items() if key not in skipped}
         if len(left) == 1:  # as for emails: this needs no further task
@@ -180,7 +180,7 @@ class Pipeline(Generic[Content, Target]):
         else:
             outcomes = {**await _side_by_side(send, left, trace), **skipped}
         if waits:
-            await waits.save(len(outcomes))
+            await waits.save(outcomes)
         for key, outbound in prepared.outbound_messages.items():
             if outbound.copies and isinstance(outcome := outcomes[key], Sent):
                 copies = {copy: one for copy, one in open_copies(outbound, outcome) if copy not in sent}

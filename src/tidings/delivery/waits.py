@@ -1,9 +1,11 @@
 """The wait and the attempts of each device or destination, if a message has several.
 
-The broker has one delay for a message, which ends with the earliest wait. Redis keeps the others. If Redis
-loses them, all targets are tried at the next delivery, and continue with the attempt of the message.
+The broker has one delay for a message, which ends with the earliest wait. Redis keeps the others, and the
+targets that have failed permanently. If Redis loses them, all targets are tried at the next delivery, and
+continue with the attempt of the message.
 """
 
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache
@@ -16,8 +18,11 @@ from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
 from tidings.delivery.ledger_script import KEPT_SECONDS
-from tidings.delivery.outcome import Retry
+from tidings.delivery.outcome import Failed, Outcome, Retry
 from tidings.delivery.settlement import RetrySchedule
+
+_Waits = dict[str, tuple[float, Retry]]
+"""The last retry of each target, with the time at which its wait ends."""
 
 
 class TargetWaits:
@@ -27,16 +32,21 @@ class TargetWaits:
         self._redis, self._key = redis, f"delivery-waits:{notification_id}"
         self._schedule, self._attempt = schedule, attempt
         self._delay = cache(schedule.delay)  # targets that fail in the same way share their next delivery
-        self._stored: dict[str, tuple[float, Retry]] = {}
+        self._stored: _Waits = {}
         self._new: dict[str, Retry] = {}
 
-    async def load(self) -> dict[str, Retry]:
-        """Read the waits of earlier deliveries. Returns those that have not ended, with the time left."""
+    async def load(self) -> dict[str, Retry | Failed]:
+        """The targets that are not tried now: they have failed, or wait for the time that is left."""
+        skipped: dict[str, Retry | Failed] = {}
         with suppress(RedisError, OSError):
             if isinstance(found := await self._redis.get(self._key), bytes):
-                self._stored = msgspec.msgpack.decode(found, type=dict[str, tuple[float, Retry]])
-        at = time()
-        return {key: replace(one, after=end - at) for key, (end, one) in self._stored.items() if end > at}
+                self._stored, failed = msgspec.msgpack.decode(found, type=tuple[_Waits, dict[str, Failed]])
+                skipped |= failed
+        for key, (end, one) in self._stored.items():
+            # An infinite wait ends if an operator has allowed more attempts since.
+            if (left := end - time()) > 0 and (end < inf or self._schedule.exhausted(one.attempt)):
+                skipped[key] = replace(one, after=left)
+        return skipped
 
     def attempt_of(self, key: str) -> int:
         """The number of a target's next attempt."""
@@ -52,10 +62,11 @@ class TargetWaits:
         self._new[key] = replace(retry, after=after, is_turn=True, attempt=attempt)
         return self._new[key]
 
-    async def save(self, targets: int) -> None:
-        """Store the new waits. For a single target, the broker's delay and attempt are enough."""
-        if self._new and (self._stored or targets > 1):
+    async def save(self, outcomes: Mapping[str, Outcome]) -> None:
+        """Store the waits and failures, if the message returns. A single target needs only the broker."""
+        if (self._stored or len(outcomes) > 1) and any(isinstance(one, Retry) for one in outcomes.values()):
             at = time()
             waits = self._stored | {key: (at + (one.after or 0), one) for key, one in self._new.items()}
+            failed = {key: one for key, one in outcomes.items() if isinstance(one, Failed)}
             with suppress(RedisError, OSError):
-                await self._redis.set(self._key, msgspec.msgpack.encode(waits), ex=KEPT_SECONDS)
+                await self._redis.set(self._key, msgspec.msgpack.encode((waits, failed)), ex=KEPT_SECONDS)
