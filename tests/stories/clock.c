@@ -5,6 +5,7 @@
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <semaphore.h>
@@ -96,5 +97,7 @@ int pthread_cond_timedwait(pthread_cond_t *condition, pthread_mutex_t *mutex, co
 
 /* While the clock is held, timers do not wake an event loop. PostgreSQL and Valkey use another function. */
 int epoll_pwait(int poll, struct epoll_event *events, int most, int timeout, const sigset_t *signals) {
-  return REAL(epoll_pwait)(poll, events, most, timeout && shared->held_since ? -1 : timeout, signals);
+  int ready = REAL(epoll_pwait)(poll, events, most, timeout && shared->held_since ? -1 : timeout, signals);
+  /* A signal ends the wait. libuv would compute the rest of it, which overflows after a jump of 25 days. */
+  return ready < 0 && errno == EINTR && timeout > 0 ? 0 : ready;
 }

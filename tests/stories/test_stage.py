@@ -1,5 +1,6 @@
 """The stage: work is done after the jump that makes it due, and not before."""
 
+import re
 from collections.abc import AsyncIterator
 from datetime import datetime, timedelta
 from itertools import count
@@ -36,7 +37,7 @@ class Person:
 
     def __init__(self, stage: Stage) -> None:
         number = next(_numbers)
-        self.stage, self.name = stage, f"person-{number:03}"
+        self.stage, self.name, self.id = stage, f"person-{number:03}", None
         self.places = {
             "email": f"{self.name}@example.com",
             "sms": f"+447900100{number:03}",
@@ -52,7 +53,7 @@ class Person:
 
     def request(self, channel: str = "email", **fields: object) -> dict:
         """A request to this user, without a `request_id`."""
-        return {"user_id": self.name, "channel": channel, "content": {channel: CONTENT[channel]}, **fields}
+        return {"user_id": self.id, "channel": channel, "content": {channel: CONTENT[channel]}, **fields}
 
     async def send(self, request: dict) -> dict:
         """Send a request, and settle."""
@@ -78,9 +79,10 @@ class Person:
 async def ada(stage: Stage) -> Person:
     """A new user."""
     person = Person(stage)
-    user, places = f"/v1/users/{person.name}", person.places
+    places = person.places
     fields = {"email": places["email"], "phone": places["sms"], "time_zone": "UTC"}
-    await person.call("PUT", f"/v1/users/external/{person.name}", fields)
+    person.id = (await person.call("PUT", f"/v1/users/external/{person.name}", fields))["id"]
+    user = f"/v1/users/{person.id}"
     await person.call("POST", f"{user}/tokens", {"provider": "fcm", "token": places["push"]})
     await person.call("POST", f"{user}/destinations", {"provider": "webhook", "address": places["chat"]})
     return person
@@ -91,14 +93,22 @@ def tomorrow_at(stage: Stage, hour: int) -> datetime:
 
 
 async def test_all_clocks_agree_after_a_jump(stage: Stage, ada: Person) -> None:
-    """Services, ids, PostgreSQL and the simulator show the stage's time, also beyond the last partition."""
-    before = stage.now() + timedelta(weeks=6)
-    await stage.advance(timedelta(weeks=6))
+    """Services, ids, PostgreSQL and the simulator show the time of the stage."""
+    before = stage.now() + timedelta(hours=5)
+    await stage.advance(timedelta(hours=5))
     accepted = await ada.send(ada.request())
     [arrival] = await stage.arrivals()
     of_gateway = [datetime.fromisoformat(accepted["accepted_at"]), time_of(UUID(accepted["id"]))]
     for moment in (*of_gateway, arrival.at, await stage.shop.fetchval("select now()")):
         assert before < moment < stage.now()
+
+
+async def test_periodic_jobs_run_after_a_long_jump(stage: Stage) -> None:
+    """The partitions of the coming weeks exist as soon as `advance` returns."""
+    await stage.advance(timedelta(weeks=6))
+    async with stage.http.get(f"{stage.gateway}/metrics") as response:
+        until = re.search(r"^tidings_partitions_until_seconds\S* (\S+)", await response.text(), re.MULTILINE)
+    assert float(until[1]) > stage.now().timestamp()
 
 
 @pytest.mark.parametrize("channel", OUTSIDE)
@@ -122,7 +132,7 @@ async def test_weekly_digest_arrives_on_monday(stage: Stage, ada: Person) -> Non
         await ada.call("POST", "/v1/templates", template)
     await stage.advance(tomorrow_at(stage, 12) - stage.now())
     for _ in range(2):
-        await ada.send({"user_id": ada.name, "template_id": "event"})
+        await ada.send({"user_id": ada.id, "template_id": "event"})
     monday = tomorrow_at(stage, 8) + timedelta(days=6 - stage.now().weekday())
     assert await ada.received_at(monday) == ["email"]
 
@@ -130,7 +140,7 @@ async def test_weekly_digest_arrives_on_monday(stage: Stage, ada: Person) -> Non
 async def test_quiet_hours_end_after_a_jump(stage: Stage, ada: Person) -> None:
     """A notification of the night arrives in the morning."""
     night = {"quiet_hours": [{"start": "22:00", "end": "07:00"}]}
-    await ada.call("PATCH", f"/v1/users/{ada.name}/preferences", night)
+    await ada.call("PATCH", f"/v1/users/{ada.id}/preferences", night)
     await stage.advance(tomorrow_at(stage, 23) - stage.now())
     await ada.send(ada.request("push"))
     assert await ada.received_at(tomorrow_at(stage, 7)) == ["push"]
@@ -139,7 +149,7 @@ async def test_quiet_hours_end_after_a_jump(stage: Stage, ada: Person) -> None:
 async def test_frequency_cap_is_free_again_after_a_jump(stage: Stage, ada: Person) -> None:
     """The counts in Valkey follow the clock too."""
     cap = {"frequency_caps": [{"most": 1, "per": "hour"}]}
-    await ada.call("PATCH", f"/v1/users/{ada.name}/preferences", cap)
+    await ada.call("PATCH", f"/v1/users/{ada.id}/preferences", cap)
     for expected in (["email"], []):
         await ada.send(ada.request())
         assert await ada.received() == expected
@@ -190,7 +200,7 @@ async def test_outbox_row_is_sent_at_its_time(stage: Stage, ada: Person) -> None
 async def test_settling_finishes_a_broadcast(stage: Stage, ada: Person) -> None:
     """Listing, sending and ending need no further jump."""
     await ada.call("PUT", "/v1/audiences/readers", {"name": "Readers"})
-    await ada.call("POST", "/v1/audiences/readers/members", {"add": [ada.name]})
+    await ada.call("POST", "/v1/audiences/readers/members", {"add": [ada.id]})
     notification = {"channel": "email", "content": {"email": CONTENT["email"]}}
     request = {"request_id": "news", "audience": "readers", "notification": notification}
     broadcast = await ada.call("POST", "/v1/broadcasts", request)
@@ -202,6 +212,6 @@ async def test_settling_finishes_a_broadcast(stage: Stage, ada: Person) -> None:
 async def test_settling_applies_an_erasure(stage: Stage, ada: Person) -> None:
     """The gateway only learns of erased users by polling, and `settle` includes that."""
     accepted = await ada.send(ada.request(send_at=(stage.now() + timedelta(hours=3)).isoformat()))
-    await ada.call("DELETE", f"/v1/users/{ada.name}")
+    await ada.call("DELETE", f"/v1/users/{ada.id}")
     await stage.settle()
     assert (await ada.call("GET", f"/v1/notifications/{accepted['id']}"))["status"] == "cancelled"
