@@ -78,7 +78,8 @@ async def test_rejected_recipient_has_bounced_on_every_page(stack, plain_page):
         await expect(badges.filter(has_text="Bounced").first, path).to_be_visible()
         await expect(badges.filter(has_text="Failed"), path).to_have_count(0)
         await expect(badges.and_(plain_page.locator(".bad")), path).to_have_count(0)
-    await expect(plain_page.get_by_role("link", name="Retry failures")).to_have_count(0)
+    await plain_page.get_by_role("link", name="Retry failures").click()
+    await expect(plain_page.get_by_text("There are no failures that can be retried")).to_be_visible()
 
 
 async def test_chips_without_scripts(plain_page):

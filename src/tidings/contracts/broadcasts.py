@@ -238,12 +238,34 @@ class BroadcastRevision(Outgoing, frozen=True, kw_only=True):
     created_at: datetime
 
 
+class BroadcastRecipient(Outgoing, frozen=True, kw_only=True):
+    """A recipient with the outcome.
+
+    `status` is the state of the notification with the `notification_id`. Recipients without a notification
+    are waiting or were skipped. `id` is the id of the notification or, without one, of the user. `revision`
+    is the one in the notification. It is null if you cancelled the notification, or the user was erased.
+    `address` and `external_id` are null unless you ask for `addresses`.
+    """
+
+    id: UUID
+    user_id: str
+    outcome: BroadcastOutcome
+    reason: str | None = None
+    notification_id: UUID | None = None
+    status: Status | None = None
+    revision: int | None = None
+    updated_at: datetime | None = None
+    address: str | None = None
+    external_id: str | None = None
+
+
 class Broadcast(Outgoing, frozen=True, kw_only=True):
     """A broadcast with its progress. `status_because` says why it was paused or stopped.
 
     If an outage, a budget or `warm_up` holds up a running broadcast, `waiting_because` names it, and Tidings
     tries again by `next_try_at`. `template_version` is the version that the broadcast sends. Each correction
     of the notification is a new `revision`. `revisions` lists them, oldest first, if you read one broadcast.
+    If you list the broadcasts of a user, `recipient` is that user.
     """
 
     id: UUID
@@ -272,6 +294,7 @@ class Broadcast(Outgoing, frozen=True, kw_only=True):
     started_at: datetime | None = None
     finished_at: datetime | None = None
     warnings: list[RequestWarning] = []
+    recipient: BroadcastRecipient | None = None
 
 
 class Broadcasts(Outgoing, frozen=True, kw_only=True):
@@ -279,27 +302,6 @@ class Broadcasts(Outgoing, frozen=True, kw_only=True):
 
     broadcasts: list[Broadcast]
     next_cursor: str | None = None
-
-
-class BroadcastRecipient(Outgoing, frozen=True, kw_only=True):
-    """A recipient with the outcome.
-
-    `status` is the state of the notification with the `notification_id`. Recipients without a notification
-    are waiting or were skipped. `id` is the id of the notification or, without one, of the user. `revision`
-    is the one in the notification. It is null if you cancelled the notification, or the user was erased.
-    `address` and `external_id` are null unless you ask for `addresses`.
-    """
-
-    id: UUID
-    user_id: str
-    outcome: BroadcastOutcome
-    reason: str | None = None
-    notification_id: UUID | None = None
-    status: Status | None = None
-    revision: int | None = None
-    updated_at: datetime | None = None
-    address: str | None = None
-    external_id: str | None = None
 
 
 class BroadcastRecipients(Outgoing, frozen=True, kw_only=True):

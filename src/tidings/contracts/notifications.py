@@ -446,7 +446,7 @@ class NewRepeat(Incoming, frozen=True, kw_only=True, omit_defaults=True):
 
     Secret values are deleted after sending, so you must give them again: in `variables`, or in `content` if
     that was confidential. The notification's `deleted_secrets` lists them. With `again`, it is sent even if
-    a retry of its broadcast has replaced it.
+    the user may get its broadcast twice.
     """
 
     reason: (

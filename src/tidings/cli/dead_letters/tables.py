@@ -65,6 +65,7 @@ def show_letter(letter: DeadLetterDetail) -> None:
     out(f"{letter.id}  {letter.reason}: {letter.detail}")
     pairs: list[tuple[str, Any]] = [
         ("notification", letter.notification_id),
+        ("broadcast", letter.broadcast_id),
         ("recorded", letter.recorded_at),
         ("group", letter.group),
         ("queue", letter.queue),
@@ -91,6 +92,8 @@ def show_letter(letter: DeadLetterDetail) -> None:
 def show_plan(plan: ReplayPlan) -> None:
     matched = counted(plan.matched, "dead letter")
     out(f"{matched} found, {plan.replayable} would be replayed{_skipped(plan.skipped)}")
+    for one in plan.broadcast_ids:
+        out(f"Those of the broadcast {one} follow its current content and speed.")
 
 
 def show_job(job: ReplayJob) -> None:

@@ -116,7 +116,7 @@ async def status(*, notification_id: UUID, as_json: bool, client: Tidings) -> No
     "--reason", metavar="TEXT", help="Reason, saved with the new notification. Up to 200 characters."
 )
 @click.option("--ignore-expiry", is_flag=True, help="Send it even if it has expired.")
-@click.option("--again", is_flag=True, help="Send it even if a retry of its broadcast has replaced it.")
+@click.option("--again", is_flag=True, help="Send it even if the user may get its broadcast twice.")
 @click.option(
     "--to-current-address",
     is_flag=True,

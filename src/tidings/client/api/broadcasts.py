@@ -68,9 +68,13 @@ class BroadcastsClient:
         """A broadcast with its progress."""
         return await self._http.read(Broadcast, f"{PATH}/{broadcast_id}")
 
-    def find(self, *, status: BroadcastStatus | None = None) -> Listing[Broadcast, Broadcasts]:
+    def find(
+        self, *, status: BroadcastStatus | None = None, user_id: UUID | None = None
+    ) -> Listing[Broadcast, Broadcasts]:
         """The API key's own broadcasts, newest first; with the scope `*`, all broadcasts."""
-        return each(self._http, Broadcasts, PATH, lambda page: page.broadcasts, status=status)
+        return each(
+            self._http, Broadcasts, PATH, lambda page: page.broadcasts, status=status, user_id=user_id
+        )
 
     def recipients(
         self,

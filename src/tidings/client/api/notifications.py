@@ -232,7 +232,7 @@ class NotificationsClient:
 
         Raises:
             RemoteProblem: rejected; the notification may have expired or been redacted, or need a secret
-                (`deleted_secret`). If a retry of its broadcast has replaced it (`already_sent`), use `again`.
+                (`deleted_secret`). If the user may get its broadcast twice (`already_sent`), use `again`.
             RemoteUnavailable: no response, and it may have been sent. With your own `key`, you can safely
                 call again.
         """

@@ -6,12 +6,14 @@ from typing import Final
 from msgspec.structs import replace
 
 from tidings.console.layout.words import plural
-from tidings.console.results.measures import MEASURES, TOTAL, Counted, Measure, Reading
+from tidings.console.results.measures import MEASURES, SKIPPED, TOTAL, Counted, Measure, Reading
 from tidings.contracts.broadcasts import BroadcastOutcome, BroadcastProgress
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.results import COMPLAINT_LIMITS, ResultCounts, ResultGroup, ResultShares
 
-LISTED: Final = [MEASURES[name] for name in ("sent", "bounced", "failed", "complained", "unsubscribed")]
+LISTED: Final = [
+    MEASURES[name] for name in ("sent", "bounced", "failed", "skipped", "complained", "unsubscribed")
+]
 """The columns of the list of broadcasts."""
 _BOUNCES: Final = {Reason.RECIPIENT_REFUSED, Reason.HARD_BOUNCE, Reason.SOFT_BOUNCE, Status.BOUNCED}
 
@@ -26,7 +28,9 @@ def all_figures(progress: BroadcastProgress, results: Counted | None) -> list[Re
     """The figures that apply to a broadcast."""
     counted = _by_person(progress, results)
     return [
-        _with_people(one, counted) for one in MEASURES.values() if one is not TOTAL and one.applies(counted)
+        _with_people(one, counted)
+        for one in MEASURES.values()
+        if one not in {TOTAL, SKIPPED} and one.applies(counted)
     ]
 
 
@@ -49,6 +53,8 @@ def _by_person(progress: BroadcastProgress, results: Counted | None) -> ResultGr
     shares = {name: count / attempted if attempted else None for name, count in outcomes.items()}
     return ResultGroup(
         name="",
-        counts=replace(results.counts if results else ResultCounts(), waiting=0, **outcomes),
+        counts=replace(
+            results.counts if results else ResultCounts(), waiting=0, skipped=progress.skipped, **outcomes
+        ),
         shares=replace(results.shares if results else ResultShares(), **shares),
     )

@@ -63,7 +63,7 @@ async def opened(context: RequestContext, letter: DeadLetterDetail) -> DeadLette
     """The form with the saved values. None if there is nothing to correct, or the template does not exist."""
     if letter.message is None or letter.message.content is not None or letter.redacted_at is not None:
         return None
-    saved = saved_of(letter.message, letter.edits)
+    saved = saved_of(letter.message, letter)
     found = await context.tidings.authoring.template(letter.message.template_id, version=saved.version)
     if found is None:
         return None
@@ -133,12 +133,13 @@ def with_numbers(typed: object, saved: object) -> object:
     return typed
 
 
-def saved_of(message: DeliveryMessage, edits: DeadLetterEdits | None) -> Saved:
+def saved_of(message: DeliveryMessage, letter: DeadLetterDetail) -> Saved:
     """The original values of the message, with the saved edits."""
-    edits = edits or DeadLetterEdits()
+    edits = letter.edits or DeadLetterEdits()
+    version = message.template_version if letter.broadcast_id else None
     return Saved(
         variables=message.variables if edits.variables is UNSET else edits.variables,
-        version=None if edits.template_version is UNSET else edits.template_version,
+        version=version if edits.template_version is UNSET else edits.template_version,
         locale=message.locale if edits.locale is UNSET else edits.locale,
         expires_at=message.expires_at if edits.expires_at is UNSET else edits.expires_at,
     )
@@ -152,7 +153,7 @@ def patch_of(
     Raises:
         ValueError: the expiry is not a valid time.
     """
-    saved = saved_of(correction.message, letter.edits)
+    saved = saved_of(correction.message, letter)
     before = saved.variables
     changed = {name: one for name, one in correction.variables.items() if before.get(name, UNSET) != one}
     changed |= dict.fromkeys(name for name in before if name not in correction.variables)
@@ -168,7 +169,7 @@ def patch_of(
 
 def differences(letter: DeadLetterDetail, correction: DeadLetterCorrection) -> list[tuple[str, str]]:
     """The values that someone else saved and that differ from the typed ones, by the path of the variable."""
-    saved = typed_of(correction.shape, saved_of(correction.message, letter.edits).variables)
+    saved = typed_of(correction.shape, saved_of(correction.message, letter).variables)
     return [
         (name.removeprefix(f"{ROOT}."), text) for name, text in saved if correction.typed.get(name) != text
     ]

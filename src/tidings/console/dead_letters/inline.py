@@ -23,7 +23,7 @@ def written(letter: DeadLetterDetail, zone: ZoneInfo) -> dict[str, str] | None:
         return None
     part = content.on(message.channel)
     fields = {name: getattr(part, name, None) or "" for name in CHANNELS[message.channel].fields}
-    return fields | {"expires": datetimes.minutes(saved_of(message, letter.edits).expires_at, zone)}
+    return fields | {"expires": datetimes.minutes(saved_of(message, letter).expires_at, zone)}
 
 
 def rewritten(letter: DeadLetterDetail, form: Form, zone: ZoneInfo) -> DeadLetterPatch | None:

@@ -24,6 +24,7 @@ from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import people_with
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
+from tidings.console.layout.titles import titled
 from tidings.console.variables.fields import by_field, fields_of
 from tidings.console.variables.previews import Preview, preview_of, unreadable
 from tidings.console.variables.typed import as_json
@@ -137,6 +138,7 @@ async def _page(
         recipient=(person and person.name) or used or (person and person.external_id),
         used=used,
         new_address=_new_address(letter, person),
+        broadcasts=await titled(context, filter(None, [letter.broadcast_id])),
         cause=cause_of(letter.reason),
         correction=correction,
         fields=fields_of(correction.shape, correction.typed, known) if correction else (),

@@ -17,6 +17,8 @@ from tidings.console.layout.pages import redirect
 from tidings.console.layout.people import names_of
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, submit
+from tidings.console.layout.titles import titled
+from tidings.contracts.broadcasts import Broadcast
 from tidings.contracts.codes import Status
 from tidings.contracts.dead_letters import DEFAULT_RATE, NewReplayJob, ReplayItem, ReplayPlan
 from tidings.kit.http.routes import Routes
@@ -26,6 +28,7 @@ RATES: Final = (1, 10, 50, 200, 1_000)
 """Dead letters a second: from a rate for slow providers to the highest that a job can have."""
 ITEMS: Final = 50
 JOBS: Final = 20
+NAMED: Final = 5
 FAILED: Final = frozenset({Status.FAILED, Status.DEAD_LETTERED, Status.BOUNCED})
 AGAIN: Final = ("already_replayed", "already_sent", "already_cancelled")
 OVER: Final = "replay_over"
@@ -67,6 +70,7 @@ class Plan:
     terms: Terms
     counts: ReplayPlan
     key: str
+    broadcasts: list[tuple[str, Broadcast | None]]
 
     @property
     def skipped(self) -> list[tuple[str, int, str]]:
@@ -88,7 +92,7 @@ async def plan_of(context: RequestContext, chosen: Chosen, terms: Terms) -> Plan
     """Preview a replay of the dead letters that exist now, without later ones."""
     frozen = chosen.frozen
     counts = await context.tidings.dead_letters.plan(terms.job(frozen))
-    return Plan(frozen, terms, counts, str(new_id()))
+    return Plan(frozen, terms, counts, str(new_id()), await titled(context, counts.broadcast_ids[-NAMED:]))
 
 
 @routes.post()

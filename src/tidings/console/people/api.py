@@ -7,6 +7,8 @@ from uuid import UUID
 from litestar import Response
 from litestar.params import FromPath, FromQuery
 
+from tidings.console.broadcasts.words import OUTCOMES, shown, why
+from tidings.console.layout.optional import optional
 from tidings.console.layout.pages import address_of, redirect
 from tidings.console.layout.people import NOT_FOUND, is_id, people_like
 from tidings.console.layout.request_context import RequestContext, SignedIn
@@ -21,6 +23,7 @@ from tidings.kit.http.routes import Routes
 
 MOST_FOUND: Final = 100
 MOST_CHARACTERS: Final = 254
+BROADCASTS: Final = 5
 
 routes = Routes("/people")
 
@@ -79,6 +82,7 @@ async def person(
             read_person(context, UUID(user_id), all_categories=True),
             _sent(context, user_id, wanted, cursor=cursor),
             topics_of(context, UUID(user_id)),
+            optional(context.tidings.broadcasts.find(user_id=UUID(user_id)).page(limit=BROADCASTS), None),
         )
         found = await or_none(asking, only={"unknown_user"})
     if found is None:
@@ -86,13 +90,16 @@ async def person(
         if own and own.users:
             return redirect(address_of(f"/people/{own.users[0].id}", **asked))
         return context.render("people/unknown.html", status=404, user_id=user_id)
-    known, sent, topics = found
+    known, sent, topics, recent = found
     path = f"/people/{user_id}"
     return context.render(
         "people/notifications.html",
         known=known,
         sent=sent.notifications,
         topics=topics,
+        broadcasts=[shown(one) for one in recent.broadcasts if one.recipient] if recent else [],
+        outcomes={outcome: label._asdict() for outcome, label in OUTCOMES.items()},
+        why=why,
         digests=digests_of(known.user, known.categories),
         asked=asked,
         cursor=cursor,

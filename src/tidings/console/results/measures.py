@@ -79,6 +79,7 @@ TOTAL: Final = Measure("total", "Notifications", is_share=False)
 LOST: Final = (_of_state(Status.BOUNCED), _of_state(Status.FAILED))
 DELIVERED: Final = Measure("delivered", "With receipt", "good", rare=True)
 """Many providers send no receipts, so a small share does not mean that the others were lost."""
+SKIPPED: Final = Measure("skipped", "Skipped", is_share=False, rare=True)
 COMPLAINED: Final = Measure("complained", "Spam reports")
 MAIN: Final = (
     TOTAL,
@@ -90,6 +91,8 @@ MAIN: Final = (
 )
 FURTHER: Final = (
     Measure("waiting", "Waiting", "late", is_share=False, rare=True),
+    SKIPPED,
+    Measure("digested", "In digests", is_share=False, rare=True),
     Measure("seen", "Seen"),
     Measure("clicked", "Clicked"),
     Measure("parts", "SMS parts", is_share=False, rare=True),

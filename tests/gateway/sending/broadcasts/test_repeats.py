@@ -256,3 +256,23 @@ async def test_retry_after_a_new_address(caster: Caster, audience: Audience, wor
     assert [one["user_id"] for one in await caster.recipients(broadcast_id, outcome="sent")] == [
         moved["user_id"]
     ]
+
+
+async def test_broadcasts_of_a_user(caster: Caster, audience: Audience):
+    """The list of a user's broadcasts shows the same outcome as the list of recipients."""
+    (shared,) = people(1)
+    ids = await audience.join(shared, shared, *people(1))
+    broadcast_id = await caster.send(audience, warm_up={"limit": 1})
+    await caster.report(await caster.created(broadcast_id, 1))
+    await caster.wait_for(broadcast_id, sent=1, waiting=1, skipped=1, complete=True)
+    (other,) = await audience.join(*people(1))
+
+    async def of(user_id: str) -> list[dict]:
+        found = (await caster.http.get("/v1/broadcasts", params={"user_id": user_id})).json()["broadcasts"]
+        return [one["recipient"] for one in found]
+
+    for _ in ("running", "stopped"):
+        listed = {one["user_id"]: [one] for one in await caster.recipients(broadcast_id)}
+        assert {one: await of(one) for one in ids} == listed
+        await caster.http.delete(f"/v1/broadcasts/{broadcast_id}")
+    assert await of(other) == []

@@ -4,10 +4,12 @@ from collections.abc import Sequence
 from typing import Final
 from uuid import UUID
 
+import asyncpg
 import msgspec
 
 from tidings.contracts.broadcasts import (
     OUTCOMES,
+    Broadcast,
     BroadcastOutcome,
     BroadcastRecipient,
     BroadcastStatus,
@@ -96,8 +98,13 @@ class RecipientStore:
             SkipReason.STOPPED if stopped else None,
             limit=TIMEOUT,
         )
-        found = [{**row, "outcome": _outcome(row["status"], row["reason"])} for row in rows]
-        return msgspec.convert(found, list[BroadcastRecipient])
+        return [_recipient(row) for row in rows]
+
+    async def with_user(self, broadcast: Broadcast, user_id: UUID) -> Broadcast:
+        """The broadcast with this user as its `recipient`."""
+        stopped = SkipReason.STOPPED if broadcast.status is BroadcastStatus.STOPPED else None
+        row = await self._database.fetchrow(_OF_USER, broadcast.id, user_id, stopped, limit=TIMEOUT)
+        return msgspec.structs.replace(broadcast, recipient=_recipient(row) if row else None)
 
 
 async def next_due(connection: Connection, broadcast_id: UUID, *, limit: int) -> list[UUID]:
@@ -135,10 +142,11 @@ async def forget_recipient(connection: Connection, user_id: UUID) -> None:
         await pass_on(connection, unused["broadcast_id"], [unused["address"]])
 
 
-def _outcome(status: str | None, reason: str | None) -> BroadcastOutcome:
-    if status is not None:
-        return OUTCOMES[Status(status)]
-    return BroadcastOutcome.SKIPPED if reason else BroadcastOutcome.WAITING
+def _recipient(row: asyncpg.Record) -> BroadcastRecipient:
+    outcome = BroadcastOutcome.SKIPPED if row["reason"] else BroadcastOutcome.WAITING
+    if row["status"] is not None:
+        outcome = OUTCOMES[Status(row["status"])]
+    return msgspec.convert({**row, "outcome": outcome}, BroadcastRecipient)
 
 
 # Each part follows the order of an index, so a page with a rare outcome reads few rows. With `status =`,
@@ -171,13 +179,23 @@ union all (
 )
 order by position limit $4
 """
-_PAGE = f"""
+_ONE = """
+select coalesce(n.id, r.user_id) as position, r.user_id::text, n.id as notification_id, n.status,
+    case when n.id is null then coalesce(r.skipped, $3) else n.reason end as reason, n.updated_at
+from broadcast_recipients r left join lateral (
+    select * from notifications
+    where user_id = r.user_id::text and broadcast_id is not distinct from $1 order by id desc limit 1
+) as n on true
+where r.user_id = $2 and r.broadcast_id is not distinct from $1
+"""
+_WITH_REVISION = f"""
 select position as id, n.*, (
     select 1 + (select count(*) from broadcast_revisions where broadcast_id = $1 and last_round < r.round)
     from {ITS_RECIPIENT} and r.round is not null and n.notification_id is not null
 ) as revision
-from ({_RECIPIENTS}) as n order by position
+from ({{}}) as n order by position
 """  # noqa: S608 - constants of ours
+_PAGE, _OF_USER = _WITH_REVISION.format(_RECIPIENTS), _WITH_REVISION.format(_ONE)
 _WITHOUT_DETAILS = f"""
 select n.user_id from unnest($2::text[]) as n (user_id)
 where (select r.details is null from {ITS_RECIPIENT})

@@ -90,11 +90,17 @@ class BroadcastStore:
         return found[0] if found else None
 
     async def page(
-        self, owner: str | None, *, status: BroadcastStatus | None, before: UUID | None, limit: int
+        self,
+        owner: str | None,
+        *,
+        status: BroadcastStatus | None,
+        user_id: UUID | None,
+        before: UUID | None,
+        limit: int,
     ) -> list[Broadcast]:
         """A page of broadcasts, newest first, starting after `before`."""
         async with self._database.connection() as connection:
-            found = await read_broadcasts(connection, _PAGE, owner, status, before, limit)
+            found = await read_broadcasts(connection, _PAGE, owner, status, before, limit, user_id)
         return [one.broadcast for one in found]
 
     async def find(self, broadcast_id: UUID, owner: str | None) -> Broadcast | None:
@@ -172,6 +178,7 @@ select {SHOWN} from broadcasts where id = $1 and ($2::text is null or owner = $2
 _PAGE = f"""
 select {SHOWN} from broadcasts
 where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and ($3::uuid is null or id < $3)
+    and ($5::uuid is null or id in (select broadcast_id from broadcast_recipients where user_id = $5))
 order by id desc limit $4
 """
 _MESSAGE = "select message from broadcasts where id = $1 and status <> 'stopped' and message <> '{}'"

@@ -2,6 +2,7 @@
 
 from http import HTTPStatus
 from typing import Annotated
+from uuid import UUID
 
 import msgspec
 from litestar import Response
@@ -73,6 +74,9 @@ Key = Annotated[
     ),
 ]
 InState = Annotated[BroadcastStatus | None, QueryParameter(description="Only broadcasts in this state")]
+OfUser = Annotated[
+    UUID | None, QueryParameter(description="Only broadcasts to this user, each with the user as `recipient`")
+]
 Outcome = Annotated[BroadcastOutcome | None, QueryParameter(description="Only recipients with this outcome")]
 Because = Annotated[
     str | None,
@@ -195,15 +199,19 @@ async def list_broadcasts(
     request: AuthenticatedRequest,
     broadcasts: Store,
     outage_finder: Outages,
+    broadcast_recipients: NamedDependency[RecipientStore],
     status: InState = None,
+    user_id: OfUser = None,
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> Broadcasts:
     """Lists the broadcasts of your API key with their progress. The scope `*` lists all broadcasts."""
     found = await broadcasts.page(
-        owner_for(request.user), status=status, before=position_of(cursor), limit=limit + 1
+        owner_for(request.user), status=status, user_id=user_id, before=position_of(cursor), limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
+    if user_id:
+        page = [await broadcast_recipients.with_user(one, user_id) for one in page]
     return Broadcasts(broadcasts=await with_outages(page, outage_finder), next_cursor=next_cursor)
 
 
