@@ -2,9 +2,10 @@
 -- which a retry, a repeat or a pause has replaced the notification.
 
 -- The broadcast that a notification comes from, directly or through repeats. Earlier releases do not set `retried_in`
--- after a pause, so the email or the recipient names the broadcast then.
-create function broadcast_of(notification uuid) returns uuid language plpgsql stable strict set search_path from current
-as $$
+-- after a pause, so the email or the recipient names the broadcast then. PostgreSQL must not keep a plan for a small
+-- table, which would later read all rows.
+create function broadcast_of(notification uuid) returns uuid language plpgsql stable strict
+set search_path from current set enable_seqscan = off as $$
 begin
     return coalesce(
         broadcast_id, retried_in, broadcast_of(replay_of),

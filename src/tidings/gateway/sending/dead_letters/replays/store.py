@@ -249,16 +249,16 @@ async def _commit(
     return fresh, {one.letter_id: error for one, error in judged if isinstance(error, Conflict)}
 
 
-_OTHER = OTHER.format(user="chosen.user_id", broadcast="chosen.broadcast_id")
+_OTHER = OTHER.format(user="chosen.user_id", broadcast="origin")
 # Without a nested loop, PostgreSQL reads each list only once.
-_EACH_LIST_ONCE = f"set local enable_nestloop = off; {PLAN_ONCE}"
+_EACH_LIST_ONCE = f"set local enable_nestloop = off; set local jit = off; {PLAN_ONCE}"
 # Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one by
-# one. If the filter matches few dead letters, only a part of that list is read. Broadcasts only send
-# with the priority `bulk`.
+# one, and so are those with the priority of broadcasts. If the filter matches few dead letters, only a part
+# of that list is read.
 _PLAN = f"""
 with chosen as materialized (
     select notification_id, user_id, edits - 'expires_at' <> '{{{{}}}}' as is_edited,
-        case when queue !~ '(critical|normal)$' then broadcast_of(notification_id) end as broadcast_id,
+        queue not like '%.queue' and queue not like '%.critical' as may_be_bulk,
         case
             when redacted_at is not null then 'redacted_dead_letter'
             when notification_id is null then 'unreadable_dead_letter'
@@ -269,28 +269,28 @@ with chosen as materialized (
 ), dead as materialized (
     select id from notifications where status = 'dead_lettered' and not $1
     order by id desc limit (select 3 * count(*) from chosen)
-), judged as (
-    select coalesce(
-        verdict,
-        case when dead.id is null and not $1 then (
-            select case when status = any($3::text[]) then 'already_sent'
-                when status = 'cancelled' then 'already_cancelled' end
-            from notifications where id = notification_id
-        ) end,
-        case when broadcast_id is not null then (
-            select case
-                when is_edited and accepted_at < any(
-                    select replaced_at from broadcast_revisions r where r.broadcast_id = chosen.broadcast_id
-                ) then 'broadcast_changed'
-                when $1 then null
-                when {MAY_REACH} or n.broadcast_id is null and {_OTHER} is not null then 'already_sent' end
-            from notifications n where id = notification_id
-        ) end,
-        otherwise
-    ) as verdict, broadcast_id
-    from chosen left join dead on dead.id = notification_id
 )
-select verdict, broadcast_id, count(*) as count from judged group by verdict, broadcast_id
+select coalesce(verdict, its.obstacle, otherwise) as verdict, its.origin as broadcast_id, count(*)
+from chosen left join dead on dead.id = notification_id
+left join lateral (
+    select origin, case
+        when not $1 and status = any($3::text[]) then 'already_sent'
+        when not $1 and status = 'cancelled' then 'already_cancelled'
+        when origin is null then null
+        when is_edited and accepted_at < (
+            select max(replaced_at) from broadcast_revisions where broadcast_id = origin
+        ) then 'broadcast_changed'
+        when $1 or verdict is not null then null
+        when {MAY_REACH} or n.broadcast_id is null and {_OTHER} is not null then 'already_sent'
+    end as obstacle
+    from (
+        select id, status, reason, accepted_at, broadcast_id, case
+            when message ->> 'priority' = 'bulk' then coalesce(broadcast_id, retried_in, broadcast_of(id))
+        end as origin
+        from notifications where id = notification_id and (may_be_bulk or dead.id is null and not $1) offset 0
+    ) as n offset 0
+) as its on true
+group by 1, 2
 """
 _START = """
 insert into replay_jobs (id, actor, sandbox, state, filter, rate, again, skip_expired, created_at, due_at)
