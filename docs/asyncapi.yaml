@@ -1057,6 +1057,8 @@ components:
         is_digest:
           type: boolean
           default: false
+        of_events:
+          $ref: '#/components/schemas/EventFacts'
       required:
       - notification_id
       - request_id
@@ -1497,6 +1499,18 @@ components:
       required:
       - title
       - link
+    EventFacts:
+      title: EventFacts
+      description: Facts about all events of a digest, including those that it does not list.
+      type: object
+      properties:
+        some_have_fallbacks:
+          type: boolean
+          default: false
+        some_name_no_address:
+          type: boolean
+          default: false
+      required: []
     StatusReport:
       title: StatusReport
       description: Several status events in one broker message.

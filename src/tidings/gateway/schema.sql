@@ -341,6 +341,16 @@ CREATE TABLE dedupe_warnings (
 CREATE INDEX dedupe_warnings_expired ON dedupe_warnings (expires_at);
 
 
+CREATE TABLE digest_changes (
+    number bigint NOT NULL,
+    digest_id uuid NOT NULL,
+    user_id text NOT NULL,
+    is_outdated boolean NOT NULL,
+    CONSTRAINT digest_changes_pkey PRIMARY KEY (number)
+);
+ALTER TABLE digest_changes ALTER COLUMN number ADD GENERATED ALWAYS AS IDENTITY;
+
+
 CREATE TABLE digest_periods (
     category text NOT NULL,
     period text NOT NULL,
@@ -365,6 +375,9 @@ CREATE TABLE erasures (
     CONSTRAINT erasures_pkey PRIMARY KEY (user_id)
 );
 CREATE INDEX erasures_open ON erasures (look_again_at) WHERE (look_again_at IS NOT NULL);
+CREATE TRIGGER removals_are_forgotten AFTER INSERT OR UPDATE ON erasures
+    FOR EACH ROW
+    EXECUTE FUNCTION forget_removals();
 
 
 CREATE TABLE events (
@@ -519,6 +532,8 @@ CREATE INDEX notifications_of_due_digests ON notifications (send_at, digest_key)
 CREATE INDEX notifications_of_tests ON notifications (id DESC) WHERE ((message ->> 'sandbox'))::boolean;
 CREATE INDEX notifications_of_tests_by_status ON notifications (channel, status, id)
     WHERE ((message ->> 'sandbox'))::boolean;
+CREATE INDEX notifications_repeated ON notifications (request_id)
+    WHERE ((replay_of IS NOT NULL) AND (broadcast_id IS NULL));
 CREATE TRIGGER become_whole BEFORE UPDATE OF shared_part, dispatch_at, redacted_at ON notifications
     FOR EACH ROW
     WHEN (((old.shared_part IS NOT NULL) AND ((new.shared_part IS NULL) OR (new.dispatch_at IS NOT NULL) OR
@@ -530,6 +545,11 @@ CREATE TRIGGER broadcasts_are_left BEFORE UPDATE OF status, reason ON notificati
         new.status) OR (old.reason IS DISTINCT FROM new.reason)) AND (new.user_id ~
         '^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$')))
     EXECUTE FUNCTION leave_broadcast();
+CREATE TRIGGER digest_changes_are_noted AFTER UPDATE OF status, reactions ON notifications
+    FOR EACH ROW
+    WHEN ((starts_with(new.request_id, 'digest-') AND (new.status <> ALL (ARRAY['accepted', 'scheduled',
+        'queued', 'retrying', 'parked']))))
+    EXECUTE FUNCTION note_digest_change();
 CREATE TRIGGER forget_recipient BEFORE UPDATE OF redacted_at ON notifications
     FOR EACH ROW
     WHEN ((new.redacted_at IS NOT NULL))
@@ -584,6 +604,16 @@ CREATE TABLE outcomes (
 );
 
 
+CREATE TABLE past_removals (
+    user_id text NOT NULL,
+    removal_id uuid NOT NULL,
+    topic text NOT NULL COLLATE pg_catalog."C",
+    removed_at timestamptz NOT NULL
+);
+CREATE INDEX past_removals_by_age ON past_removals (removal_id);
+CREATE INDEX past_removals_by_user ON past_removals (user_id);
+
+
 CREATE TABLE people (
     issuer text NOT NULL,
     subject text NOT NULL,
@@ -629,6 +659,9 @@ CREATE TABLE removals (
     CONSTRAINT removals_pkey PRIMARY KEY (id)
 );
 CREATE INDEX removals_due ON removals (look_again_at);
+CREATE TRIGGER removals_are_remembered AFTER INSERT ON removals
+    FOR EACH ROW
+    EXECUTE FUNCTION remember_removal();
 
 
 CREATE TABLE replaced_secrets (
@@ -680,7 +713,8 @@ CREATE TABLE result_changes (
     status text NOT NULL,
     is_refused boolean,
     reactions smallint,
-    change integer NOT NULL
+    change integer NOT NULL,
+    is_digested boolean
 )
 WITH (autovacuum_vacuum_scale_factor='0', autovacuum_vacuum_threshold='10000');
 
@@ -708,6 +742,7 @@ CREATE TABLE results (
     seen integer NOT NULL,
     clicked integer NOT NULL,
     parts integer NOT NULL,
+    digested integer DEFAULT 0 NOT NULL,
     CONSTRAINT results_pkey PRIMARY KEY (level, hour, sandbox, channel, template_id, broadcast_id, category,
             sender, mailbox_provider, country)
 )
@@ -823,6 +858,21 @@ end
 $$;
 
 
+CREATE FUNCTION broadcast_of(notification uuid) RETURNS uuid
+    LANGUAGE plpgsql STABLE STRICT
+    SET search_path TO 'gateway'
+    SET enable_seqscan TO 'off'
+    AS $$
+begin
+    return coalesce(
+        broadcast_id, retried_in, broadcast_of(replay_of),
+        (whole_message(message, shared_part, id, user_id) #>> '{email,broadcast_id}')::uuid,
+        (select r.broadcast_id from broadcast_recipients r where cancelled_by_pause = notification)
+    ) from notifications where id = notification and message ->> 'priority' = 'bulk';
+end
+$$;
+
+
 CREATE FUNCTION count_outcomes() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
@@ -860,22 +910,24 @@ CREATE FUNCTION count_results() RETURNS trigger
     LANGUAGE plpgsql
     AS $$
 begin
-    insert into gateway.result_changes
+    insert into gateway.result_changes (
+        hour, sandbox, channel, template_id, broadcast_id, labels, status, is_refused, is_digested, reactions, change
+    )
     select date_bin('1 hour', accepted_at, timestamptz 'epoch'), coalesce(sandbox::boolean, false), channel,
-        template_id, broadcast_id, result_labels, status, reason = 'recipient_refused', reactions, sum(change)
+        template_id, coalesce(broadcast_id, retried_in), result_labels, status, reason = 'recipient_refused',
+        reason = 'digested', reactions, sum(change)
     from (
-        select accepted_at, message ->> 'sandbox' as sandbox, channel, template_id,
-            coalesce(broadcast_id, case when replay_of is null then retried_in end) as broadcast_id,
+        select accepted_at, message ->> 'sandbox' as sandbox, channel, template_id, broadcast_id, retried_in,
             result_labels, status, reason, reactions, -1 as change
         from old_rows where status not in ('accepted', 'scheduled', 'queued')
         union all
-        select accepted_at, message ->> 'sandbox', channel, template_id,
-            coalesce(broadcast_id, case when replay_of is null then retried_in end),
+        select accepted_at, message ->> 'sandbox', channel, template_id, broadcast_id, retried_in,
             result_labels, status, reason, reactions, 1
         from new_rows where status not in ('accepted', 'scheduled', 'queued')
     ) as each
-    where accepted_at >= '-infinity'
-    group by 1, 2, 3, 4, 5, 6, 7, 8, 9 having sum(change) <> 0;
+    where accepted_at >= gateway.results_begin()
+        and (retried_in is null or status in ('sent', 'delivered', 'bounced') or reason = 'recipient_refused')
+    group by 1, 2, 3, 4, 5, 6, 7, 8, 9, 10 having sum(change) <> 0;
     return null;
 end
 $$;
@@ -918,13 +970,25 @@ end
 $$;
 
 
-CREATE FUNCTION leave_broadcast() RETURNS trigger
+CREATE FUNCTION forget_removals() RETURNS trigger
     LANGUAGE plpgsql
+    SET search_path TO 'gateway'
     AS $$
 begin
-    if gateway.make_due_again(new.id, new.user_id::uuid, new.broadcast_id, new.message #> '{variables,person}') then
-        insert into gateway.broadcast_changes
-        values (old.broadcast_id, 'created', '', -1), (old.broadcast_id, 'pending', '', 1);
+    delete from past_removals where user_id = new.user_id::text;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION leave_broadcast() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'gateway'
+    AS $$
+begin
+    if make_due_again(new.id, new.user_id::uuid, new.broadcast_id, new.message #> '{variables,person}') then
+        insert into broadcast_changes values (old.broadcast_id, 'created', '', -1), (old.broadcast_id, 'pending', '', 1);
+        new.retried_in := old.broadcast_id;
         new.broadcast_id := null;
     end if;
     return new;
@@ -974,6 +1038,21 @@ end
 $$;
 
 
+CREATE FUNCTION note_digest_change() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'gateway'
+    AS $$
+begin
+    if new.message @> '{"of_events": {"some_have_fallbacks": true}}'
+        or new.reason = 'digested' and new.message ? 'of_events' then
+        insert into digest_changes (digest_id, user_id, is_outdated)
+        values (new.id, new.user_id, new.reason is not distinct from 'digested');
+    end if;
+    return null;
+end
+$$;
+
+
 CREATE FUNCTION note_earlier_release() RETURNS trigger
     LANGUAGE plpgsql
     SET search_path TO 'gateway'
@@ -1007,6 +1086,22 @@ begin
     raise exception 'audit_log is append only';
 end
 $$;
+
+
+CREATE FUNCTION remember_removal() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'gateway'
+    AS $$
+begin
+    insert into past_removals select unnest(new.user_ids), new.id, new.topic, new.removed_at;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION results_begin() RETURNS timestamptz
+    LANGUAGE sql IMMUTABLE
+    RETURN '-infinity'::timestamptz;
 
 
 CREATE FUNCTION senders_of(owner text) RETURNS text[]

@@ -164,8 +164,11 @@ CREATE TABLE opt_outs (
     channel text NOT NULL,
     category text DEFAULT '' NOT NULL,
     said_at timestamptz DEFAULT now() NOT NULL,
+    said_by uuid,
     CONSTRAINT opt_outs_pkey PRIMARY KEY (subject, channel, category)
 );
+CREATE INDEX opt_outs_by_author ON opt_outs (said_by) WHERE (said_by IS NOT NULL);
+CREATE TRIGGER share_opt_out BEFORE INSERT ON opt_outs FOR EACH ROW EXECUTE FUNCTION share_opt_out();
 
 
 CREATE TABLE opt_outs_to_spread (
@@ -378,6 +381,10 @@ CREATE TRIGGER erase_replies AFTER UPDATE OF erased_at ON users
     FOR EACH ROW
     WHEN ((new.erased_at IS NOT NULL))
     EXECUTE FUNCTION erase_replies();
+CREATE TRIGGER erase_said_by AFTER UPDATE OF erased_at ON users
+    FOR EACH ROW
+    WHEN ((new.erased_at IS NOT NULL))
+    EXECUTE FUNCTION erase_said_by();
 CREATE TRIGGER keep_frequencies BEFORE UPDATE OF preferences ON users
     FOR EACH ROW
     EXECUTE FUNCTION keep_frequencies();
@@ -482,6 +489,17 @@ CREATE FUNCTION erase_replies() RETURNS trigger
     AS $$
 begin
     update replies set deleted_at = now() where user_id = old.id or phone = old.phone;
+    return null;
+end
+$$;
+
+
+CREATE FUNCTION erase_said_by() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    AS $$
+begin
+    update opt_outs set said_by = null where said_by = old.id;
     return null;
 end
 $$;
@@ -709,6 +727,21 @@ CREATE FUNCTION search_form(written text) RETURNS text
     LANGUAGE sql IMMUTABLE PARALLEL SAFE
     AS $$
     select left(lower(regexp_replace(normalize(written, NFD), '[\u0300-\u036f]', '', 'g')), 100)
+$$;
+
+
+CREATE FUNCTION share_opt_out() RETURNS trigger
+    LANGUAGE plpgsql
+    SET search_path TO 'users'
+    SET enable_seqscan TO 'off'
+    AS $$
+begin
+    if (select said_by is not null and said_by is distinct from new.said_by from opt_outs
+        where (subject, channel, category) = (new.subject, new.channel, new.category)) then
+        update opt_outs set said_by = null where (subject, channel, category) = (new.subject, new.channel, new.category);
+    end if;
+    return new;
+end
 $$;
 
 
