@@ -5,10 +5,25 @@ from pathlib import Path
 
 import tidings
 from docs.markdown import ROOT, table_rows
-from tidings.contracts.scopes import ROLE_SCOPES, SERVICE_SCOPES, Role, Scope
+from tidings.contracts.scopes import RECIPIENT_SCOPE, ROLE_SCOPES, Role, Scope
 
 SOURCE = Path(tidings.__file__).parent
 KEYS = ROOT / "docs" / "reference/administration.md"
+SERVICE_SCOPES = frozenset(
+    {
+        "api-keys:check",
+        "attachments:read",
+        "audiences:read",
+        "deliveries:rehearse",
+        "emails:domains",
+        "emails:test",
+        "erasures:read",
+        "inboxes:close",
+        "inboxes:follow",
+        RECIPIENT_SCOPE,
+    }
+)
+"""Scopes of requests between Tidings services. API keys cannot have them."""
 
 
 def scopes_asked_for() -> set[str]:

@@ -26,21 +26,6 @@ class Scope(StrEnum):
 
 RECIPIENT_SCOPE = "recipient:own"
 """The scope of requests that the gateway forwards for a person who showed the token of a recipient."""
-SERVICE_SCOPES = frozenset(
-    {
-        "api-keys:check",
-        "attachments:read",
-        "audiences:read",
-        "deliveries:rehearse",
-        "emails:domains",
-        "emails:test",
-        "erasures:read",
-        "inboxes:close",
-        "inboxes:follow",
-        RECIPIENT_SCOPE,
-    }
-)
-"""Scopes of requests between Tidings services. API keys cannot have them."""
 
 
 class Role(StrEnum):

@@ -42,7 +42,6 @@ BLOCK_DIGITS: Final = 3
 """Numbers are neighbours if they differ only in this many of their last digits."""
 MOST_NAMED: Final = 5
 MANY_NEIGHBOURS: Final = 10
-NEIGHBOURS_SECONDS: Final = 600
 _OTHER_COUNTRIES: Final = "sms-limits:other-countries"
 
 NEIGHBOURS = Counter(

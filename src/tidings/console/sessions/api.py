@@ -1,7 +1,7 @@
 """Signing in and out."""
 
 from typing import Any, Final
-from urllib.parse import unquote, urlencode
+from urllib.parse import unquote
 
 from litestar import Response
 from litestar.di import NamedDependency
@@ -92,11 +92,6 @@ def own_path(path: str) -> str:
         if decoded == encoded:
             return path if path.isprintable() else "/"
     return "/"
-
-
-def sign_in_path(after: str) -> str:
-    """The sign-in page, which then opens the requested page."""
-    return f"/sign-in?{urlencode({'next': after})}"
 
 
 def _kept(form: Form) -> list[tuple[str, str]]:

@@ -19,7 +19,6 @@ MOST_ROWS: Final = 50
 """Longer lists are typed as JSON."""
 
 YES, NO = "yes", "no"
-_INDEX = re.compile(r"\[(\d{1,3})\]")
 _ROW = re.compile(r"(?P<list>.*)\[(?P<number>\d{1,3})\]")
 
 Typed = Mapping[str, str]

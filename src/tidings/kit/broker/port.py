@@ -6,7 +6,7 @@ handler decides what happens next. If a consumer dies, its message is delivered 
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -199,9 +199,6 @@ class Broker(Protocol):
 
     async def ping(self) -> None:
         """Raise unless the broker responds."""
-
-
-BrokerOpener = Callable[[str, BrokerTopology], AbstractAsyncContextManager[Broker]]
 
 
 @asynccontextmanager

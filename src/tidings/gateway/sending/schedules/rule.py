@@ -10,7 +10,6 @@ from typing import Any
 
 MAX_INTERVAL = 1_000
 MAX_COUNT = 1_000
-MAX_CHARACTERS = 1_000
 
 
 class RuleFrequency(IntEnum):
