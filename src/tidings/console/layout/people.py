@@ -11,6 +11,7 @@ from tidings.console.layout.request_context import RequestContext
 from tidings.console.layout.submitting import or_none
 from tidings.contracts.scopes import Scope
 from tidings.contracts.users import User, Users
+from tidings.kit.ids import uuid_of
 from tidings.kit.phone_numbers import is_phone
 
 SEVERAL = 10
@@ -46,11 +47,7 @@ def _name(user: User) -> str | None:
 
 def is_id(text: str) -> bool:
     """Whether a text has the form of an id."""
-    try:
-        UUID(text)
-    except ValueError:
-        return False
-    return True
+    return uuid_of(text) is not None
 
 
 async def people_like(tidings: Tidings, text: str, *, limit: int) -> list[User]:

@@ -10,12 +10,12 @@ from litestar.response import Redirect
 
 from tidings.console.layout.forms import Form
 from tidings.console.layout.pages import redirect
-from tidings.console.layout.people import is_id
 from tidings.console.layout.request_context import SignedIn
 from tidings.console.notifications.filters import GROUPS, ListFilter, asked_in
 from tidings.contracts.cancels import MAX_LEFT, CancelAnswer, NewCancels
 from tidings.contracts.notifications import NotificationFilter
 from tidings.kit.http.routes import Routes
+from tidings.kit.ids import uuid_of
 
 routes = Routes("/notifications/stop")
 
@@ -31,8 +31,7 @@ class StopProgress:
     @classmethod
     def of(cls, form: Form) -> Self:
         """The results in the form that the previous page sent."""
-        before = form.text("before")
-        last = UUID(before) if is_id(before) else None
+        last = uuid_of(form.text("before"))
         return cls(form.number("stopped") or 0, form.texts("refused"), last)
 
     def after(self, answer: CancelAnswer) -> "StopProgress":

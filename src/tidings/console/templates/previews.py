@@ -4,7 +4,6 @@ import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
-from uuid import UUID
 
 import msgspec
 from litestar import Response
@@ -28,6 +27,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Rendered
 from tidings.contracts.templates import RenderRequest, TemplateContent, TestRequest
 from tidings.kit.http.routes import Routes
+from tidings.kit.ids import uuid_of
 from tidings.rendering import TemplateReader
 
 MOST_LOOKS: Final = 5
@@ -130,11 +130,7 @@ def person_of(author: str | None) -> str:
     """The author's name. API keys only have an id here."""
     if not author:
         return "someone"
-    try:
-        UUID(author)
-    except ValueError:
-        return author
-    return "an API key"
+    return author if uuid_of(author) is None else "an API key"
 
 
 def as_typed(content: TemplateContent, locale: str) -> RenderRequest:

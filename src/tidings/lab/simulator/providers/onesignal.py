@@ -4,7 +4,7 @@ https://documentation.onesignal.com/reference/create-message and /reference/idem
 """
 
 from typing import Annotated, Any
-from uuid import UUID, uuid4
+from uuid import uuid4
 
 import msgspec
 from litestar import Request, Response, Router, get, post
@@ -13,7 +13,7 @@ from litestar.exceptions import HTTPException
 from litestar.params import FromQuery
 from msgspec import Meta
 
-from tidings.kit.ids import now
+from tidings.kit.ids import now, uuid_of
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.http import (
     API_KEY,
@@ -169,22 +169,14 @@ def _read(body: bytes) -> _Request:
     if not asked.include_subscription_ids:
         raise _error(400, "You must include which players, segments, or tags you wish to send this to.")
     for token in asked.include_subscription_ids:
-        if not _is_uuid(token):
+        if uuid_of(token) is None:
             message = "Incorrect subscription_id format in include_subscription_ids (not a valid UUID)"
             raise _error(400, f"{message}: {token}")
     if not asked.contents.get("en") and not asked.content_available:
         raise _error(400, "Message Notifications must have English language content")
-    if asked.idempotency_key is not None and not _is_uuid(asked.idempotency_key):
+    if asked.idempotency_key is not None and uuid_of(asked.idempotency_key) is None:
         raise _error(400, "idempotency_key must be a valid UUID")
     return asked
-
-
-def _is_uuid(text: str) -> bool:
-    try:
-        UUID(text)
-    except ValueError:
-        return False
-    return True
 
 
 def _error(status: int, message: str, headers: dict[str, str] | None = None) -> ApiError:

@@ -6,13 +6,13 @@ https://docs.aws.amazon.com/sms-voice/latest/userguide/two-way-sms-payload.html
 
 from collections.abc import Sequence
 from typing import Final
-from uuid import UUID
 
 import msgspec
 
 from tidings.contracts.messages import Receipt, ReceiptKind
 from tidings.delivery.receipts.sns import SnsMessage, SnsVerifier
 from tidings.delivery.receipts.webhook import WebhookEvent, WebhookRequest, decoded, moment, words
+from tidings.kit.ids import uuid_of
 from tidings.sms.answers import ReplyReader
 from tidings.sms.providers.aws.provider import NOTIFICATION, AwsSmsConfig
 from tidings.sms.providers.resources import SmsResources
@@ -79,7 +79,7 @@ class AwsSmsWebhook:
         )
 
     def _receipt(self, event: _Event) -> Receipt | None:
-        kind, notification_id = _kind(event), _uuid(event.context.get(NOTIFICATION, ""))
+        kind, notification_id = _kind(event), uuid_of(event.context.get(NOTIFICATION, ""))
         if kind is None or notification_id is None:
             return None
         paid = f"for {event.total_message_price:g} USD" if event.total_message_price else None
@@ -114,10 +114,3 @@ def _kind(event: _Event) -> ReceiptKind | None:
         return ReceiptKind.ACCEPTED if event.event_type.startswith(_OTHERS) else None
     # Networks try again for a while.
     return ReceiptKind.DEFERRED if kind is ReceiptKind.SOFT_BOUNCE and not event.is_final else kind
-
-
-def _uuid(text: str) -> UUID | None:
-    try:
-        return UUID(text)
-    except ValueError:
-        return None

@@ -19,7 +19,7 @@ from tidings.delivery.receipts.webhook import (
     WebhookResponse,
     words,
 )
-from tidings.kit.ids import now
+from tidings.kit.ids import now, uuid_of
 from tidings.kit.phone_numbers import country_of, normal_phone
 from tidings.sms.answers import ReplyReader, confirmation_of, keyword_of
 from tidings.sms.providers.resources import SmsResources
@@ -59,7 +59,7 @@ class TwilioWebhook:
         fields = _fields(request)
         if "Body" in fields or "MessageStatus" not in fields:
             return self._answer(fields) or [None]
-        notification_id = _uuid(parse_qs(request.query).get(NOTIFICATION, [""])[0])
+        notification_id = uuid_of(parse_qs(request.query).get(NOTIFICATION, [""])[0])
         return list(self._status(fields, notification_id)) or [None] if notification_id else [None]
 
     def response_to(self, request: WebhookRequest) -> WebhookResponse:
@@ -161,10 +161,3 @@ def _country(phone: str) -> str | None:
 
 def _number(text: str | None) -> int | None:
     return int(text) if text and text.isdecimal() else None
-
-
-def _uuid(text: str) -> UUID | None:
-    try:
-        return UUID(text)
-    except ValueError:
-        return None
