@@ -102,10 +102,11 @@ def given(value: object) -> object:
     if not isinstance(value, Incoming):
         return value
     fields = zip(structs.fields(value), structs.astuple(value), strict=True)
-    return {one.encode_name: given(chosen) for one, chosen in fields if chosen != _default(one)}
+    return {one.encode_name: given(chosen) for one, chosen in fields if chosen != default_of(one)}
 
 
-def _default(field: structs.FieldInfo) -> object:
+def default_of(field: structs.FieldInfo) -> object:
+    """The value that a field has if it is not given."""
     return field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
 
 

@@ -1,6 +1,7 @@
 """Language tags (BCP 47, RFC 5646), including the formats of phones, Java and POSIX."""
 
 import re
+from collections.abc import Iterator
 from functools import lru_cache
 
 from babel.core import get_global
@@ -22,6 +23,13 @@ _SCRIPTS = {"latin": "-Latn", "cyrillic": "-Cyrl", "devanagari": "-Deva"}
 _NO_LANGUAGE = frozenset({"c", "posix"})
 _KEPT = frozenset({"language", "script", "territory", "variant"})
 _REPLACED = frozenset({"grandfathered", "extlang"})
+
+
+def with_parents(tag: str) -> Iterator[str]:
+    """A tag and its shorter forms: `zh-Hant-TW`, `zh-Hant` and `zh`."""
+    while tag:
+        yield tag
+        tag = tag.rpartition("-")[0]
 
 
 def spelled_tag(text: str) -> str:

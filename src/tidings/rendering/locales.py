@@ -12,7 +12,7 @@ from langcodes.tag_parser import LanguageTagError
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.templates import CompiledTemplate
-from tidings.kit.language_tags import SAME_LANGUAGE
+from tidings.kit.language_tags import SAME_LANGUAGE, with_parents
 
 _NO_LANGUAGE = frozenset({"", "und", "mul", "mis", "zxx"})
 
@@ -102,17 +102,11 @@ def _candidates(tag: str) -> Iterator[str]:
         return
     yield _written(reader)
     yield from _cldr_parents(tag)
-    *parents, language = _parents(tag)
+    *parents, language = with_parents(tag)
     yield from parents
     if reader.script != usual.script:
         yield _written(_maximal(f"{reader.language}-{reader.script}"))
     yield language
-
-
-def _parents(tag: str) -> Iterator[str]:
-    while tag:
-        yield tag
-        tag = tag.rpartition("-")[0]
 
 
 def _cldr_parents(tag: str) -> Iterator[str]:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from itertools import groupby
 from typing import Final
 
-from tidings.console.layout.words import StateLabel
+from tidings.console.layout.words import StateLabel, listed
 from tidings.kit.diagnosis.findings import Area, DnsRecord, Finding, Severity
 
 TITLES: Final = {"MX": "Return path"}
@@ -80,11 +80,11 @@ def answer(findings: Sequence[Finding]) -> str:
     if _are_of_several_domains([one.record for one in records if one.record]):
         return _about_several(records)
     if wrong:
-        return f"Your domain is not set up yet. Fix the DNS records for {_listed(wrong)}."
+        return f"Your domain is not set up yet. Fix the DNS records for {listed(wrong)}."
     if all(one.severity is Severity.UNKNOWN for one in records):
         return SILENT
     if better:
-        return f"Your domain is set up, but you can improve the records for {_listed(better)}."
+        return f"Your domain is set up, but you can improve the records for {listed(better)}."
     return "Your domain is set up. All records are correct."
 
 
@@ -117,11 +117,11 @@ def _about_several(records: Sequence[Finding]) -> str:
         for wanted in (Severity.ERROR, Severity.WARNING)
     )
     if wrong:
-        return f"Some domains are not set up yet. Fix the DNS records of {_listed(_shortened(wrong))}."
+        return f"Some domains are not set up yet. Fix the DNS records of {listed(_shortened(wrong))}."
     if all(one.severity is Severity.UNKNOWN for one in records):
         return SILENT
     if better:
-        return f"Your domains are set up, but you can improve the records of {_listed(_shortened(better))}."
+        return f"Your domains are set up, but you can improve the records of {listed(_shortened(better))}."
     return "Your domains are set up. All records are correct."
 
 
@@ -133,8 +133,3 @@ def _shortened(names: Sequence[str]) -> list[str]:
 def _titles(records: Sequence[Finding], severity: Severity) -> list[str]:
     kinds = [one.record.kind for one in records if one.severity is severity and one.record]
     return ["the return path" if kind == "MX" else kind for kind in kinds]
-
-
-def _listed(names: Sequence[str]) -> str:
-    *most, last = names
-    return f"{', '.join(most)} and {last}" if most else last

@@ -28,6 +28,7 @@ from tidings.contracts.contents import Rendered
 from tidings.contracts.templates import RenderRequest, TemplateContent, TestRequest
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import uuid_of
+from tidings.kit.language_tags import with_parents
 from tidings.rendering import TemplateReader
 
 MOST_LOOKS: Final = 5
@@ -135,7 +136,7 @@ def person_of(author: str | None) -> str:
 
 def as_typed(content: TemplateContent, locale: str) -> RenderRequest:
     """Render the typed template with only the languages that a reader of this one can get."""
-    wanted = {content.default_locale, *_with_parents(locale)}
+    wanted = {content.default_locale, *with_parents(locale)}
     local = {code: one for code, one in content.content.items() if code in wanted}
     return RenderRequest(source=msgspec.structs.replace(content, content=local), locale=locale or None)
 
@@ -226,9 +227,3 @@ def _words(text: str | None) -> str:
         "<!doctype html><title>Appearance</title><meta name='color-scheme' content='light dark'>"
         f"<pre style='white-space: pre-wrap'>{escaped}</pre>"
     )
-
-
-def _with_parents(locale: str) -> Iterator[str]:
-    while locale:
-        yield locale
-        locale = locale.rpartition("-")[0]

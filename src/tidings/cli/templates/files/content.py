@@ -11,7 +11,7 @@ from tidings.cli.templates.files.faults import Faulty, FileFault
 from tidings.cli.templates.files.names import ABOUT, FORMS, forms_of, locale_of, short_channel, short_file
 from tidings.cli.templates.files.validation import convert, parse
 from tidings.cli.templates.files.yaml_text import dump, line_of
-from tidings.contracts.base import Incoming, Locale, Slug
+from tidings.contracts.base import Incoming, Locale, Slug, default_of
 from tidings.contracts.codes import Channel, WhenAmbiguous
 from tidings.contracts.contents import SHORT, SOURCE, LocalContent
 from tidings.contracts.email import EmailContent
@@ -169,7 +169,9 @@ def _without_defaults(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
     if not isinstance(value, msgspec.Struct):
         return _sorted(value)
     given = {field.name: (getattr(value, field.name), field) for field in msgspec.structs.fields(value)}
-    return {name: _without_defaults(item) for name, (item, field) in given.items() if item != _default(field)}
+    return {
+        name: _without_defaults(item) for name, (item, field) in given.items() if item != default_of(field)
+    }
 
 
 def _sorted(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
@@ -179,7 +181,3 @@ def _sorted(value: Any) -> Any:  # noqa: ANN401 - what JSON holds
     if isinstance(value, dict):
         return {key: _sorted(value[key]) for key in sorted(value)}
     return value
-
-
-def _default(field: msgspec.structs.FieldInfo) -> object:
-    return field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
