@@ -6,7 +6,7 @@ from typing import Annotated
 from msgspec import Meta, field
 
 from tidings.kit.openid import OpenIdSettings
-from tidings.kit.settings import CACHE_SCHEME, OWN, SECRET, Port
+from tidings.kit.settings import CACHE_SCHEME, OWN, SECRET, MetricsSecret, Port
 
 
 class ConsoleSettings(OpenIdSettings, frozen=True, kw_only=True):
@@ -77,7 +77,4 @@ class ConsoleSettings(OpenIdSettings, frozen=True, kw_only=True):
         | None
     ) = None
     # The gateway gets the credential of the signed-in person. This one only protects /metrics.
-    service_secret: Annotated[
-        str,
-        Meta(min_length=32, description="secret shared by the services", examples=["openssl rand -hex 32"]),
-    ] = field(default_factory=lambda: secrets.token_hex(32))
+    service_secret: MetricsSecret = field(default_factory=lambda: secrets.token_hex(32))

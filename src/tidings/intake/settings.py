@@ -5,7 +5,7 @@ from typing import Annotated
 
 from msgspec import Meta, field
 
-from tidings.kit.settings import CACHE_SCHEME, HttpSettings, Port, SettingsError
+from tidings.kit.settings import CACHE_SCHEME, HttpSettings, MetricsSecret, Port, SettingsError
 
 
 class IntakeSettings(HttpSettings, frozen=True, kw_only=True):
@@ -95,10 +95,7 @@ class IntakeSettings(HttpSettings, frozen=True, kw_only=True):
         | None
     ) = None
     # Programs bring their own API keys. This secret only protects /metrics from other machines.
-    service_secret: Annotated[
-        str,
-        Meta(min_length=32, description="secret shared by the services", examples=["openssl rand -hex 32"]),
-    ] = field(default_factory=lambda: secrets.token_hex(32))
+    service_secret: MetricsSecret = field(default_factory=lambda: secrets.token_hex(32))
 
     def __post_init__(self) -> None:
         """Check that the certificate has a key.

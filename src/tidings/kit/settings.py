@@ -151,6 +151,9 @@ class HttpSettings(LogSettings, frozen=True, kw_only=True):
         return {"service_secret": message}
 
 
+MetricsSecret = Annotated[
+    str, Meta(min_length=32, description="secret shared by the services", examples=["openssl rand -hex 32"])
+]
 DatabaseUrl = Annotated[
     str,
     Meta(

@@ -5,7 +5,7 @@ from typing import Annotated
 
 from msgspec import Meta, field
 
-from tidings.kit.settings import CACHE_SCHEME, OWN, HttpSettings, Port
+from tidings.kit.settings import CACHE_SCHEME, OWN, HttpSettings, MetricsSecret, Port
 from tidings.outbox.table import DEFAULT_TABLE, TABLE_PATTERN
 
 
@@ -81,7 +81,4 @@ class OutboxSettings(HttpSettings, frozen=True, kw_only=True):
         | None
     ) = None
     # The relay has an API key. This secret only protects /metrics from other machines.
-    service_secret: Annotated[
-        str,
-        Meta(min_length=32, description="secret shared by the services", examples=["openssl rand -hex 32"]),
-    ] = field(default_factory=lambda: secrets.token_hex(32))
+    service_secret: MetricsSecret = field(default_factory=lambda: secrets.token_hex(32))

@@ -5,7 +5,7 @@ from typing import Annotated
 
 from msgspec import Meta, field
 
-from tidings.kit.settings import SECRET, HttpSettings, Port
+from tidings.kit.settings import SECRET, HttpSettings, MetricsSecret, Port
 
 
 class SimulatorSettings(HttpSettings, frozen=True, kw_only=True):
@@ -109,7 +109,4 @@ class SimulatorSettings(HttpSettings, frozen=True, kw_only=True):
         ),
     ] = 512
     # The simulator signs no tokens for other services. The secret only protects /metrics from other machines.
-    service_secret: Annotated[
-        str,
-        Meta(min_length=32, description="secret shared by the services", examples=["openssl rand -hex 32"]),
-    ] = field(default_factory=lambda: secrets.token_hex(32))
+    service_secret: MetricsSecret = field(default_factory=lambda: secrets.token_hex(32))
