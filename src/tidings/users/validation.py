@@ -7,6 +7,7 @@ from typing import TypeVar
 import msgspec
 
 from tidings.contracts.audiences import MAX_CHANGES, MemberChanges
+from tidings.contracts.base import is_slug
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import NewUser, UserPatch
@@ -44,6 +45,14 @@ def fit_user(person: Person, phones: PhoneNumbers) -> tuple[Person, list[FieldFa
     }
     normalised, faults = fit(person, forms)
     return normalised, [*unstorable(person), *faults]
+
+
+def id_faults(text: str, *, field: str) -> list[FieldFault]:
+    """The error in the id of an audience, a category or a sender, if there is one."""
+    if is_slug(text):
+        return []
+    message = "An id can have up to 100 characters: a-z, 0-9, _, . and -. It starts with a letter or digit"
+    return [FieldFault(field=field, message=message)]
 
 
 def normal_domain(written: str) -> str:

@@ -21,7 +21,6 @@ from tidings.contracts.audiences import (
 from tidings.contracts.base import is_slug
 from tidings.contracts.users import Users
 from tidings.kit.auth import AuthenticatedRequest, requires
-from tidings.kit.errors import FieldFault
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of, position_of
 from tidings.kit.http.routes import Routes
@@ -30,7 +29,7 @@ from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.members import AudienceMembers
 from tidings.users.audiences.store import AUDIENCE, AudienceStore
 from tidings.users.people.api import UserInPath
-from tidings.users.validation import check_member_changes, refuse, unstorable
+from tidings.users.validation import check_member_changes, id_faults, refuse, unstorable
 
 UNKNOWN = "`unknown_audience`"
 INVALID = "`invalid_request`: `errors` lists each error in the filter, with what to write instead"
@@ -100,7 +99,7 @@ async def put_audience(
     A filter is evaluated each time the audience is used. Add users to a list with `POST
     /audiences/{audience_id}/members`, or with an import.
     """
-    refuse([*_id_faults(audience_id), *unstorable(data)])
+    refuse([*id_faults(audience_id, field="$.audience_id"), *unstorable(data)])
     audience, is_new = await audience_store.put(audience_id, data, actor=request.user.owner)
     return Response(audience, status_code=201 if is_new else 200)
 
@@ -235,10 +234,3 @@ def _known_form(audience_id: str) -> str:
     if not is_slug(audience_id):
         raise AUDIENCE.missing(audience_id)
     return audience_id
-
-
-def _id_faults(audience_id: str) -> list[FieldFault]:
-    if is_slug(audience_id):
-        return []
-    message = "An id can have up to 100 characters: a-z, 0-9, _, . and -. It starts with a letter or digit"
-    return [FieldFault(field="$.audience_id", message=message)]

@@ -18,7 +18,7 @@ from tidings.kit.http.pages import Cursor, PageSize, bad_cursor, page_of
 from tidings.kit.http.resources import Resource
 from tidings.kit.http.routes import Routes
 from tidings.users.categories.store import CategoryStore
-from tidings.users.validation import refuse, unstorable
+from tidings.users.validation import id_faults, refuse, unstorable
 
 CATEGORY = Resource("category", code="unknown_category")
 UNKNOWN = "`unknown_category`"
@@ -76,7 +76,14 @@ async def put_category(
     request: AuthenticatedRequest,
 ) -> Response[Category]:
     """Stores a category. A `required` category cannot be off by default or have a `digest`."""
-    refuse([*_id_faults(category_id), *unstorable(data), *_required_but_off(data), *_digest_faults(data)])
+    refuse(
+        [
+            *id_faults(category_id, field="$.category_id"),
+            *unstorable(data),
+            *_required_but_off(data),
+            *_digest_faults(data),
+        ]
+    )
     category, is_new = await category_store.put(category_id, data, request.user)
     return Response(category, status_code=201 if is_new else 200)
 
@@ -108,13 +115,6 @@ async def remove_category(
     if not is_slug(category_id):
         raise CATEGORY.missing(category_id)
     await category_store.remove(category_id, request.user)
-
-
-def _id_faults(category_id: str) -> list[FieldFault]:
-    if is_slug(category_id):
-        return []
-    message = "An id can have up to 100 characters: a-z, 0-9, _, . and -. It starts with a letter or digit"
-    return [FieldFault(field="$.category_id", message=message)]
 
 
 def _digest_faults(new: NewCategory) -> list[FieldFault]:

@@ -20,7 +20,7 @@ from tidings.kit.http.routes import Routes
 from tidings.kit.mail.addresses import ascii_address, normal_email
 from tidings.kit.mail.headers import CONTROLS
 from tidings.users.senders.store import SenderStore
-from tidings.users.validation import fit, refuse, unstorable
+from tidings.users.validation import fit, id_faults, refuse, unstorable
 
 LIMITED = "`missing_scope` or `sender_not_allowed`: The API key can only use some senders"
 SENDER = Resource("sender", code="unknown_sender")
@@ -161,11 +161,7 @@ def _shown_name(name: str) -> str:
 
 
 def _id_faults(sender_id: str) -> list[FieldFault]:
-    message = None
     if sender_id == DEFAULT_SENDER:
         message = f"The sender {DEFAULT_SENDER} comes from TIDINGS_EMAIL_SENDER. Use another id"
-    elif not is_slug(sender_id):
-        message = (
-            "An id can have up to 100 characters: a-z, 0-9, _, . and -. It starts with a letter or digit"
-        )
-    return [] if message is None else [FieldFault(field="$.sender_id", message=message)]
+        return [FieldFault(field="$.sender_id", message=message)]
+    return id_faults(sender_id, field="$.sender_id")
