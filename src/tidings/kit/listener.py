@@ -2,13 +2,13 @@
 
 import asyncio
 from collections.abc import Callable
-from contextlib import suppress
 from typing import Final
 
 import asyncpg
 
 from tidings.kit.database_urls import connect
 from tidings.kit.jobs import Job, Wakeup
+from tidings.kit.timeouts import is_set_within
 
 RECONNECT_SECONDS: Final = 1.0
 CHECK_SECONDS: Final = 15.0
@@ -56,14 +56,7 @@ async def _listen(
         connection.add_termination_listener(lambda _connection: lost.set())
         await connection.add_listener(channel, lambda *arguments: receive(str(arguments[-1])))
         receive(None)
-        while not await _is_set(lost, within=check_seconds):
+        while not await is_set_within(lost, check_seconds):
             await connection.execute("select 1", timeout=check_seconds)
     finally:
         connection.terminate()
-
-
-async def _is_set(event: asyncio.Event, *, within: float) -> bool:
-    with suppress(TimeoutError):
-        async with asyncio.timeout(within):
-            await event.wait()
-    return event.is_set()

@@ -5,7 +5,6 @@ PostgreSQL notifies every process of this service, so a gateway needs a connecti
 
 import asyncio
 from collections.abc import AsyncGenerator
-from contextlib import suppress
 from typing import Annotated, Final
 from uuid import UUID
 
@@ -19,6 +18,7 @@ from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import Part, Person, people_in
 from tidings.kit.auth import only_services, requires
 from tidings.kit.http.routes import Routes
+from tidings.kit.timeouts import is_set_within
 
 HEARTBEAT_SECONDS: Final = 5.0
 EXPORTED: Final = 50
@@ -51,9 +51,7 @@ class GatewayFeed:
 
     async def take(self) -> bytes:
         """All new lines; an empty one if there are none for some seconds."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(HEARTBEAT_SECONDS):
-                await self._woken.wait()
+        await is_set_within(self._woken, HEARTBEAT_SECONDS)
         self._woken.clear()
         lines, self._lines = self._lines, []
         return b"".join(lines) or b"\n"

@@ -29,6 +29,7 @@ from tidings.kit.http.slow_clients import SlowHeads, limit_bodies
 from tidings.kit.loop_delay import watching_loop
 from tidings.kit.settings import HttpSettings, LogSettings, SettingsError, load_settings
 from tidings.kit.telemetry import configure_logging
+from tidings.kit.timeouts import is_set_within
 from tidings.kit.tracing.export import open_tracing
 from tidings.kit.waiting import Waiting
 
@@ -262,9 +263,7 @@ class _Server(uvicorn.Server):
         with nullcontext() if self._shared else watching_loop():
             while not await self.on_tick(0):  # this also sets the header Date
                 self._slow_heads.cut_off(self.server_state.connections, monotonic())
-                with suppress(TimeoutError):
-                    async with asyncio.timeout(1):
-                        await self._stopping.wait()
+                await is_set_within(self._stopping, 1)
 
     def handle_exit(self, sig: int, frame: FrameType | None) -> None:
         super().handle_exit(sig, frame)

@@ -7,7 +7,7 @@ many with one request.
 import asyncio
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Iterable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from typing import Final
 
 import msgspec
@@ -19,6 +19,7 @@ from tidings.gateway.access.credentials.recipient_tokens import INBOX
 from tidings.gateway.front.proxy.forwarding import without_service
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
+from tidings.kit.timeouts import is_set_within
 
 MOST_STREAMS: Final = 20
 """Open streams of one person at one gateway."""
@@ -56,9 +57,7 @@ class CountStream:
 
     async def take(self, *, within: float) -> bytes | None:
         """The newest event; None if there is none within that many seconds, or the stream has ended."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(within):
-                await self._woken.wait()
+        await is_set_within(self._woken, within)
         self._woken.clear()
         event, self._newest = self._newest, None
         return event
