@@ -10,7 +10,6 @@ from uuid import UUID
 import msgspec
 
 from tidings.contracts.codes import Status
-from tidings.contracts.events import NotificationStep
 from tidings.gateway.history.events.feed import (
     PAGE,
     Feed,
@@ -97,7 +96,7 @@ async def follow_one(
             for chunk in _news(life, cursor):
                 yield chunk
             if life.status.settled and not to_the_end:
-                yield _event("settled", _json({"status": life.status}), None)
+                yield _event("settled", msgspec.json.encode({"status": life.status}), None)
                 return
             if not await subscription.take(within=_patience(life)):
                 yield _HEARTBEAT
@@ -124,7 +123,7 @@ async def follow_all(
             for placed in read.steps:
                 done = placed.position
                 if wants(placed.step):
-                    yield _event("step", _json(placed.step), _text(done))
+                    yield _event("step", msgspec.json.encode(placed.step), _text(done))
             if len(read.steps) < PAGE:
                 break
         while True:
@@ -132,7 +131,7 @@ async def follow_all(
             for placed in taken:
                 if placed.position > done:
                     done = placed.position
-                    yield _event("step", _json(placed.step), _text(done))
+                    yield _event("step", msgspec.json.encode(placed.step), _text(done))
             if not taken:
                 yield _HEARTBEAT
             if end := _end(subscription, deadline):
@@ -167,19 +166,19 @@ def _news(life: TimelineSlice, cursor: LifeCursor) -> list[bytes]:
     chunks = []
     if cursor.number < 0:
         cursor.number = 0
-        chunks.append(_event("step", _json(life.accepted), cursor.text))
+        chunks.append(_event("step", msgspec.json.encode(life.accepted), cursor.text))
         if life.send_at is not None:
             scheduled = msgspec.structs.replace(
                 life.accepted, status=Status.SCHEDULED, next_attempt_at=life.send_at
             )
-            chunks.append(_event("step", _json(scheduled), cursor.text))
+            chunks.append(_event("step", msgspec.json.encode(scheduled), cursor.text))
     if life.queued_at is not None and not cursor.queued:
         cursor.queued = True
         queued = msgspec.structs.replace(life.accepted, status=Status.QUEUED, at=life.queued_at)
-        chunks.append(_event("step", _json(queued), cursor.text))
+        chunks.append(_event("step", msgspec.json.encode(queued), cursor.text))
     for number, step in life.steps:
         cursor.number = number
-        chunks.append(_event("step", _json(step), cursor.text))
+        chunks.append(_event("step", msgspec.json.encode(step), cursor.text))
     return chunks
 
 
@@ -197,16 +196,12 @@ _WORDS = {
 
 
 def _ended(end: StreamEnd) -> bytes:
-    return _event("end", _json({"code": end, "detail": _WORDS[end]}), None)
+    return _event("end", msgspec.json.encode({"code": end, "detail": _WORDS[end]}), None)
 
 
 def _event(kind: str, data: bytes, event_id: str | None) -> bytes:
     id_line = b"" if event_id is None else b"id: %s\n" % event_id.encode()
     return b"%sevent: %s\ndata: %s\n\n" % (id_line, kind.encode(), data)
-
-
-def _json(value: NotificationStep | dict[str, str]) -> bytes:
-    return msgspec.json.encode(value)
 
 
 def _text(position: Position) -> str:

@@ -4,11 +4,12 @@ from datetime import datetime
 from typing import Annotated
 
 import msgspec
-from litestar import Router, delete, get, post, put
+from litestar import Router
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
 
 from tidings.kit.errors import FieldFault, NotFound, Unprocessable
+from tidings.kit.http.routes import Routes
 from tidings.lab.simulator.providers.aws.sns import Sns
 from tidings.lab.simulator.providers.events import EventPosting, EventSource
 from tidings.lab.simulator.providers.sendgrid.webhook import SendGridKey
@@ -65,34 +66,21 @@ class DeliveryPage(msgspec.Struct, frozen=True, kw_only=True):
     next_cursor: int | None
 
 
+routes = Routes()
+
+
 def webhook_routes() -> Router:
-    return Router(
-        path="/api/webhooks",
-        route_handlers=[
-            show_receivers,
-            replace_receivers,
-            clear_receivers,
-            show_keys,
-            list_deliveries,
-            show_delivery,
-            clear_deliveries,
-            replay,
-            begin_storm,
-            show_storm,
-        ],
-        tags=["webhooks"],
-        security=[{}],
-    )
+    return Router(path="/api/webhooks", route_handlers=[*routes], tags=["webhooks"], security=[{}])
 
 
-@get("/", summary="Receivers of events")
+@routes.get("/", summary="Receivers of events")
 async def show_receivers(sender: NamedDependency[WebhookSender]) -> ReceiverList:
     """The current receivers."""
     receivers = [Receiver(target, sender.is_ready(target)) for target in sender.targets]
     return ReceiverList(receivers=receivers, waiting=sender.waiting, dropped=sender.dropped)
 
 
-@put("/", summary="Replace the receivers of events")
+@routes.put("/", summary="Replace the receivers of events")
 async def replace_receivers(
     data: JSONBody[list[Target]], sender: NamedDependency[WebhookSender]
 ) -> ReceiverList:
@@ -108,14 +96,14 @@ async def replace_receivers(
     return ReceiverList(receivers=receivers, waiting=sender.waiting, dropped=sender.dropped)
 
 
-@delete("/", summary="Remove all receivers of events")
+@routes.delete("/", summary="Remove all receivers of events")
 async def clear_receivers(sender: NamedDependency[WebhookSender], storms: NamedDependency[Storms]) -> None:
     """Remove every receiver, and stop a storm."""
     await storms.end()
     await sender.replace([])
 
 
-@get("/keys", summary="The public keys of signatures")
+@routes.get("/keys", summary="The public keys of signatures")
 async def show_keys(sendgrid_key: NamedDependency[SendGridKey], sns: NamedDependency[Sns]) -> PublicKeys:
     """The public keys. They stay the same as long as the simulator's key file exists."""
     return PublicKeys(
@@ -125,7 +113,7 @@ async def show_keys(sendgrid_key: NamedDependency[SendGridKey], sns: NamedDepend
     )
 
 
-@get("/deliveries", summary="Requests to receivers, newest first")
+@routes.get("/deliveries", summary="Requests to receivers, newest first")
 async def list_deliveries(
     sender: NamedDependency[WebhookSender],
     limit: Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")] = 100,
@@ -147,20 +135,20 @@ async def list_deliveries(
     )
 
 
-@get("/deliveries/{delivery_id:int}", summary="One delivery with its headers and body")
+@routes.get("/deliveries/{delivery_id:int}", summary="One delivery with its headers and body")
 async def show_delivery(sender: NamedDependency[WebhookSender], delivery_id: FromPath[int]) -> DeliveryReport:
     """One delivery, with headers and body."""
     return _report(delivery_id, _find(sender, delivery_id), whole=True)
 
 
-@delete("/deliveries", summary="Delete the list of requests")
+@routes.delete("/deliveries", summary="Delete the list of requests")
 async def clear_deliveries(sender: NamedDependency[WebhookSender]) -> None:
     """Delete the list of deliveries, and the events that a storm would send."""
     sender.deliveries.clear()
     sender.events.clear()
 
 
-@post("/replay/{delivery_id:int}", status_code=200, summary="Repeat a request unchanged")
+@routes.post("/replay/{delivery_id:int}", status_code=200, summary="Repeat a request unchanged")
 async def replay(sender: NamedDependency[WebhookSender], delivery_id: FromPath[int]) -> DeliveryReport:
     """Repeat a delivery once, with its old signature and timestamp, and return the result."""
     sent = _find(sender, delivery_id)
@@ -171,13 +159,13 @@ async def replay(sender: NamedDependency[WebhookSender], delivery_id: FromPath[i
     return _report(newest, again)
 
 
-@post("/storm", status_code=202, summary="Send events many times, in the wrong order")
+@routes.post("/storm", status_code=202, summary="Send events many times, in the wrong order")
 async def begin_storm(data: JSONBody[StormOrder], storms: NamedDependency[Storms]) -> StormReport:
     """Start a storm in the background."""
     return storms.begin(data)
 
 
-@get("/storm", summary="Progress of the last storm")
+@routes.get("/storm", summary="Progress of the last storm")
 async def show_storm(storms: NamedDependency[Storms]) -> StormReport:
     """The last storm."""
     if storms.report is None:
