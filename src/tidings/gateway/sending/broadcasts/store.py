@@ -94,7 +94,7 @@ class BroadcastStore:
         owner: str | None,
         *,
         status: BroadcastStatus | None,
-        user_id: UUID | None,
+        user_id: UUID | None = None,
         before: UUID | None,
         limit: int,
     ) -> list[Broadcast]:
