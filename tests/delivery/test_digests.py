@@ -1,12 +1,13 @@
-"""Digests that cannot be replaced, because they may have arrived or are from an earlier release."""
+"""A digest is either sent or replaced. One that may have arrived, or is from an earlier release, stays."""
 
 from uuid import uuid4
 
 import pytest
 
+from delivery.handler import open_handler
 from delivery.outside import emails_to, misbehave
 from support.world import fresh_address
-from tidings.contracts.codes import Reason
+from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import EventFacts
 from tidings.kit.broker.port import Acknowledge, Delay, Reject
 
@@ -27,6 +28,31 @@ async def new_digest(world, new_message):
 async def mute(world, user_id, topic):
     answer = await world.users.http.post(f"/users/{user_id}/mutes", json={"add": [{"topic": topic}]})
     answer.raise_for_status()
+
+
+@pytest.mark.parametrize("redelivered", [True, False], ids=["after a crash", "published twice"])
+async def test_replaced_digest_is_never_sent(
+    *, world, settings, handler, reports, simulator, user_id, address, new_digest, redelivered
+):
+    """Another worker asks for the replacement again, although the mute has ended."""
+    message = new_digest(of_events=EventFacts())
+    await mute(world, user_id, "a")
+    assert await handler.deliver(message) == Acknowledge()
+    unmuted = await world.users.http.post(f"/users/{user_id}/mutes", json={"remove": [{"topic": "a"}]})
+    unmuted.raise_for_status()
+    async with open_handler(settings) as other:
+        assert await other.deliver(message, redelivered=redelivered) == Acknowledge()
+    assert await emails_to(simulator, address) == []
+    assert (await reports.next_of(message.notification_id, after=1)).reason is Reason.DIGESTED
+
+
+async def test_sent_digest_is_never_replaced(*, world, handler, reports, user_id, new_digest):
+    """A second copy of the message meets a new mute, and reports the send."""
+    message = new_digest(of_events=EventFacts())
+    assert await handler.deliver(message) == Acknowledge()
+    await mute(world, user_id, "a")
+    assert await handler.deliver(message) == Acknowledge()
+    assert (await reports.next_of(message.notification_id, after=1)).status is Status.SENT
 
 
 async def test_digest_in_doubt_keeps_its_id(*, world, handler, simulator, user_id, address, new_digest):

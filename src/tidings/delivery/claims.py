@@ -10,7 +10,14 @@ from tidings.contracts.codes import ErrorOwner, Reason, WhenAmbiguous
 from tidings.contracts.messages import SENT_AGAIN
 from tidings.delivery.channel import OutboundMessage, Provider
 from tidings.delivery.ledger import COPIES_FOLLOW, Change, Ledger, LedgerUnavailable, WantedClaim, place_of
-from tidings.delivery.ledger_entries import Abandoned, Claim, ClaimResponse, UnconfirmedSend, entry_name
+from tidings.delivery.ledger_entries import (
+    REPLACED_BEFORE,
+    Abandoned,
+    Claim,
+    ClaimResponse,
+    UnconfirmedSend,
+    entry_name,
+)
 from tidings.delivery.outcome import (
     DETAIL_CHARS,
     Cancelled,
@@ -197,7 +204,7 @@ class SendClaim:
             history = await self._ledger.history(self._id)
         except LedgerUnavailable:
             return None
-        known = None if isinstance(history, Cancelled) else history.get(self._key)
+        known = history.get(self._key) if isinstance(history, dict) else None
         return known if isinstance(known, ProviderAccepted) else None
 
     def _repeat(self, earlier: UnconfirmedSend, why: str, provider: Provider[Any, Any]) -> Outcome | None:
@@ -220,6 +227,8 @@ def _not_granted(claim: Claim | ProviderAccepted) -> Outcome | None:
             return Sent(claim, repeated=True)
         case Claim.CANCELLED:
             return Cancelled()
+        case Claim.REPLACED:
+            return REPLACED_BEFORE
         case Claim.BUSY:
             detail = "Another worker is sending it"
             return Retry(Reason.OUTCOME_UNKNOWN, detail, after=BUSY_SECONDS, counted=False)

@@ -4,7 +4,7 @@ Each notification has a Redis hash with a field for each address or device. The 
 <provider>` from just before the body is sent, then `sent <record>`, or `unsure <attempt> <provider>` if there
 was no response. A claim is valid as long as its owner's lease, a key that each process renews. If the lease
 has expired, the owner has died, and it is unknown whether the body arrived. Before there is such a field, the
-gateway may write `cancelled`, which prevents all further claims.
+gateway may write `cancelled`, which prevents all further claims. A worker writes `replaced` in the same way.
 
 Redis may lose its last writes, if it is killed while its disk is slow, or if a replica takes over. So each
 process remembers its own entries. The lease contains the number of calls that the process has made. If that
@@ -32,6 +32,7 @@ from redis.exceptions import TimeoutError as RedisTimeoutError
 
 from tidings.contracts.ledger import CANCELLED, WORKERS_HERE, ledger_key
 from tidings.delivery.ledger_entries import (
+    REPLACED_BEFORE,
     Abandoned,
     Claim,
     ClaimResponse,
@@ -41,8 +42,8 @@ from tidings.delivery.ledger_entries import (
     send_in,
     text_of,
 )
-from tidings.delivery.ledger_script import LedgerScript, Step, lease_key
-from tidings.delivery.outcome import Cancelled, ProviderAccepted
+from tidings.delivery.ledger_script import REPLACED, LedgerScript, Step, lease_key
+from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.background import background
 from tidings.kit.batching import Batcher
 from tidings.kit.cache import own_connection
@@ -128,14 +129,28 @@ class Ledger:
 
     async def history(
         self, notification_id: UUID
-    ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled:
-        """All confirmed and unconfirmed sends, by the key of the address or device; or `Cancelled`."""
+    ) -> dict[str, ProviderAccepted | UnconfirmedSend] | Cancelled | Suppressed:
+        """All confirmed and unconfirmed sends, by the key of the address or device; or what bars them."""
         answer = await self._ask(lambda: self._histories.add(notification_id))
         fields = {field.decode(): state for field, state in answer.items()}
         fields.pop(COPIES_FOLLOW, None)
-        cancelled = fields.pop(CANCELLED, None)
+        cancelled, replaced = fields.pop(CANCELLED, None), fields.pop(REPLACED, None)
         # A send without a claim may have been missed by a cancel. In that case, the message was sent.
-        return Cancelled() if cancelled and not fields else {key: send_in(one) for key, one in fields.items()}
+        if fields or not (cancelled or replaced):
+            return {key: send_in(one) for key, one in fields.items()}
+        return Cancelled() if cancelled else REPLACED_BEFORE
+
+    async def bar_replaced(self, digest_id: UUID) -> bool:
+        """Bar a digest that is to be replaced. Returns False if a send or a cancel was first.
+
+        Raises:
+            LedgerUnavailable: Redis is not responding.
+        """
+        place, entry = place_of(digest_id, REPLACED), UnconfirmedSend(REPLACED)
+        (is_late,) = await self._ask_for((), [Step("bar", *place, text_of(entry, self._owner))])
+        if not is_late:
+            self._remember(place, entry)
+        return not is_late
 
     async def _read(self, notification_ids: list[UUID]) -> Sequence[dict[bytes, bytes]]:
         async with self._redis.pipeline(transaction=False) as pipe:

@@ -6,8 +6,10 @@ from typing import Final
 
 import msgspec
 
-from tidings.delivery.outcome import ProviderAccepted
+from tidings.contracts.codes import Reason
+from tidings.delivery.outcome import ProviderAccepted, Suppressed
 
+REPLACED_BEFORE: Final = Suppressed(Reason.DIGESTED, "An earlier attempt found that it has to be replaced")
 _IN_BATCH: Final = "+batch"
 
 
@@ -19,6 +21,8 @@ class Claim(Enum):
     """Another delivery of the same message is sending it now."""
     CANCELLED = auto()
     """The notification was cancelled before any send started."""
+    REPLACED = auto()
+    """Another delivery of the same digest has asked for a replacement."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,4 +94,4 @@ def response_in(answer: bytes) -> ClaimResponse:
     if answer.startswith(b"abandoned "):
         name = answer.removeprefix(b"abandoned ").decode()
         return Abandoned(name.removesuffix(_IN_BATCH), name.endswith(_IN_BATCH))
-    return {b"busy": Claim.BUSY, b"cancelled": Claim.CANCELLED}.get(answer, Claim.GRANTED)
+    return Claim[answer.decode().upper()] if answer in {b"busy", b"cancelled", b"replaced"} else Claim.GRANTED

@@ -10,11 +10,16 @@ from tidings.contracts.ledger import CANCELLED
 
 LEASE_SECONDS = 6
 KEPT_SECONDS = 24 * 3600
+REPLACED: Final = "replaced"
+"""The field that bars every send of a digest, because a gateway builds other notifications from its events.
+
+Its entry is an unconfirmed send. Workers that do not know the field would lose the events after a cancel.
+"""
 
 # One call contains the steps of all current messages: a call for each would cost the worker more than 100 us.
 # Each command, table and function costs Redis time in each call, and so does a number that it must format.
 _APPLY = """
-local kept, leases, cancelled, lasts = @CONSTANTS@
+local kept, leases, cancelled, replaced, lasts = @CONSTANTS@
 local call, sub, owner = redis.call, string.sub, ARGV[1]
 local mine = 'sending ' .. owner .. ' '
 local answers = {0}
@@ -24,13 +29,16 @@ for index = 1, #KEYS do
   if verb == 'finish' then
     if call('HSET', key, target, text) == 1 then call('EXPIRE', key, kept) end
   elseif verb == 'record' then entry = text
+  elseif verb == 'bar' then
+    if call('HLEN', key) == call('HEXISTS', key, target) then entry = text else answer = 'busy' end
   elseif verb == 'claim' then
-    local found = call('HMGET', key, target, cancelled)
+    local found = call('HMGET', key, target, cancelled, replaced)
     local state = found[1]
     local before, doubted
     if state then before, doubted = string.match(state, '^sending (%S+) (%S+)$') end
     if state and sub(state, 1, 5) == 'sent ' then answer = state
     elseif found[2] then answer = 'cancelled'
+    elseif found[3] then answer = 'replaced'
     elseif before and before ~= owner and call('EXISTS', leases .. before) == 1 then answer = 'busy'
     else
       entry = mine .. text
@@ -68,10 +76,10 @@ class Step(msgspec.Struct, frozen=True):
 
     The `text` of a `claim` is the provider, and that of `record`, `finish` and `write` the new entry.
     `finish` records the end of a claim, whose expiry stays. `forget` deletes a claim of this worker. `write`
-    and `forget` do not replace entries that may be newer.
+    and `forget` do not replace entries that may be newer. `bar` only writes if the hash has no other field.
     """
 
-    verb: Literal["claim", "record", "finish", "write", "forget"]
+    verb: Literal["claim", "record", "finish", "write", "forget", "bar"]
     key: str
     target: str
     text: str = ""
@@ -82,7 +90,7 @@ class LedgerScript:
 
     def __init__(self, redis: Redis, owner: str) -> None:
         self._owner: Final = owner
-        constants = f"'{KEPT_SECONDS}', '{lease_key('')}', '{CANCELLED}', '{LEASE_SECONDS}'"
+        constants = f"'{KEPT_SECONDS}', '{lease_key('')}', '{CANCELLED}', '{REPLACED}', '{LEASE_SECONDS}'"
         self._script = redis.register_script(_APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[Step]) -> tuple[list[bytes], int]:

@@ -94,14 +94,21 @@ class Pipeline(Generic[Content, Target]):
             except LedgerUnavailable as error:
                 trace.note(Step.LEDGER, Verdict.WAITS, "it is not responding")
                 return Attempt(wait_for_ledger(error))
-            if isinstance(found, Cancelled):
-                trace.note(Step.LEDGER, Verdict.STOPPED, CANCELLED)
+            if not isinstance(found, dict):
+                trace.note(Step.LEDGER, Verdict.STOPPED, _handled(found))
                 return Attempt(found)
             history = found
             _note_history(trace, history)
         prepared = await self._preparation.prepare(
             message, trace, at=now(), looked_up=contact, is_begun=bool(history)
         )
+        if isinstance(prepared, Suppressed) and prepared.reason is Reason.DIGESTED and not history:
+            # Otherwise another delivery of this message could send it beside its replacement.
+            try:
+                if not await self._ledger.bar_replaced(message.notification_id):
+                    return await self.deliver(message, contact, trace, attempt=attempt, first=False)
+            except LedgerUnavailable as error:
+                prepared = wait_for_ledger(error)
         if isinstance(prepared, Prepared):
             await self._quotes.remember(message)
             is_single = self._channel.name in prepared.outbound_messages

@@ -22,7 +22,7 @@ from tidings.delivery.channel import SANDBOX
 from tidings.delivery.ledger import Ledger, LedgerUnavailable
 from tidings.delivery.ledger_entries import UnconfirmedSend
 from tidings.delivery.messages import read_message
-from tidings.delivery.outcome import Cancelled, ProviderAccepted
+from tidings.delivery.outcome import ProviderAccepted
 from tidings.delivery.quoted_secrets import QuotedSecrets
 from tidings.delivery.receipts.memory import ReceiptMemory
 from tidings.delivery.receipts.suppressions import AddressNotes, SuppressionRules, concurrently
@@ -152,7 +152,7 @@ class ReceiptsConsumer:
         # An email that was sent in spite of its cancellation also has no record, so it is handled in the same
         # way.
         key = receipt.target or self._rules.channel
-        known = None if isinstance(history, Cancelled) else history.get(key)
+        known = history.get(key) if isinstance(history, dict) else None
         if known is None and receipt.copy:  # a provider may accept copies, although it rejects the user
             return
         if not isinstance(known, ProviderAccepted):
