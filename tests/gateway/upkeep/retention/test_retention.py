@@ -4,7 +4,7 @@ import asyncio
 from contextlib import AsyncExitStack
 
 from gateway.conftest import NewBody, OpenGateway
-from gateway.upkeep.retention.stored import Stored, days_ago, storing
+from gateway.upkeep.retention.stored import Stored, days_ago, id_of, storing
 from support.polling import eventually
 
 OLD = days_ago(100)
@@ -29,6 +29,18 @@ async def test_old_week_is_dropped(opened: OpenGateway, stored: Stored) -> None:
     assert await stored.ids("dead_letters") == {letter_id}
     assert await stored.count("events") == 1
     assert await stored.actions("partition.dropped") == [f"notifications_{week}"]
+
+
+async def test_removals_from_topics_are_deleted(opened: OpenGateway, stored: Stored) -> None:
+    """A removal stays as long as an earlier notification does, because a replay must obey it."""
+    await stored.week(OLD)
+    await stored.notification(OLD, status="scheduled")
+    add = "insert into past_removals values ('ada', $1, $2, now())"
+    for days, topic in ((101, "before"), (99, "after")):
+        await stored.connection.execute(add, id_of(days_ago(days)), topic)
+    async with opened() as gateway:
+        await gateway.run("retention")
+    assert await stored.connection.fetchval("select array_agg(topic) from past_removals") == ["after"]
 
 
 async def test_unfinished_notifications_are_kept(opened: OpenGateway, stored: Stored) -> None:

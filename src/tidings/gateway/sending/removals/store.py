@@ -48,8 +48,7 @@ class RemovalStore:
         return [FollowerRemoval(**row) for row in await self._database.fetch(_SINCE, moment)]
 
     async def delete(self, removal: FollowerRemoval) -> None:
-        """End the watch for late events. Some past removals that concern no notification are deleted too."""
-        await self._database.execute(_DELETE, removal.id, MOST_SELECTED, limit=CANCEL_MANY_TIMEOUT)
+        await self._database.execute("delete from removals where id = $1", removal.id)
 
     async def waiting(self, removal: FollowerRemoval, *, without: Collection[UUID]) -> list[UUID]:
         """Some of the notifications to cancel. The digests among them are noted as withdrawn."""
@@ -106,11 +105,4 @@ with of_users as (
     on conflict do nothing
 )
 select id from found
-"""
-_DELETE = """
-with done as (delete from removals where id = $1)
-delete from past_removals where ctid = any(array(
-    select ctid from past_removals where removal_id < (select id from notifications order by id limit 1)
-    limit $2 for update skip locked
-))
 """

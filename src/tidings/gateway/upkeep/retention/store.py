@@ -53,6 +53,10 @@ class RetentionStore:
         """Delete replay jobs that ended before a time."""
         return await self._remove(_REPLAY_JOBS, older_than, limit)
 
+    async def remove_past_removals(self, older_than: datetime, *, limit: int) -> int:
+        """Delete removals from topics that are older than a time, and than every notification."""
+        return await self._remove(_PAST_REMOVALS, first_id_at(older_than), limit)
+
     async def remove_schedules(self, older_than: datetime, *, limit: int) -> int:
         """Delete schedules that ended before a time."""
         return await self._remove(_SCHEDULES, older_than, limit)
@@ -116,6 +120,14 @@ returning 1
 _REPLAY_JOBS = """
 delete from replay_jobs where id = any(array(
     select id from replay_jobs where finished_at < $1 limit $2 for update skip locked
+))
+returning 1
+"""
+_PAST_REMOVALS = """
+delete from past_removals where ctid = any(array(
+    select ctid from past_removals
+    where removal_id < least($1, (select id from notifications order by id limit 1))
+    limit $2 for update skip locked
 ))
 returning 1
 """

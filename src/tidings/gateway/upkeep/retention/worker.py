@@ -128,6 +128,7 @@ class RetentionWorker:
             ("dead_letters", self._retention.remove_dead_letters, BATCH),
             ("attachments", self._retention.remove_attachments, FILES_BATCH),
             ("replay_jobs", self._retention.remove_replay_jobs, BATCH),
+            ("past_removals", self._retention.remove_past_removals, BATCH),
             ("schedules", self._retention.remove_schedules, BATCH),
             ("broadcast_recipients", self._retention.remove_recipients, RECIPIENTS_BATCH),
             ("broadcasts", self._retention.remove_broadcasts, BATCH),
