@@ -264,8 +264,9 @@ select id, fallback_unless from notifications
 where id = any($1::uuid[]) and id between $2 and $3 and {UNTOUCHED} and fallback_of is not null
 order by id for update
 """
-# A fallback that waits for a digest keeps its time.
+# A fallback that has been held since it was accepted has a `due_at`, and waits for the time of its digest.
 _MAKE_DUE = """
 update notifications set send_at = $4, dispatch_at = $4, updated_at = $4
-where id = any($1::uuid[]) and id between $2 and $3 and send_at > $4 and digest_key is null
+where id = any($1::uuid[]) and id between $2 and $3 and send_at > $4
+    and (digest_key is null or message ->> 'due_at' is null)
 """

@@ -137,7 +137,9 @@ def _digest_and_time_zone_jobs(
 ) -> list[Job]:
     """The jobs of digests, and the job that follows users' time zones, for digests and schedules."""
     database, users = connections.database, UsersClient(connections.services(AUDIENCE_TIMEOUT)["users"])
-    closer = DigestCloser(database, users, notifications.states, notifications.dispatcher)
+    templates = TemplatesClient(connections.services(connections.settings.look_up_seconds)["templates"])
+    holds = DigestHolds(users, templates)
+    closer = DigestCloser(database, users, notifications.states, notifications.dispatcher, holds)
     times = DigestRescheduler(database, users)
     moves = TimeZoneFollower(TimeZoneStore(database), UsersClient(connections.services()["users"]), times)
     job = partial(Job, waits="digests_wait", failed="digests_failed", outages=(RemoteProblem,))

@@ -252,11 +252,14 @@ async def test_fallback_of_a_single_event_counts_from_its_sending(comments):
 
 
 async def test_fallbacks_follow_if_no_digest_can_arrive(comments):
-    """If the user has turned off the first channel, its events go singly, so that their fallbacks follow."""
+    """If the user has turned off the first channel, the fallbacks of its events share a digest."""
     await comments.site.world.add_device(comments.user_id, uuid4().hex)
     pairs = [await comments.send_all(channel="push", fallback=TO_EMAIL) for _ in range(2)]
     await comments.choose(push=False)
     await comments.close(pairs[0][0])
-    assert await comments.states(*pairs[0], *pairs[1]) == [QUEUED, WAITING] * 2
+    digest = (await comments.read(pairs[0][0]))["digest_id"]
+    await comments.report(digest, Status.SUPPRESSED, Reason.CHANNEL_SWITCHED_OFF)
+    await comments.site.gateway.drain()
+    assert await comments.listed() == [list(same) for same in zip(*pairs, strict=True)]
     later = await comments.send_all(channel="push", fallback=TO_EMAIL)
     assert await comments.states(*later) == [("accepted", None), WAITING]

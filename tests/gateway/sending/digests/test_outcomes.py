@@ -11,13 +11,27 @@ from tidings.contracts.codes import Reason, Status
 from tidings.kit.ids import now
 
 
-async def close_pushes(comments, *topics, unless="displayed"):
-    """Close a push digest whose events have emails as fallbacks; returns it, the events and the fallbacks."""
+async def send_pushes(comments, *topics, unless="displayed", **fields):
+    """Send push events that have emails as fallbacks; returns the events and the fallbacks."""
     await comments.site.world.add_device(comments.user_id, uuid4().hex)
-    fallback = {"channel": "email", "after_seconds": 300, "unless": unless}
-    pairs = [await comments.send_all(channel="push", fallback=fallback, topic=topic) for topic in topics]
-    events, fallbacks = map(list, zip(*pairs, strict=True))
-    await comments.close(events[0])
+    fields["fallback"] = {"channel": "email", "after_seconds": 300, "unless": unless}
+    pairs = [await comments.send_all(channel="push", topic=topic, **fields) for topic in topics]
+    return map(list, zip(*pairs, strict=True))
+
+
+async def pass_time(comments, minutes, *ids):
+    """Bring waiting notifications forward, each by the same time, and do all work."""
+    earlier = (
+        "update notifications set send_at = send_at - $2::interval, dispatch_at = send_at - $2::interval"
+    )
+    await comments.site.admin.execute(f"{earlier} where id = any($1)", ids, timedelta(minutes=minutes))
+    await comments.site.gateway.drain()
+
+
+async def close_pushes(comments, *topics, **fields):
+    """Close a push digest whose events have emails as fallbacks; returns it, the events and the fallbacks."""
+    events, fallbacks = await send_pushes(comments, *topics, **fields)
+    await pass_time(comments, 10, *events, *fallbacks)
     return (await comments.read(events[0]))["digest_id"], events, fallbacks
 
 
@@ -29,9 +43,9 @@ async def mute(comments, topic):
 @pytest.mark.parametrize(
     ("status", "reason", "expected"),
     [
-        (Status.FAILED, Reason.RECIPIENT_REFUSED, QUEUED),
-        (Status.SUPPRESSED, Reason.FREQUENCY_CAPPED, QUEUED),
-        (Status.DEAD_LETTERED, Reason.ATTEMPTS_EXHAUSTED, QUEUED),
+        (Status.FAILED, Reason.RECIPIENT_REFUSED, DIGESTED),
+        (Status.SUPPRESSED, Reason.FREQUENCY_CAPPED, DIGESTED),
+        (Status.DEAD_LETTERED, Reason.ATTEMPTS_EXHAUSTED, DIGESTED),
         (Status.RETRYING, Reason.PROVIDER_UNAVAILABLE, WAITING),
         (Status.SENT, None, NOT_NEEDED),
         (Status.CANCELLED, None, ("cancelled", None)),
@@ -58,12 +72,53 @@ async def test_fallbacks_wait_for_the_digest_to_be_seen(comments):
     assert await comments.states(*fallbacks) == [QUEUED, NOT_NEEDED]
 
 
+async def test_fallbacks_of_an_unseen_digest_share_one(comments):
+    """They keep their time, and take along neither later fallbacks nor the user's open email digest."""
+    digest, events, fallbacks = await close_pushes(comments, "1", "2", "3")
+    _, later_events, later = await close_pushes(comments, "4", "5")
+    assert len({await comments.time_of(one) for one in fallbacks}) == 1
+    await comments.report(digest, Status.SENT)
+    await comments.choose(every="day")
+    await comments.site.gateway.run("moves")
+    emails = await comments.send()
+    await pass_time(comments, 5, *fallbacks)
+    assert await comments.listed() == [events, later_events, fallbacks]
+    assert await comments.states(*later, *emails) == [WAITING] * 3
+
+
+async def test_fallbacks_of_muted_events_share_a_digest(comments):
+    """If the user mutes the first channel while events wait, their fallbacks arrive together."""
+    events, fallbacks = await send_pushes(comments, "1", "1")
+    await mute(comments, "1")
+    await comments.close(*events)
+    assert await comments.listed() == [fallbacks]
+
+
+async def test_fallbacks_with_email_options_go_singly(comments):
+    """A digest could not keep the options of each email."""
+    digest, _, fallbacks = await close_pushes(comments, "1", "2", email={"headers": {"X-Order": "7"}})
+    await comments.report(digest, Status.FAILED, Reason.RECIPIENT_REFUSED)
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [QUEUED] * 2
+
+
+async def test_fallbacks_keep_brands_apart(comments):
+    """Fallbacks that are due together have a digest for each brand."""
+    groups = [
+        await close_pushes(comments, "1", "2", variables={"text": "Hello", "sender": {"id": one}})
+        for one in ("acme", "globex")
+    ]
+    await comments.close(*groups[0][2], *groups[1][2])
+    assert sorted((await comments.listed())[2:]) == [fallbacks for *_, fallbacks in groups]
+
+
 async def test_due_fallbacks_wait_for_a_known_outcome(comments):
-    """The sweeper does not send fallbacks while the outcome of their digest has not been applied."""
+    """No job sends fallbacks while the outcome of their digest has not been applied."""
     digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
     await comments.report(digest, Status.SENT)
     await comments.make_due(*fallbacks)
     await comments.site.gateway.run("sweep.normal")
+    await comments.site.gateway.run("digests")
     await comments.site.gateway.drain()
     assert await comments.states(*fallbacks) == [NOT_NEEDED] * 2
 
@@ -126,3 +181,15 @@ async def test_digest_has_no_sender_that_differs(comments):
     await comments.close(*events)
     [digest] = await comments.digests()
     assert "sender" not in digest["variables"]
+
+
+async def test_cancel_digests_by_prefix(comments):
+    """A filter with a prefix finds the closed digest whose events are all below it."""
+    digests = []
+    for topics in (["acme/doc:1", "acme/doc:2"], ["acme/doc:1", "globex/doc:1"]):
+        events = [(await comments.send(topic=topic))[0] for topic in topics]
+        await comments.close(*events)
+        digests.append((await comments.read(events[0]))["digest_id"])
+    wanted = {"filter": {"user_id": comments.user_id, "topic": "acme/"}}
+    answer = await comments.site.gateway.post("/v1/notifications/cancel", json=wanted)
+    assert [one["id"] for one in answer.json()["items"]] == digests[:1]

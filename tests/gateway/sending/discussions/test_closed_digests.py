@@ -2,14 +2,18 @@
 
 import asyncio
 from contextlib import asynccontextmanager
+from urllib.parse import urlsplit
 from uuid import uuid4
 
 import asyncpg
+import httpx
 import pytest
 
 from delivery.outside import emails_to, misbehave
 from support.polling import eventually
+from support.servers import PATIENCE
 from support.world import fresh_address
+from users.pages import page_of
 
 IS_AWAITED = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
 
@@ -111,6 +115,21 @@ async def test_new_address_splits_a_digest(discussion, closing, outside, way):
     await end_as(discussion, events, ["sent"] * 3)
     expected = [["3: named own own"], []] if way == "unchanged" else [["named"], ["2: own own"]]
     assert [await texts(outside, one) for one in (old, new)] == expected
+
+
+async def test_digest_offers_its_workspace(discussion, outside):
+    """The unsubscribe page of a digest about two documents has the button that mutes their workspace."""
+    ada, users = await discussion.person(), discussion.world.users.http
+    events = [await discussion.comment(topic, user_id=ada) for topic in ("doc:1", "doc:2")]
+    await discussion.wait_for(await discussion.close(*events), "sent")
+    [email] = await emails_to(outside, await address_of(discussion, ada))
+    headers = (await outside.http.get(f"/api/inbox/{email['id']}")).json()["headers"]
+    link = urlsplit({one["name"].lower(): one["value"] for one in headers}["list-unsubscribe"].strip("<> "))
+    async with httpx.AsyncClient(base_url=discussion.world.users.url, timeout=PATIENCE) as browser:
+        [action] = page_of(await browser.get(link.path)).actions
+        (await browser.post(action.removeprefix(".."))).raise_for_status()
+    mutes = (await users.get(f"/users/{ada}/contact")).json()["mutes"]
+    assert [one["topic"] for one in mutes] == [discussion.prefix]
 
 
 async def test_template_without_the_channel(discussion, outside):

@@ -26,6 +26,11 @@ id, channel, message ->> 'priority' as priority, headers,
 (case when send_at is null then message
     else message || jsonb_build_object('due_at', send_at) end)::text as body
 """
+UNDECIDED = f"""(
+    select {HELD} or digest_id in (select digest_id from digest_changes)
+    from notifications where id = n.fallback_of
+)"""
+"""SQL for whether the fallback `n` must wait: its event's digest is late, or has an outcome to apply."""
 
 
 class Dispatch(msgspec.Struct, frozen=True):
@@ -108,17 +113,13 @@ def next_dispatch(priority: Priority) -> str:
     """
 
 
-# A trigger makes short rows whole. The fallbacks of events wait if their digest is late, or if its outcome
-# has not been applied to them yet.
+# A trigger makes short rows whole.
 _LEASE_DUE = f"""
 with due as materialized (
     select id from notifications n
     where message ->> 'priority' = $4 and dispatch_at <= $1 and channel = any($5::text[])
         and ({HELD}) is not true
-        and (fallback_of is null or (
-            select {HELD} or digest_id in (select digest_id from digest_changes)
-            from notifications where id = n.fallback_of
-        ) is not true)
+        and (fallback_of is null or {UNDECIDED} is not true)
     order by dispatch_at limit $3 for update skip locked
 )
 update notifications set dispatch_at = $2

@@ -1,6 +1,7 @@
 """Decides which people get an event, and copies its messages for each of them."""
 
 from collections.abc import Mapping, Sequence
+from datetime import datetime
 from itertools import count
 from typing import NamedTuple
 from zoneinfo import ZoneInfo
@@ -16,16 +17,16 @@ from tidings.gateway.notifications.storage.resolved import LeftOutReason, Resolv
 from tidings.gateway.sending.accept.ids import group_id_of, sibling_id
 from tidings.gateway.sending.accept.recipients import People, RecipientFinder
 from tidings.gateway.sending.accept.room import Room
-from tidings.gateway.sending.accept.timing import Timing, timing_of
+from tidings.gateway.sending.accept.timing import timing_of
 from tidings.gateway.sending.time_zones import DEFAULT_ZONE, zone_in
 
 
 class Copy(NamedTuple):
-    """The messages of an event for one recipient, one for each channel, and their times."""
+    """The messages of an event for one recipient, one for each channel, and their time."""
 
     recipient: ResolvedRecipient
     messages: Sequence[DeliveryMessage]
-    timing: Timing
+    send_at: datetime | None
 
 
 class FanOut:
@@ -99,10 +100,10 @@ class FanOut:
         Raises:
             ProblemError: the times do not fit, or cannot be found.
         """
-        copies, timing = [], None
+        copies: list[Copy] = []
         for recipient in part:
-            if timing is None or self._request.send_at_local:
-                timing = await self._timing(recipient.user_id, contacts)
+            if not copies or self._request.send_at_local:
+                send_at = await self._timing(recipient.user_id, contacts)
             number = next(self._numbers)
             messages = [
                 replace(
@@ -113,7 +114,7 @@ class FanOut:
                 )
                 for channel, one in enumerate(self._common)
             ]
-            copies.append(Copy(recipient, messages, timing))
+            copies.append(Copy(recipient, messages, send_at))
         return copies
 
     async def unsent(self) -> DeliveryMessage:
@@ -131,7 +132,7 @@ class FanOut:
         category = self._finder.category(self._category_id)
         return all(contact.has_muted(self._request.topic, category, one) for one in self._request.channels)
 
-    async def _timing(self, user_id: str | None, contacts: Mapping[str, Contact]) -> Timing:
+    async def _timing(self, user_id: str | None, contacts: Mapping[str, Contact]) -> datetime | None:
         async def find_zone() -> ZoneInfo:
             if user_id is None:
                 return DEFAULT_ZONE

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Container, Mapping, Sequence
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import NamedTuple
 from uuid import UUID
 from zoneinfo import ZoneInfo
@@ -28,7 +28,7 @@ from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.room import Room
 from tidings.gateway.sending.accept.senders import SenderChecks
 from tidings.gateway.sending.accept.templates import CheckedTemplate, TemplateChecks
-from tidings.gateway.sending.accept.timing import Timing, timing_of
+from tidings.gateway.sending.accept.timing import timing_of
 from tidings.gateway.sending.accept.warnings import (
     SKIPS_DIGEST,
     UNKNOWN_ACTOR,
@@ -47,7 +47,6 @@ DEDUPE_SECONDS = 3_600
 """How long a business key applies, unless the request says otherwise."""
 PEOPLE_AT_ONCE = 200
 """How many people get their notifications before other requests get a turn: that takes about 5 ms."""
-_AT_ONCE = Timing(None, None)
 
 
 class _CheckedContent(NamedTuple):
@@ -174,9 +173,7 @@ class RequestResolver:
             keeps_response=True,
             is_event=True,
             left_out=event.left_out,
-            unsent=()
-            if recipients
-            else _rows(request, origin, [await event.unsent()], _AT_ONCE, event.group_id),
+            unsent=() if recipients else _rows(request, origin, [await event.unsent()], None, event.group_id),
         )
 
     async def _to_one(
@@ -190,10 +187,10 @@ class RequestResolver:
             return await self.recipients.zone_of(user_id) if contact is None else zone_in(contact)
 
         has_times = request.send_at or request.send_at_local or request.expires_at or request.fallback
-        timing = await timing_of(request, find_zone) if has_times else _AT_ONCE
+        send_at = await timing_of(request, find_zone) if has_times else None
         messages = _messages(request, content, origin.caller, key=origin.key, user_id=user_id, named=found)
         group_id = messages[0].notification_id if len(messages) > 1 else None
-        rows = _rows(request, origin, messages, timing, group_id)
+        rows = _rows(request, origin, messages, send_at, group_id)
         recipient = ResolvedRecipient(user_id, None, found, rows, _claim(request, origin, messages[0]))
         contacts = {} if contact is None else {user_id: contact}
         return await self._holds.hold((recipient,), origin.holding, contacts)
@@ -212,10 +209,10 @@ class RequestResolver:
             with_rows = [
                 msgspec.structs.replace(
                     recipient,
-                    rows=_rows(request, origin, messages, timing, event.group_id),
+                    rows=_rows(request, origin, messages, send_at, event.group_id),
                     claim=_claim(request, origin, messages[0]),
                 )
-                for recipient, messages, timing in await event.copies(part, contacts)
+                for recipient, messages, send_at in await event.copies(part, contacts)
             ]
             recipients += await self._holds.hold(with_rows, origin.holding, contacts)
             if len(event.everyone) > PEOPLE_AT_ONCE:
@@ -423,7 +420,7 @@ def _rows(
     request: NewNotification,
     origin: _Origin,
     messages: Sequence[DeliveryMessage],
-    timing: Timing,
+    send_at: datetime | None,
     group_id: UUID | None,
 ) -> list[NewRow]:
     """The notifications to one recipient as they are stored, each with its links to the others."""
@@ -434,7 +431,7 @@ def _rows(
             body=msgspec.json.encode(message),
             owner=origin.caller.owner,
             headers=headers,
-            send_at=timing.send_at,
+            send_at=send_at,
             group_id=group_id,
             schedule_id=origin.schedule_id,
         )
@@ -444,7 +441,8 @@ def _rows(
         rows[0] = msgspec.structs.replace(rows[0], fallback_id=messages[-1].notification_id)
         rows[-1] = msgspec.structs.replace(
             rows[-1],
-            send_at=timing.fallback_at,
+            # The distance is exact, so that the fallbacks of a digest's events are due at the same moment.
+            send_at=(send_at or messages[0].accepted_at) + timedelta(seconds=request.fallback.after_seconds),
             fallback_of=messages[0].notification_id,
             fallback_unless=request.fallback.unless,
         )

@@ -2,7 +2,6 @@
 
 from collections.abc import Awaitable, Callable
 from datetime import UTC, datetime, timedelta, tzinfo
-from typing import NamedTuple
 
 from tidings.contracts.notifications import NewNotification
 from tidings.kit.datetimes import written
@@ -17,15 +16,8 @@ ANY_ZONE = timedelta(days=2)
 FindZone = Callable[[], Awaitable[tzinfo]]
 
 
-class Timing(NamedTuple):
-    """Times in UTC. Without `send_at` the notification is sent now, without `fallback_at` it has none."""
-
-    send_at: datetime | None
-    fallback_at: datetime | None
-
-
-async def timing_of(request: NewNotification, find_zone: FindZone) -> Timing:
-    """The times of a request. A time that has passed means now.
+async def timing_of(request: NewNotification, find_zone: FindZone) -> datetime | None:
+    """The checked time of a request in UTC. None means now, also for a time that has passed.
 
     `find_zone` is asked for the recipient's time zone, if the request needs it.
 
@@ -38,7 +30,7 @@ async def timing_of(request: NewNotification, find_zone: FindZone) -> Timing:
     if request.fallback is not None:
         fallback_at = (send_at or now()) + timedelta(seconds=request.fallback.after_seconds)
     check_expiry(request.expires_at, send_at=send_at, fallback_at=fallback_at)
-    return Timing(send_at, fallback_at)
+    return send_at
 
 
 def check_expiry(

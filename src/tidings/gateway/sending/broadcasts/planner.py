@@ -229,7 +229,7 @@ async def _start(new: NewBroadcast) -> datetime:
     times = NewNotification(
         channel=new.notification.channel, send_at=new.send_at, send_at_local=new.send_at_local
     )
-    send_at = (await timing_of(times, find_zone)).send_at
+    send_at = await timing_of(times, find_zone)
     if send_at is None:
         return now()
     return send_at if new.send_at else max(now(), send_at - LISTING_TIME)

@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
+from itertools import chain
 from uuid import UUID
 
 from prometheus_client import Counter
@@ -18,7 +19,7 @@ from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.sending.digests import store
 from tidings.gateway.sending.digests.contents import add_digests
-from tidings.gateway.sending.digests.holding import category_of, needs_fallback
+from tidings.gateway.sending.digests.holding import DigestHolds, category_of
 from tidings.gateway.sending.digests.rescheduling import due_too_early
 from tidings.gateway.sending.digests.store import HeldNotification
 from tidings.gateway.sending.digests.timing import open_until
@@ -66,8 +67,6 @@ class _Plan:
                 self.left_out[event] = Reason.NOT_NEEDED
             elif category and contact.has_muted(event.topic, category, channel):
                 self.left_out[event] = Reason.TOPIC_MUTED
-            elif category and event.fallback_id and needs_fallback(category, contact, channel):
-                self.alone.append(event)
             else:
                 rest.append(event)
         if end := open_until(category, contact, channel, now()):
@@ -87,11 +86,13 @@ class DigestCloser:
         users: UsersClient,
         states: NotificationStates,
         dispatcher: NotificationDispatcher,
+        holds: DigestHolds,
     ) -> None:
         self._database = database
         self._users = users
         self._states = states
         self._dispatcher = dispatcher
+        self._holds = holds
 
     async def close_due(self) -> bool:
         """Close some digests that are due; returns whether there were any."""
@@ -101,6 +102,7 @@ class DigestCloser:
             return False
         contacts = dict(zip(due, await self._users.contacts(list(due.values())), strict=True))
         categories = {one: await self._users.category(one) for one in set(map(category_of, due))}
+        holdings = {one: await self._holds.holding_in(one) for one in categories}
         async with self._states.transaction(limit=CLOSING_TIMEOUT) as connection:
             locked = await store.lock_due(connection, due)
             read = await store.already_seen(connection, [one for events in locked for one in events])
@@ -112,6 +114,8 @@ class DigestCloser:
                     continue
                 for together in _due_by_address(events, contact):
                     plan.add(together, category, contact, read)
+            ending = chain(plan.left_out, *(events for _, events in plan.digests))
+            await store.hold_fallbacks(connection, ending, holdings)
             dispatches = await self._apply(connection, plan)
         for dispatch in dispatches:
             self._dispatcher.hand_over(dispatch)

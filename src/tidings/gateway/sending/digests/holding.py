@@ -18,6 +18,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Priority
 from tidings.contracts.digests import BRAND, Digest, Frequency
 from tidings.contracts.email import EmailParts
+from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
 from tidings.contracts.templates import DEFAULT_CATEGORY
 from tidings.contracts.users import Category, Contact
@@ -42,6 +43,24 @@ class Holding(NamedTuple):
     category: Category
     digest: Digest
     channels: Mapping[Channel, Sequence[str]]
+
+    def takes(self, message: DeliveryMessage) -> bool:
+        """Whether a digest can contain a notification."""
+        return message.channel in self.channels and has_only_sender(message.email)
+
+    def key_of(self, owner: str, message: DeliveryMessage) -> bytes:
+        """The address is not part of a key, because the user's own can change while events wait."""
+        parts, sender = message.email or _NO_PARTS, message.variables.get(BRAND)
+        is_brand = isinstance(sender, dict) and "id" in sender
+        is_needed = BRAND in message.variables and BRAND in self.channels[message.channel]
+        shared = (
+            (owner, message.sandbox, parts.sender, parts.key_senders),
+            (message.user_id, message.channel),
+            [sender] if is_brand or is_needed else [],
+            message.topic if self.digest.per_topic else None,
+        )
+        text = msgspec.json.encode(shared, order="sorted")
+        return key_prefix(self.category.id) + blake2b(text, digest_size=16).digest()
 
 
 class DigestHolds:
@@ -131,10 +150,11 @@ def has_only_sender(parts: EmailParts | None) -> bool:
     )
 
 
-def needs_fallback(category: Category, contact: Contact, channel: Channel, topic: str | None = None) -> bool:
+def _needs_fallback(category: Category, contact: Contact, message: DeliveryMessage) -> bool:
     """Whether a digest could not reach a user. The event is then sent singly, so its fallback follows."""
+    channel = message.channel
     is_reached = CHANNELS[channel].reaches(contact) and category.wanted(contact.preferences, channel)
-    return not is_reached or contact.has_muted(topic, category, channel)
+    return not is_reached or contact.has_muted(message.topic, category, channel)
 
 
 def key_prefix(category_id: str) -> bytes:
@@ -159,13 +179,8 @@ def _held(rows: Sequence[NewRow], contact: Contact | None, holding: Holding) -> 
             held.append(replace(row, send_at=first.send_at + (row.send_at - message.accepted_at)))
         elif (
             period is not Frequency.NOW
-            and message.channel in holding.channels
-            and has_only_sender(message.email)
-            and not (
-                row.fallback_id
-                and contact
-                and needs_fallback(category, contact, message.channel, message.topic)
-            )
+            and holding.takes(message)
+            and not (row.fallback_id and contact and _needs_fallback(category, contact, message))
         ):
             if row.send_at:
                 message = replace(message, due_at=row.send_at)
@@ -175,25 +190,9 @@ def _held(rows: Sequence[NewRow], contact: Contact | None, holding: Holding) -> 
                     message=message,
                     body=msgspec.json.encode(message) if row.send_at else row.body,
                     send_at=due_time(period, contact, message.accepted_at, message.due_at),
-                    digest_key=_key(row, holding),
+                    digest_key=holding.key_of(row.owner, message),
                 )
             )
         else:
             held.append(row)
     return held
-
-
-def _key(row: NewRow, holding: Holding) -> bytes:
-    """The address is not part of a key, because the user's own can change while events wait."""
-    message, parts = row.message, row.message.email or _NO_PARTS
-    sender = message.variables.get(BRAND)
-    is_brand = isinstance(sender, dict) and "id" in sender
-    is_needed = BRAND in message.variables and BRAND in holding.channels[message.channel]
-    shared = (
-        (row.owner, message.sandbox, parts.sender, parts.key_senders),
-        (message.user_id, message.channel),
-        [sender] if is_brand or is_needed else [],
-        message.topic if holding.digest.per_topic else None,
-    )
-    text = msgspec.json.encode(shared, order="sorted")
-    return key_prefix(holding.category.id) + blake2b(text, digest_size=16).digest()

@@ -77,6 +77,7 @@ def due_too_early(
         one: at
         for one in events
         if one.send_at <= moment
+        and not one.keeps_time
         and one.send_at == due_time(default, None, one.accepted_at, one.earliest)
         and (at := due_time(chosen, contact, one.accepted_at, one.earliest)) > moment
     }
@@ -85,7 +86,7 @@ def due_too_early(
 def _new_time(
     event: HeldNotification, category: Category | None, contact: Contact | None, moment: datetime
 ) -> datetime:
-    if event.send_at <= moment:
+    if event.send_at <= moment or event.keeps_time:
         return event.send_at
     period = period_of(category, contact)
     is_overdue = due_time(period, contact, event.accepted_at, event.earliest) <= moment

@@ -1,7 +1,8 @@
 """SQL for held notifications: finds and locks them, and releases or reschedules them."""
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from datetime import datetime
 from typing import Final
 from uuid import UUID
@@ -11,10 +12,13 @@ import msgspec
 
 from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel, Reason
-from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, Dispatch
+from tidings.contracts.digests import BRAND
+from tidings.contracts.messages import DeliveryMessage
+from tidings.gateway.notifications.dispatch.store import DISPATCHED_COLUMNS, UNDECIDED, Dispatch
 from tidings.gateway.notifications.states import HELD, UNTOUCHED
 from tidings.gateway.notifications.storage.id_spans import ONLY_BY_INDEX, span_of
 from tidings.gateway.notifications.store import DISPATCH_GRACE
+from tidings.gateway.sending.digests.holding import Holding, category_of
 from tidings.kit.database import Connection
 from tidings.kit.ids import first_id_at, now, time_of
 
@@ -38,7 +42,10 @@ _WITHOUT_ADDRESS: Final = [channel for channel in Channel if CHANNELS[channel].a
 
 
 class HeldNotification(msgspec.Struct, frozen=True, gc=False):
-    """A notification that waits for a digest, or is in one. Only a fallback has an `earliest` time."""
+    """A notification that waits for a digest, or is in one.
+
+    Only a fallback that has been held since it was accepted has an `earliest` time.
+    """
 
     id: UUID
     key: bytes
@@ -52,6 +59,11 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
     fallback_id: UUID | None
     fallback_of: UUID | None
     group_id: UUID | None
+
+    @property
+    def keeps_time(self) -> bool:
+        """Whether it is the fallback of a digest's event. It only joins those that are due with it."""
+        return self.fallback_of is not None and self.earliest is None
 
 
 def events_of(digest: str) -> str:
@@ -81,8 +93,10 @@ async def lock_due(connection: Connection, keys: Collection[bytes]) -> list[list
     if len(rows) == MOST_EVENTS and rows[0]["digest_key"] != (cut := rows[-1]["digest_key"]):
         rows = [row for row in rows if row["digest_key"] != cut]
     by_key: defaultdict[bytes, list[HeldNotification]] = defaultdict(list)
-    for event in await lock(connection, rows):
-        by_key[event.key].append(event)
+    events, moment = await lock(connection, rows), now()
+    for event in events:
+        if not event.keeps_time or event.send_at <= moment:
+            by_key[event.key].append(event)
     return list(by_key.values())
 
 
@@ -131,6 +145,23 @@ async def reschedule(connection: Connection, times: Mapping[HeldNotification, da
     await connection.execute(_SHIFT, *span, [shifts[one] for one in span.ids], now())
 
 
+async def hold_fallbacks(
+    connection: Connection, events: Iterable[HeldNotification], holdings: Mapping[str, Holding | None]
+) -> None:
+    """Hold the fallbacks of locked events, if their channel has a digest. `holdings` are by category."""
+    wanted = {one.fallback_id: holdings[category_of(one.key)] for one in events if one.fallback_id}
+    keys = {}
+    for row in await connection.fetch(_FALLBACKS, *span_of(wanted), BRAND) if wanted else ():
+        with suppress(msgspec.DecodeError):  # it is sent singly
+            message = msgspec.json.decode(row["message"], type=DeliveryMessage)
+            if (holding := wanted[row["id"]]) and holding.takes(message):
+                # With the ordinary key, it would close the user's open digest on that channel early.
+                keys[row["id"]] = holding.key_of(row["owner"], message) + b"/fallback"
+    if keys:
+        span = span_of(keys)
+        await connection.execute(_SET_KEYS, *span, [keys[one] for one in span.ids])
+
+
 async def keys_of(connection: Connection, user_ids: Sequence[str]) -> list[bytes]:
     """The keys of the digests that wait for these users."""
     return [row["digest_key"] for row in await connection.fetch(_OF_USERS, user_ids, list(Channel))]
@@ -160,7 +191,9 @@ select array(
 """
 _OF_KEYS = f"""
 select held.* from unnest($1::bytea[]) as key cross join lateral (
-    select id, fallback_id, digest_key from notifications where {HELD} and digest_key = key
+    select id, fallback_id, digest_key from notifications n
+    where {HELD} and digest_key = key
+        and (fallback_of is null or message ->> 'due_at' is not null or {UNDECIDED} is not true)
     order by digest_key, send_at, id limit $2
 ) as held limit $2
 """
@@ -188,6 +221,16 @@ _SHIFT = f"""
 update notifications n set send_at = send_at + shift, dispatch_at = send_at + shift, updated_at = $5
 from unnest($1::uuid[], $4::interval[]) as moved (id, shift)
 where n.id = moved.id and n.id between $2 and $3 and {UNTOUCHED}
+"""
+# Of the variables, which can be large, a key only needs one.
+_FALLBACKS = f"""
+select id, owner, jsonb_set(message, '{{variables}}', case when message -> 'variables' ? $4
+    then jsonb_build_object($4, message -> 'variables' -> $4) else '{{}}' end)::text as message
+from notifications where id = any($1::uuid[]) and id between $2 and $3 and {UNTOUCHED}
+"""
+_SET_KEYS = """
+update notifications n set digest_key = held.key from unnest($1::uuid[], $4::bytea[]) as held (id, key)
+where n.id = held.id and n.id between $2 and $3
 """
 _FORGET_KEYS = (
     "update notifications set digest_key = null where id = any($1::uuid[]) and id between $2 and $3"
