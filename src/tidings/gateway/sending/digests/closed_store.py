@@ -13,8 +13,13 @@ from tidings.gateway.notifications.fallbacks import First
 from tidings.gateway.notifications.redaction import redact
 from tidings.gateway.notifications.states import SETTLED
 from tidings.gateway.notifications.storage.id_spans import span_of
-from tidings.gateway.sending.digests.store import EVENT_COLUMNS, MOST_KEYS, HeldNotification, events_of
-from tidings.gateway.sending.removals.store import WAS_REMOVED
+from tidings.gateway.sending.digests.store import (
+    EVENT_COLUMNS,
+    MOST_KEYS,
+    HeldNotification,
+    covers_sql,
+    events_of,
+)
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 
 NEXT_CHANGE: Final = "select now() from digest_changes limit 1"
@@ -100,7 +105,10 @@ from notifications where id = $1 and redacted_at is null
 """
 _EVENTS = f"""
 select found.* from notifications digest cross join lateral (
-    select {WAS_REMOVED} as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
+    select exists (
+        select from past_removals r
+        where r.user_id = e.user_id and e.accepted_at <= r.removed_at and {covers_sql("r.topic", "e.topic")}
+    ) as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
     from notifications e where {events_of("digest")} order by id
 ) as found
 where digest.id = $1

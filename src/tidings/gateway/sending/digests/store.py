@@ -66,6 +66,11 @@ class HeldNotification(msgspec.Struct, frozen=True, gc=False):
         return self.fallback_of is not None and self.earliest is None
 
 
+def covers_sql(name: str, topic: str) -> str:
+    """SQL for `contracts.topics.covers`."""
+    return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
+
+
 def events_of(digest: str) -> str:
     """SQL for whether the notification `e` is an event of the row `digest`.
 

@@ -8,7 +8,7 @@ from uuid import UUID
 
 from tidings.contracts.codes import Channel
 from tidings.gateway.sending.cancel.store import CANCEL_MANY_TIMEOUT
-from tidings.gateway.sending.digests.store import events_of
+from tidings.gateway.sending.digests.store import covers_sql, events_of
 from tidings.kit.database import Database
 from tidings.kit.ids import now
 
@@ -60,16 +60,6 @@ class RemovalStore:
         return [row["id"] for row in rows]
 
 
-def _covers(name: str, topic: str) -> str:
-    """SQL for `contracts.topics.covers`."""
-    return f"({topic} = {name} or right({name}, 1) = '/' and starts_with({topic}, {name}))"
-
-
-WAS_REMOVED: Final = f"""exists (
-    select from past_removals r
-    where r.user_id = e.user_id and e.accepted_at <= r.removed_at and {_covers("r.topic", "e.topic")}
-)"""
-"""SQL for whether the user of the event `e` has been removed from its topic since."""
 _COLUMNS = "id, user_ids, topic, actor, removed_at"
 # Only gateways of earlier releases read `only_tests`.
 _ADD = f"insert into removals ({_COLUMNS}, look_again_at, only_tests) values ($1, $2, $3, $4, $5, $6, false)"
@@ -93,10 +83,10 @@ with of_users as (
 ), found as (
     select id, user_id, message @> '{{"is_digest": true}}' as is_digest from of_users n
     where id <> all($5::uuid[]) and case
-        when accepted_at <= $3 and {_covers("$2::text", "topic")} then true
+        when accepted_at <= $3 and {covers_sql("$2::text", "topic")} then true
         when starts_with(request_id, 'digest-') then exists (
             select from notifications e
-            where {events_of("n")} and e.accepted_at <= $3 and {_covers("$2::text", "e.topic")} offset 0
+            where {events_of("n")} and e.accepted_at <= $3 and {covers_sql("$2::text", "e.topic")} offset 0
         )
     end
     limit $6
