@@ -49,7 +49,7 @@ async def failed(caster: Caster, audience: Audience, admin, count=1, **options) 
     return broadcast_id, ids
 
 
-async def job(caster: Caster, ids: list[str], **options) -> list[str]:
+async def job(caster: Caster, ids: list[str], *, foreseen=True, **options) -> list[str]:
     """Replay dead letters in a job that does what its dry run says. Returns new ids, or codes of errors."""
     path, body = "/v1/dead-letters/replays", {"filter": {"ids": ids}, **options}
     plan = (await caster.http.post(f"{path}/dry-run", json=body)).json()
@@ -60,7 +60,7 @@ async def job(caster: Caster, ids: list[str], **options) -> list[str]:
 
     await eventually(is_done)
     done = (await caster.http.get(path)).json()
-    assert (done["replayed"], done["skipped"]) == (plan["replayable"], plan["skipped"])
+    assert not foreseen or (done["replayed"], done["skipped"]) == (plan["replayable"], plan["skipped"])
     items = (await caster.http.get(f"{path}/items")).json()["items"]
     return [one["notification_id"] or one["outcome"] for one in items]
 
@@ -186,12 +186,39 @@ async def test_speed_and_warm_up(caster: Caster, audience: Audience, admin):
 
 @DOORS
 async def test_unknown_outcome(caster: Caster, audience: Audience, admin, door):
-    """A notification that may have arrived is only sent again with `again`."""
+    """You can resend a notification that may have arrived, but not an earlier one in its place."""
     await audience.fill(*people(1))
     (one,) = await caster.created(await caster.send(audience), 1)
     await fail(caster, admin, one["id"], reason=Reason.OUTCOME_UNKNOWN)
-    assert await resend(caster, door, one["id"]) == "already_sent"
-    assert UUID(await resend(caster, door, one["id"], again=True))
+    second = str(UUID(await resend(caster, door, one["id"])))
+    await fail(caster, admin, second, reason=Reason.OUTCOME_UNKNOWN)
+    assert await resend(caster, "repeat", one["id"]) == "already_sent"
+    assert UUID(await resend(caster, door, second))
+
+
+async def test_address_that_was_passed_on(caster: Caster, audience: Audience):
+    """A skipped notification needs `again` if another user has got the broadcast at its address."""
+    await audience.fill(*people(1) * 2)
+    broadcast_id = await caster.send(audience)
+    (capped,) = await caster.created(broadcast_id, 1)
+    await caster.report([capped], Status.SUPPRESSED, Reason.FREQUENCY_CAPPED)
+    await caster.report((await caster.created(broadcast_id, 2))[:1])
+    await caster.wait_for(broadcast_id, "finished", sent=1, skipped=1)
+    assert await resend(caster, "repeat", capped["id"]) == "already_sent"
+    assert UUID(await resend(caster, "repeat", capped["id"], again=True))
+    await caster.wait_for(broadcast_id, "running", people=2, sent=1, waiting=1)
+
+
+@pytest.mark.parametrize("once_per", ["address", "person"])
+async def test_users_who_move_to_one_address(caster: Caster, audience, admin, world, once_per):
+    """The first replay to a new address holds it, also against the others of the same job."""
+    _, ids = await failed(caster, audience, admin, 3, once_per=once_per)
+    moved = {"email": fresh_address()}
+    for one in ids:
+        path = f"/users/{(await read(caster, one))['user_id']}"
+        (await world.users.http.patch(path, json=moved)).raise_for_status()
+    outcomes = [*await job(caster, ids[:2], foreseen=False), await resend(caster, "replay", ids[2])]
+    assert outcomes.count("already_sent") == (2 if once_per == "address" else 0)
 
 
 async def test_simultaneous_requests(caster: Caster, audience: Audience, admin):

@@ -36,9 +36,11 @@ MAY_HAVE_ARRIVED: Final = """
 (select true from events e where e.notification_id = n.id and e.reason = 'outcome_unknown' limit 1) is true
 """
 """SQL for whether the outcome of any attempt to send the notification `n` was unknown."""
+SENT_OR_WAITING: Final = """
+n.status not in ('failed', 'bounced', 'dead_lettered', 'suppressed', 'expired', 'cancelled')
+"""
 MAY_REACH: Final = f"""(
-    n.status not in ('failed', 'bounced', 'dead_lettered', 'suppressed', 'expired', 'cancelled')
-    or n.status <> 'bounced' and (
+    {SENT_OR_WAITING} or n.status <> 'bounced' and (
         coalesce(n.reason, '') in ('outcome_unknown', 'delivery_limit', 'handler_failed')
         or {MAY_HAVE_ARRIVED}
     )

@@ -57,10 +57,10 @@ class Origins:
         """
         message, claim = await without_removed(self.database, original.message), None
         if original.broadcast_id:
-            message, revision = await current_revision(
-                self.database, self.checks, original.broadcast_id, message, is_edited=original.is_edited
+            broadcast_id, is_edited = original.broadcast_id, original.is_edited
+            message, claim = await current_revision(
+                self.database, self.checks, broadcast_id, message, is_edited=is_edited, again=again
             )
-            claim = BroadcastClaim(original.broadcast_id, revision, again)
         message = await resolve_again(
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
         )

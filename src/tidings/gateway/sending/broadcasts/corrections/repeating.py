@@ -12,12 +12,14 @@ from uuid import UUID
 import msgspec
 from msgspec.structs import replace
 
-from tidings.contracts.broadcasts import PERSON, BroadcastStatus
+from tidings.contracts.broadcasts import PERSON, BroadcastStatus, OncePer
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warm_up import MAX_LIMIT, WarmUp
 from tidings.gateway.notifications.storage.resolved import NewRow
+from tidings.gateway.sending.broadcasts.addresses import settle_addresses
 from tidings.gateway.sending.broadcasts.corrections.retrying import FAILURES, check_can_send
-from tidings.gateway.sending.broadcasts.recipients import MAY_REACH
+from tidings.gateway.sending.broadcasts.recipients import MAY_REACH, SENT_OR_WAITING
+from tidings.gateway.sending.broadcasts.rules import DueRecipient
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.broadcasts.states import has_ended, reopen
 from tidings.gateway.sending.broadcasts.warm_up import SKIPPED_STATES, keep_used, read_room
@@ -27,19 +29,26 @@ from tidings.kit.errors import Conflict
 OTHER: Final = f"""coalesce(
     (select format('the notification %s (%s)', id, status) from notifications n where user_id = {{user}}
         and coalesce(broadcast_id, retried_in, case when replay_of is not null then broadcast_of(id) end)
-            = {{broadcast}} and {MAY_REACH} limit 1),
+            = {{broadcast}} and {MAY_REACH} and (id > {{original}} or {SENT_OR_WAITING}) limit 1),
     (select 'a notification left to send' from broadcast_recipients where user_id = {{user}}::uuid
         and broadcast_id is not distinct from {{broadcast}} and due_at is not null)
 )"""  # noqa: S608 - a constant of ours
-"""SQL for the words for a notification with which a `broadcast` may reach a `user`; null if there is none."""
+"""SQL for the words for a notification with which a `broadcast` may reach a `user`; null if there is none.
+
+The caller has decided to send the `original` again, although its outcome, or an earlier one, may be unknown.
+"""
 
 
 class BroadcastClaim(NamedTuple):
-    """The broadcast and the revision that a repeat sends. With `again`, the user may get it twice."""
+    """The broadcast and the revision that a repeat sends. With `again`, the user may get it twice.
+
+    `address` is the digest of the user's present address, if the broadcast goes once to each address.
+    """
 
     broadcast_id: UUID
     revision: int
     again: bool
+    address: UUID | None
 
 
 class Repeat(NamedTuple):
@@ -59,6 +68,7 @@ class _Broadcast(msgspec.Struct, frozen=True):
     message: DeliveryMessage
     per_second: float | None
     warm_up: WarmUp | None
+    once_per: str | None
     next_at: datetime
 
     def time_after(self, count: int) -> datetime | None:
@@ -76,24 +86,33 @@ class _Broadcast(msgspec.Struct, frozen=True):
 
 
 async def current_revision(
-    database: Database, checks: RunningChecks, broadcast_id: UUID, old: DeliveryMessage, *, is_edited: bool
-) -> tuple[DeliveryMessage, int]:
-    """The message as its broadcast would send it now, and the number of that revision.
+    database: Database,
+    checks: RunningChecks,
+    broadcast_id: UUID,
+    old: DeliveryMessage,
+    *,
+    is_edited: bool,
+    again: bool,
+) -> tuple[DeliveryMessage, BroadcastClaim]:
+    """The message as its broadcast would send it now, and the claim to `admit`.
 
     Raises:
         Conflict: `broadcast_ended`, `redacted_broadcast`, or `broadcast_changed` for edits of an old text.
         Unavailable: the user service is not responding.
     """
     broadcast = await _read(database, broadcast_id)
+    is_once = broadcast.once_per != OncePer.PERSON
+    address = await checks.address(broadcast.message, UUID(old.user_id)) if is_once else None
+    claim = BroadcastClaim(broadcast_id, broadcast.revision, again, address)
     if broadcast.corrected_at is None or (is_edited and old.accepted_at > broadcast.corrected_at):
-        return old, broadcast.revision
+        return old, claim
     if is_edited:
         raise _corrected(broadcast_id, "since, so the edits are outdated. Retry the broadcast instead")
     new = broadcast.message.of_broadcast(broadcast_id)
     if PERSON in new.variables and (person := (await checks.people([old.user_id])).get(old.user_id)):
         new = replace(new, variables={**new.variables, PERSON: person})
     own = {"notification_id": old.notification_id, "user_id": old.user_id, "expires_at": old.expires_at}
-    return replace(new, **own), broadcast.revision
+    return replace(new, **own), claim
 
 
 async def foresee(connection: Connection, broadcast_id: UUID, count: int) -> tuple[int, str]:
@@ -121,32 +140,39 @@ async def admit(
     except Conflict as ended:
         return [ended] * len(repeats)
     room, no_room = await broadcast.room(connection, begin=True)
-    found = await connection.fetch(_PLACES, broadcast_id, [one.row.message.user_id for one in repeats])
-    places = {user_id: place for user_id, *place in found}
+    wanted = [(row.message.user_id, row.replay_of, claim and claim.address) for row, claim in repeats]
+    places = await connection.fetch(_PLACES, broadcast_id, *zip(*wanted, strict=True))
     outcomes: list[NewRow | Conflict] = []
     replaced, admitted, uncounted = {}, 0, 0
-    for row, claim in repeats:
-        user_id = row.message.user_id
-        other, old_id, status = places[user_id]
+    taken: set[str | UUID] = set()
+    present: dict[DueRecipient, UUID] = {}
+    for (row, claim), (other, old_id, status, held, is_shared) in zip(repeats, places, strict=True):
+        user_id, address = row.message.user_id, claim.address if claim else None
+        is_free = not is_shared and address not in taken
         if claim is None or claim.revision != broadcast.revision:
             outcomes.append(_corrected(broadcast_id, "during this request. Send the request again"))
-        elif other and not claim.again:
-            text = f"The broadcast {broadcast_id} has {other} for this user. To send it anyway, set `again`"
+        elif (other or user_id in taken or not is_free) and not claim.again:
+            found = f"{other} for this user" if other else "another notification for this address"
+            text = f"The broadcast {broadcast_id} has {found}. To send it anyway, set `again`"
             outcomes.append(Conflict(text, code="already_sent"))
         elif admitted == room:
             outcomes.append(no_room)
         else:
-            if takes_place := status in FAILURES or status in SKIPPED_STATES:
+            if takes_place := user_id not in taken and (status in FAILURES or status in SKIPPED_STATES):
                 replaced[old_id] = row.message
+                if address and is_free:
+                    present[DueRecipient(UUID(user_id), held, None)] = address
             place_in = broadcast_id if takes_place else None
             outcomes.append(replace(row, broadcast_id=place_in, send_at=broadcast.time_after(admitted)))
-            places[user_id] = [f"the notification {row.message.notification_id}", None, None]
+            taken |= {user_id, address or user_id}
             # The counts only show a warm-up that it has less room if a skipped notification is replaced.
-            admitted, uncounted = admitted + 1, uncounted + (status not in SKIPPED_STATES)
+            admitted, uncounted = admitted + 1, uncounted + (not takes_place or status in FAILURES)
     if replaced:
         await connection.execute(
             _REPLACE, broadcast_id, list(replaced), [one.user_id for one in replaced.values()]
         )
+        addresses = {one.user_id: address for one, address in present.items()}
+        await settle_addresses(connection, broadcast_id, list(present), addresses)
         await reopen(connection, broadcast_id, min(one.notification_id for one in replaced.values()))
     await keep_used(connection, broadcast_id, removed=uncounted)
     if admitted and broadcast.per_second:
@@ -168,7 +194,7 @@ def _corrected(broadcast_id: UUID, rest: str) -> Conflict:
 
 _READ = """
 select id, status, revision, message, request -> 'per_second' as per_second, request -> 'warm_up' as warm_up,
-    greatest(due_at, clock_timestamp()) as next_at,
+    request ->> 'once_per' as once_per, greatest(due_at, clock_timestamp()) as next_at,
     (select max(replaced_at) from broadcast_revisions where broadcast_id = $1) as corrected_at
 from broadcasts where id = $1
 """
@@ -176,11 +202,16 @@ _LOCK_BROADCASTS = "select from broadcasts where id = any($1::uuid[]) order by i
 _LOCK_ORIGINALS = "select from notifications where id = any($1::uuid[]) order by id for update"
 # `is not distinct from` keeps PostgreSQL from searching all notifications of the broadcast.
 _PLACES = f"""
-select wanted.id, {OTHER.format(user="wanted.id", broadcast="$1")}, its.id, its.status
-from unnest($2::text[]) as wanted (id) left join lateral (
+select {OTHER.format(user="wanted.id", broadcast="$1", original="original")}, its.id, its.status,
+    (select address from broadcast_recipients
+     where user_id = wanted.id::uuid and broadcast_id is not distinct from $1),
+    (select user_id::text <> wanted.id from broadcast_recipients
+     where broadcast_id = $1 and address = present)
+from unnest($2::text[], $3::uuid[], $4::uuid[]) with ordinality as wanted (id, original, present, place)
+left join lateral (
     select id, status from notifications
     where user_id = wanted.id and broadcast_id is not distinct from $1 order by id desc limit 1
-) as its on true
+) as its on true order by place
 """  # noqa: S608 - a constant of ours
 # The new notifications take the places of the old ones, so the number of created ones does not change.
 _REPLACE = """

@@ -15,6 +15,7 @@ from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.gateway.sending.accept.templates import TemplateChecks
 from tidings.gateway.sending.broadcasts.rules import digest_of
+from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unavailable
 from tidings.rendering.secrets import may_be_secret
 
@@ -36,6 +37,20 @@ class RunningChecks:
     def __init__(self, users: UsersClient, templates: TemplateChecks) -> None:
         self._users = users
         self._templates = templates
+        self._single = Batcher(self._addresses_of)
+
+    async def address(self, message: DeliveryMessage, user_id: UUID) -> UUID | None:
+        """One of the `addresses`. Simultaneous calls for the same broadcast's message share a request."""
+        return await self._single.submit((message, user_id))
+
+    async def _addresses_of(self, wanted: list[tuple[DeliveryMessage, UUID]]) -> list[UUID | None]:
+        found = {}
+        for key, message in {one.notification_id: one for one, _ in wanted}.items():
+            present = await self.addresses(
+                message, [user for one, user in wanted if one.notification_id == key]
+            )
+            found[key] = present if isinstance(present, dict) else {}
+        return [found[one.notification_id].get(user_id) for one, user_id in wanted]
 
     async def addresses(
         self, message: DeliveryMessage, user_ids: Sequence[UUID]

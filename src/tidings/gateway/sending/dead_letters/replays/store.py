@@ -22,7 +22,7 @@ from tidings.gateway.sending.broadcasts.corrections.repeating import (
     foresee,
     lock_origins,
 )
-from tidings.gateway.sending.broadcasts.recipients import MAY_REACH
+from tidings.gateway.sending.broadcasts.recipients import SENT_OR_WAITING
 from tidings.gateway.sending.dead_letters.filters import LETTERS, conditions
 from tidings.gateway.sending.resend.origins import add_repeats
 from tidings.kit.audit.store import record as audit
@@ -249,7 +249,7 @@ async def _commit(
     return fresh, {one.letter_id: error for one, error in judged if isinstance(error, Conflict)}
 
 
-_OTHER = OTHER.format(user="chosen.user_id", broadcast="origin")
+_OTHER = OTHER.format(user="chosen.user_id", broadcast="origin", original="chosen.notification_id")
 # Without a nested loop, PostgreSQL reads each list only once.
 _EACH_LIST_ONCE = f"set local enable_nestloop = off; set local jit = off; {PLAN_ONCE}"
 # Most notifications are still dead-lettered, and an index lists them. Only the others are looked up one by
@@ -281,10 +281,10 @@ left join lateral (
             select max(replaced_at) from broadcast_revisions where broadcast_id = origin
         ) then 'broadcast_changed'
         when $1 or verdict is not null then null
-        when {MAY_REACH} or n.broadcast_id is null and {_OTHER} is not null then 'already_sent'
+        when {SENT_OR_WAITING} or n.broadcast_id is null and {_OTHER} is not null then 'already_sent'
     end as obstacle
     from (
-        select id, status, reason, accepted_at, broadcast_id, case
+        select id, status, accepted_at, broadcast_id, case
             when message ->> 'priority' = 'bulk' then coalesce(broadcast_id, retried_in, broadcast_of(id))
         end as origin
         from notifications where id = notification_id and (may_be_bulk or dead.id is null and not $1) offset 0
