@@ -1,6 +1,6 @@
 """Lets an installation finish all work that is due, and skips the time for which its timers wait."""
 
-from collections.abc import Collection
+from collections.abc import Awaitable, Callable, Collection
 from datetime import datetime, timedelta
 
 import asyncpg
@@ -68,14 +68,19 @@ class Settler:
         jobs = _WORK | _LOOKS
         self._next_times = "select " + ", ".join(f'({query}) as "{name}"' for name, query in jobs.items())
 
-    async def settle(self, *, down: Collection[str], goal: datetime) -> None:
+    async def settle(
+        self, *, down: Collection[str], goal: datetime, before_jump: Callable[[], Awaitable] | None = None
+    ) -> None:
         """Finish the work that is due, and jump to `goal`. Return when a round of polls finds no more work.
 
-        The messages of channels that are `down` may stay in their queues.
+        The messages of channels that are `down` may stay in their queues. No timer fires between
+        `before_jump` and the jump.
         """
         with self._clock.held():
             await self._processes.until_idle()
             await self._finish_work(down, self._clock.now() + LONGEST_SETTLING)
+            if before_jump:
+                await before_jump()
             limit = max(goal, self._clock.now()) + LONGEST_SETTLING
             while True:
                 published = await self._database.fetchval(_PUBLISHED)

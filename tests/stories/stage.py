@@ -102,6 +102,15 @@ class Stage:
         """
         await self._settler.settle(down=self._outages, goal=self.now() + distance)
 
+    async def advance_and_recover(self, distance: timedelta) -> None:
+        """Like `advance`, but all outages end during the jump. So nothing is sent before the jump."""
+
+        async def recover() -> None:
+            for channel in list(self._outages):
+                await self.end_outage(channel)
+
+        await self._settler.settle(down=self._outages, goal=self.now() + distance, before_jump=recover)
+
     async def add_fault(self, fault: Mapping[str, Any]) -> str:
         """Add a fault to the simulator. Returns its id."""
         fault_id = str(next(self._fault_ids))

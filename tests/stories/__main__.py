@@ -1,0 +1,37 @@
+"""Plays random stories, on one stage for each core. Exits with 1 if a story fails."""
+
+import argparse
+import asyncio
+import sys
+import time
+from concurrent.futures import ProcessPoolExecutor, as_completed
+
+from stories.chance import invent
+from stories.play import Result, play
+
+STORIES_ON_A_STAGE = 500
+
+
+def play_seeds(seeds: range) -> Result:
+    return asyncio.run(play([invent(seed) for seed in seeds]))
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="make stories", description=__doc__)
+    parser.add_argument("count", type=int, nargs="?", default=1000, help="the number of stories")
+    parser.add_argument("first_seed", type=int, nargs="?", default=0, help="the seed of the first story")
+    arguments = parser.parse_args()
+    seeds = range(arguments.first_seed, arguments.first_seed + arguments.count)
+    parts = [seeds[start : start + STORIES_ON_A_STAGE] for start in range(0, len(seeds), STORIES_ON_A_STAGE)]
+    total, began = Result(), time.monotonic()
+    with ProcessPoolExecutor() as pool:
+        for finished in as_completed(pool.submit(play_seeds, part) for part in parts):
+            result = finished.result()
+            total += result
+            progress = f"After {time.monotonic() - began:.0f} s: {total}"
+            print(*result.failures.values(), progress, sep="\n\n", flush=True)  # noqa: T201 - a command
+    return 1 if total.failures else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,344 @@
+"""Invents random stories. Faults live where a message waits, so a story is made of scenes.
+
+In a scene, messages are made to wait, something changes, and they are let go. Most changes are aimed at the
+scene's person, channel, category and topic. The others miss narrowly, and must not stop anything.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+from itertools import count
+from random import Random
+
+from stories.application import CATEGORIES
+from stories.model.digests import DIGESTED_CATEGORIES
+from stories.model.people import CHANNELS
+from stories.model.promise import OFF_BY_DEFAULT, REQUIRED
+from stories.steps.actions import (
+    Cancel,
+    CancelFor,
+    Correct,
+    Erase,
+    Remove,
+    Repeat,
+    Replay,
+    ReplayInJob,
+    See,
+    Steer,
+    SteerSchedule,
+)
+from stories.steps.facts import (
+    Cap,
+    Every,
+    Follow,
+    Move,
+    Mute,
+    Publish,
+    QuietHours,
+    Store,
+    Suppress,
+    Trouble,
+    Turn,
+    Unsubscribe,
+)
+from stories.steps.sending import Broadcast, Outbox, Schedule, Send, SendTwice
+from stories.steps.step import Step, Until
+from stories.story import Story
+from stories.timetable import ACTS, FALLBACK_AFTER, just_before
+
+TOPICS = ("acme/a", "acme/ab", "acme/b/c", "other/a")
+PREFIXES = ("acme/", "acme/", "acme/b/", "other/")
+WAYS = (
+    "now",
+    "later",
+    "later",
+    "schedule",
+    "outbox",
+    "broadcast",
+    "broadcast",
+    "retry",
+    "dead letter",
+    "outage",
+)
+FREQUENCIES = ("now", "hour", "day", "week", None)
+LAST_ACT = "thursday"
+"""Each act with steps costs time, so the later ones only show what still arrives."""
+
+
+def invent(seed: int) -> Story:
+    return Story(f"seed {seed}", list(_Author(seed).write()))
+
+
+class _Author:
+    """Each story favours a few features, because features only meet if each of them is frequent."""
+
+    def __init__(self, seed: int) -> None:
+        self.random = Random(seed)  # noqa: S311 - not a secret
+        self.people = ("ada", "bo", "cy")[: self.one_of([1, 2, 2, 2, 3])]
+        self.channel = self.one_of([*CHANNELS, "email", "email", "email"])
+        self.category = self.one_of([*CATEGORIES, "news", "news", "comments", "comments", "comments"])
+        self.topic = self.one_of(TOPICS[:3])
+        self.has_cap = self.chance(0.2)
+        options = ("topic", "topic", "address", "also", "fallback", "expires", "copy", "key", "several")
+        self.favourites = self.random.sample(options, 3)
+        self.act = "morning"
+        self.numbers = count(1)
+        self.names: list[str] = []
+
+    def chance(self, share: float) -> bool:
+        return self.random.random() < share
+
+    def one_of(self, options: Sequence):
+        return self.random.choice(options)
+
+    def mostly(self, usual, others: Sequence):
+        return usual if self.chance(0.75) else self.one_of(others)
+
+    def uses(self, option: str) -> bool:
+        return self.chance(0.7 if option in self.favourites else 0.08)
+
+    def later_act(self) -> str:
+        later = [act for act, hour in ACTS.items() if hour > ACTS[self.act]]
+        return self.one_of([later[0], *later[:3]])
+
+    def wait(self, act: str | None = None) -> Iterator[Step]:
+        act = act or self.later_act()
+        if ACTS[self.act] < ACTS[act] <= ACTS[LAST_ACT]:
+            self.act = act
+            yield Until(act)
+
+    def write(self) -> Iterator[Step]:
+        for person in self.people:
+            yield from self.introduce(person)
+        for _ in range(self.one_of([1, 1, 2])):
+            yield from self.scene()
+            yield from self.wait()
+
+    def introduce(self, person: str) -> Iterator[Step]:
+        yield Store(person, zone=self.mostly(0, [9, -5]))
+        if self.chance(0.12):
+            yield Move(person, ("family",))
+        if self.channel in ("push", "chat") and self.chance(0.3):
+            yield Move(person, (person, f"{person}2"), self.channel)
+        if self.category == OFF_BY_DEFAULT and self.chance(0.8):
+            yield Turn(person, True, self.channel, self.category, self.chance(0.5))
+        if self.chance(0.4):
+            yield Follow(person, self.topic)
+        if self.chance(0.2):
+            yield QuietHours(
+                person,
+                *self.one_of([(8, 13), (22, 8), (13, 6), (9, 10)]),
+                self.mostly(None, [self.channel, *CHANNELS]),
+                self.chance(0.2),
+            )
+        if self.has_cap and (person == "ada" or self.chance(0.2)):
+            channel = self.mostly(None, [self.channel, *CHANNELS])
+            yield Cap(person, self.one_of([1, 1, 2]), self.one_of(["hour", "day", "week"]), channel)
+        if self.category in DIGESTED_CATEGORIES and self.chance(0.4):
+            yield Every(person, self.one_of(FREQUENCIES), self.category)
+
+    def scene(self) -> Iterator[Step]:
+        way = self.one_of(WAYS)
+        cause = self.one_of(["retry", "dead letter", "outage", None, None]) if way == "broadcast" else way
+        trouble = self.trouble(cause)
+        if self.chance(0.35):
+            yield from self.change()
+        if cause == "outage":
+            yield from self.wait("outage")
+        if trouble:
+            yield trouble
+        for _ in range(1 if way == "broadcast" else self.one_of([1, 2, 2, 3])):
+            yield self.request(way)
+        if self.chance(0.7 if trouble and self.category in DIGESTED_CATEGORIES else 0.2):
+            yield from self.wait()
+        for _ in range(self.one_of([1, 1, 2, 3])):
+            yield from self.steer() if way == "broadcast" and self.chance(0.5) else self.change()
+        if trouble:
+            yield from self.wait() if self.chance(0.2) else ()
+            yield replace(trouble, kind=None)
+        if cause == "dead letter" or self.chance(0.1):
+            retries = way == "broadcast" and self.chance(0.5)
+            yield (
+                Steer(self.names[-1], "retry")
+                if retries
+                else self.mostly(Replay("ada", self.chance(0.3)), [ReplayInJob("ada")])
+            )
+        if self.chance(0.4):
+            yield self.request("now")
+
+    def trouble(self, cause: str | None) -> Trouble | None:
+        if cause == "retry" and self.channel == "email" and self.act != "outage":
+            return Trouble("ada", "defer")
+        if cause == "dead letter" and self.channel != "inbox":
+            bounces = self.channel == "email" and self.chance(0.2)
+            return Trouble("ada", "bounce" if bounces else "reject", self.channel)
+        return None
+
+    def request(self, way: str) -> Step:
+        self.names.append(f"m{next(self.numbers)}")
+        send = self.send(self.names[-1])
+        match way:
+            case "later":
+                return replace(send, at=self.later_act(), local=self.chance(0.2), expires=None)
+            case "outbox":
+                by = "id and address" if "address" in send.by else "id"
+                return Outbox(
+                    replace(
+                        send,
+                        at=self.mostly(self.later_act(), [None]),
+                        key=None,
+                        batch=False,
+                        expires=None,
+                        by=by,
+                    )
+                )
+            case "schedule":
+                first, last = sorted([self.later_act(), self.later_act()], key=ACTS.get)
+                return Schedule(
+                    replace(send, to=("ada",), at=first, actor=None, expires=None, key=None), last
+                )
+            case "broadcast":
+                once_per_address = self.channel == "email" and self.chance(0.3)
+                at, warm_up = (
+                    self.mostly(None, [self.later_act()]),
+                    self.mostly(None, ["hour", "hour", "day"]),
+                )
+                return Broadcast(
+                    send.name,
+                    self.people,
+                    send.channel,
+                    send.category,
+                    send.topic,
+                    at,
+                    warm_up,
+                    once_per_address,
+                )
+        return send
+
+    def send(self, name: str) -> Send:
+        channel = self.channel if self.chance(0.9) else self.one_of(CHANNELS)
+        other = self.one_of([one for one in (*CHANNELS, "email", "email") if one != channel])
+        send = Send(
+            name, (self.person(),), channel, self.category if self.chance(0.85) else self.one_of(CATEGORIES)
+        )
+        send = replace(
+            send,
+            by=self.one_of(
+                ["address", "id and address"] if self.uses("address") else ["id", "id", "user id"]
+            ),
+            critical=self.chance(0.07),
+        )
+        if self.uses("topic"):
+            send = replace(send, topic=self.mostly(self.topic, TOPICS))
+        if self.uses("several"):
+            to = () if send.topic and self.chance(0.4) else self.people
+            send = replace(
+                send, to=to, actor=self.mostly(None, self.people), batch=bool(to) and self.chance(0.25)
+            )
+        if self.uses("also"):
+            send = replace(send, also=other)
+        elif self.uses("fallback") and not self.has_cap:
+            unless = "displayed" if channel == "inbox" else self.mostly("sent", ["sent", "displayed"])
+            send = replace(send, fallback=other, unless=unless)
+        if self.uses("expires"):
+            expires = self.later_act()
+            # A request is rejected if it expires before its fallback is due.
+            if not send.fallback or just_before(expires) > ACTS[self.act] + FALLBACK_AFTER:
+                send = replace(send, expires=expires)
+        if channel == "email" and self.uses("copy"):
+            send = replace(send, copy="reader")
+        return replace(send, key="key") if self.uses("key") and not send.batch else send
+
+    def person(self) -> str:
+        return self.mostly("ada", self.people)
+
+    def change(self) -> Iterator[Step]:
+        who, channel = self.person(), self.mostly(self.channel, CHANNELS)
+        facts = [self.move, self.turn, self.turn, self.suppress, self.mute, self.mute]
+        actions = [self.cancel, self.remove, self.erase, self.again, self.other]
+        yield from self.one_of([*facts, *actions, *actions])(who, channel)
+
+    def there_and_back(self, there: Step, back: Step) -> Iterator[Step]:
+        yield there
+        if self.chance(0.35):
+            yield from self.wait() if self.chance(0.4) else ()
+            yield back
+
+    def move(self, who: str, channel: str) -> Iterator[Step]:
+        channel = channel.replace("inbox", "email")
+        to = self.mostly((f"{who}2",), [("family",)] if channel == "email" else [()])
+        yield from self.there_and_back(Move(who, to, channel), Move(who, (who,), channel))
+
+    def turn(self, who: str, channel: str) -> Iterator[Step]:
+        category = self.one_of([None, self.mostly(self.category, CATEGORIES)])
+        off = Turn(who, False, channel, None if category in REQUIRED else category, self.chance(0.7))
+        yield from self.there_and_back(off, replace(off, on=True, by_recipient=self.chance(0.7)))
+
+    def suppress(self, who: str, channel: str) -> Iterator[Step]:
+        channel = channel.replace("inbox", "email")
+        place = self.mostly(who, [f"{who}2", "reader"])
+        reasons = {"email": ["unsubscribe", "complaint"], "sms": ["stopped"]}.get(channel, ["manual"])
+        entry = Suppress(
+            place, channel, self.mostly("manual", reasons), self.mostly(None, [self.later_act()])
+        )
+        yield from self.there_and_back(entry, Suppress(place, channel, None))
+
+    def mute(self, who: str, channel: str) -> Iterator[Step]:
+        category = self.mostly(None, [self.category, self.category, "offers"])
+        mute = Mute(
+            who,
+            self.topic_or_prefix(),
+            self.one_of([None, channel]),
+            None if category in REQUIRED else category,
+        )
+        yield from self.there_and_back(mute, replace(mute, undo=True))
+
+    def topic_or_prefix(self) -> str:
+        return self.one_of([self.mostly(self.topic, TOPICS), self.one_of(PREFIXES)])
+
+    def recent_name(self) -> str:
+        return self.one_of(self.names[-3:] or ["m1"])
+
+    def cancel(self, who: str, channel: str) -> Iterator[Step]:
+        name = self.recent_name()
+        one = CancelFor(who, self.mostly(name, ["digest"]), channel)
+        yield self.one_of(
+            [
+                Cancel(name),
+                Cancel(name),
+                one,
+                one,
+                SteerSchedule(name, self.one_of(["pause", "resume", "end"])),
+            ]
+        )
+
+    def remove(self, who: str, _channel: str) -> Iterator[Step]:
+        yield Remove(who, self.topic_or_prefix())
+
+    def erase(self, who: str, _channel: str) -> Iterator[Step]:
+        yield Erase(who)
+        if self.chance(0.2):
+            yield Unsubscribe(who)
+        if self.chance(0.7):
+            yield Store(who)
+
+    def again(self, who: str, channel: str) -> Iterator[Step]:
+        repeat = Repeat(who, self.mostly(self.recent_name(), ["digest"]), channel, self.chance(0.3))
+        yield self.one_of([repeat, repeat, SendTwice(self.recent_name())])
+
+    def other(self, who: str, _channel: str) -> Iterator[Step]:
+        steps = [Unsubscribe(who), Publish(), *[See(who)] * 3 * (self.channel == "inbox")]
+        if self.category in DIGESTED_CATEGORIES:
+            steps += [Every(who, self.one_of(FREQUENCIES), self.category)] * 2
+        yield self.one_of(steps)
+
+    def steer(self) -> Iterator[Step]:
+        name = self.names[-1]
+        if self.chance(0.3):
+            yield Steer(name, "stop")
+            return
+        yield Steer(name, "pause")
+        yield from self.change() if self.chance(0.4) else ()
+        if self.chance(0.6):
+            yield from [Publish(), Correct(name)] if self.chance(0.3) else [Correct(name)]
+        yield from self.wait() if self.chance(0.3) else ()
+        yield Steer(name, "resume")

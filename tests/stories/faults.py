@@ -1,0 +1,163 @@
+"""Fixed stories: one for each fault that Tidings once had. A story that fails can be pasted here."""
+
+from stories.steps.actions import CancelFor, Correct, Erase, Remove, Repeat, Replay, Steer
+from stories.steps.facts import (
+    Cap,
+    Every,
+    Move,
+    Mute,
+    Publish,
+    QuietHours,
+    Store,
+    Suppress,
+    Trouble,
+    Turn,
+    Unsubscribe,
+)
+from stories.steps.sending import Broadcast, BroadcastTest, Outbox, Send
+from stories.steps.step import Until
+from stories.story import Story
+
+
+def comments(**options) -> list[Send]:
+    """Two events for a digest, about two pages of one workspace."""
+    return [Send(name, category="comments", topic=f"acme/{name}", **options) for name in ("m", "n")]
+
+
+ONE_NAMES_THE_ADDRESS = [Send("m", category="comments", by="id and address"), Send("n", category="comments")]
+FAILED_BROADCAST = [Trouble("ada", "reject"), Broadcast("b"), Trouble("ada", None)]
+
+FAULTS = [
+    Story(
+        "the retry of a digest follows each event's address",
+        [
+            *[Store("ada"), Trouble("ada", "defer"), *ONE_NAMES_THE_ADDRESS],
+            *[Until("afternoon"), Move("ada", ("new",)), Trouble("ada", None)],
+        ],
+    ),
+    Story(
+        "the replay of a digest follows each event's address",
+        [
+            *[Store("ada"), Trouble("ada", "reject"), *ONE_NAMES_THE_ADDRESS],
+            *[Until("afternoon"), Move("ada", ("new",)), Trouble("ada", None), Replay("ada")],
+        ],
+    ),
+    Story(
+        "an unsubscribe after an erasure stays with the address",
+        [Store("ada"), Send("m"), Erase("ada"), Unsubscribe("ada"), Store("ada"), Send("n")],
+    ),
+    Story(
+        "an unsubscribe in an erased user's email reaches the new user",
+        [Store("ada"), Send("m"), Erase("ada"), Store("ada"), Unsubscribe("ada"), Send("n")],
+    ),
+    Story(
+        "an ended opt-out does not return with an old address",
+        [
+            *[Store("ada"), Turn("ada", on=False), Move("ada", ("new",)), Turn("ada", on=True)],
+            *[Move("ada", ("ada",)), Send("m")],
+        ],
+    ),
+    Story(
+        "fallbacks follow a digest that fails",
+        [Store("ada"), Trouble("ada", "reject", "push"), *comments(channel="push", fallback="email")],
+    ),
+    Story(
+        "fallbacks follow a digest that a cap stops",
+        [
+            *[Store("ada"), Cap("ada", 1, "day", "push"), Send("first", channel="push")],
+            *comments(channel="push", fallback="email"),
+        ],
+    ),
+    Story(
+        "fallbacks follow a digest for a suppressed number",
+        [Store("ada"), Suppress("ada", "sms"), *comments(channel="sms", fallback="email")],
+    ),
+    Story(
+        "the fallbacks of a muted channel form one digest",
+        [Store("ada"), Mute("ada", "acme/", "push"), *comments(channel="push", fallback="email")],
+    ),
+    Story(
+        "a send_at in the past is not held",
+        [Store("ada"), Every("ada", "week"), Send("m", category="comments", at="morning")],
+    ),
+    Story(
+        "a local time that has passed for one user is kept for the other",
+        [
+            *[Store("ada"), Store("bo", zone=-12), Send("m", ("bo",), category="comments")],
+            Send("n", ("ada", "bo"), category="comments", at="morning", local=True),
+        ],
+    ),
+    Story(
+        "an outbox row with a send_at is not held",
+        [Store("ada"), Every("ada", "week"), Outbox(Send("m", category="comments", at="afternoon"))],
+    ),
+    Story("the test of a broadcast is not held", [Store("ada"), BroadcastTest("b", category="comments")]),
+    Story(
+        "a removal with a test key cancels events", [Store("ada"), *comments(), Remove("ada", "acme/", True)]
+    ),
+    Story(
+        "a muted prefix stops the retry of a digest",
+        [
+            *[Store("ada"), Trouble("ada", "defer"), *comments()],
+            *[Until("afternoon"), Mute("ada", "acme/"), Trouble("ada", None)],
+        ],
+    ),
+    Story(
+        "the replay of a digest leaves out a removed topic",
+        [
+            *[Store("ada"), Trouble("ada", "reject"), *comments()],
+            *[Until("afternoon"), Remove("ada", "acme/m"), Trouble("ada", None), Replay("ada")],
+        ],
+    ),
+    Story(
+        "events go singly if the digest's template loses their channel",
+        [Store("ada"), *comments(channel="sms"), Publish(("email",))],
+    ),
+    Story(
+        "a replay sends a broadcast's correction",
+        [Store("ada"), *FAILED_BROADCAST, Correct("b"), Replay("ada")],
+    ),
+    Story("a broadcast counts a replay", [Store("ada"), *FAILED_BROADCAST, Replay("ada")]),
+    Story(
+        "a stopped broadcast is not replayed",
+        [
+            *[Store("ada"), Store("bo"), QuietHours("bo", 8, 13), Trouble("ada", "reject")],
+            *[Broadcast("b", ("ada", "bo")), Trouble("ada", None), Steer("b", "stop"), Replay("ada")],
+        ],
+    ),
+    Story(
+        "a message that a pause has cancelled is not repeated",
+        [
+            *[Store("ada"), QuietHours("ada", 8, 13), Broadcast("b"), Steer("b", "pause"), Correct("b")],
+            *[Repeat("ada", "b"), Steer("b", "resume")],
+        ],
+    ),
+    Story(
+        "a message that was cancelled is not replaced after a pause",
+        [
+            *[Store("ada"), Store("bo"), QuietHours("ada", 8, 13), QuietHours("bo", 8, 13)],
+            *[
+                Broadcast("b", ("ada", "bo")),
+                CancelFor("ada", "b"),
+                Steer("b", "pause"),
+                Steer("b", "resume"),
+            ],
+        ],
+    ),
+    Story(
+        "a broadcast's retry includes a corrected address",
+        [Store("ada"), Trouble("ada", "bounce"), Broadcast("b"), Move("ada", ("new",)), Steer("b", "retry")],
+    ),
+    Story(
+        "a chat room that fails does not delay the user's other room",
+        [
+            *[
+                Store("ada"),
+                Store("bo"),
+                Move("ada", ("bo", "failing"), "chat"),
+                Trouble("failing", "defer", "chat"),
+            ],
+            *[Send("m", ("bo", "ada"), "chat"), Trouble("failing", None, "chat")],
+        ],
+    ),
+]

@@ -1,0 +1,120 @@
+"""How a broadcast becomes messages (docs/reference/broadcasts.md)."""
+
+from dataclasses import dataclass, field
+
+from stories.model.people import User
+from stories.model.promise import Message, State
+from stories.model.world import World
+
+
+@dataclass
+class Mailing:
+    """A broadcast. If it warms up, it may send one message in each period."""
+
+    name: str
+    channel: str
+    category: str
+    topic: str | None
+    start: float
+    version: int
+    warm_up: int | None
+    """The hours of a period."""
+    once_per_address: bool
+    remaining: list[User]
+    """The recipients who have no message yet."""
+    revision: int = 1
+    paused: bool = False
+    stopped: bool = False
+    passed_over: list[User] = field(default_factory=list)
+    """The recipients whose address gets the message through another user."""
+
+    def messages(self, world: World) -> list[Message]:
+        return [message for message in world.messages if message.name == self.name and not message.is_extra]
+
+    def may_send_on(self, channel: str) -> bool:
+        return channel == self.channel and bool(self.remaining)
+
+    def is_finished(self, world: World) -> bool:
+        waits = any(message.is_open for message in self.messages(world))
+        return self.start <= world.now and not waits and all(user.erased for user in self.remaining)
+
+    def can_be_corrected(self, world: World) -> bool:
+        return not self.stopped and (self.paused or world.now < self.start or self.is_finished(world))
+
+    def pause(self, world: World) -> None:
+        self.paused = True
+        self._replace_waiting(world)
+
+    def correct(self, world: World) -> None:
+        self.revision, self.version = self.revision + 1, world.version
+        self._replace_waiting(world)
+
+    def stop(self, world: World) -> None:
+        self._replace_waiting(world)
+        self.stopped, self.remaining, self.passed_over = True, [], []
+
+    def _replace_waiting(self, world: World) -> None:
+        for message in self.messages(world):
+            if message.is_open:
+                message.state = State.REPLACED
+                self.remaining.append(message.user)
+        world.cancel([message for message in world.messages if message.name == self.name])
+
+    def retry(self, world: World) -> None:
+        """Send to the failed recipients again, unless their present address has bounced."""
+        for message in {message.user.number: message for message in self.messages(world)}.values():
+            failed = message.state is State.FAILED and not message.bounced & message.places
+            if failed and message.user not in self.remaining:
+                self.remaining.append(message.user)
+                message.has_dead_letter = False
+
+    def allows_again(self, world: World, message: Message) -> bool:
+        """Whether one of its messages may be repeated or replayed."""
+        if self.paused or self.stopped or self._period_is_used(world):
+            return False
+        own = [other for other in world.of(message.user) if other.name == self.name]
+        gets_it = message.user in self.remaining or any(one.is_open or one.state is State.SENT for one in own)
+        return message.state is State.SENT or not (gets_it or self._has_got_it(world, message.user))
+
+    def proceed(self, world: World) -> None:
+        """Create the messages that may be sent now."""
+        if self.paused or self.stopped or world.now < self.start:
+            return
+        if self.is_finished(world):
+            self.remaining, self.passed_over = self.passed_over, []
+            self.remaining = [user for user in self.remaining if not self._has_got_it(world, user)]
+        self.remaining = [user for user in self.remaining if not user.erased]
+        while self.remaining and not self._period_is_used(world):
+            order_matters = self.warm_up or self.once_per_address
+            user = world.doubts.choose(self.remaining) if order_matters else self.remaining[0]
+            self.remaining.remove(user)
+            if self._has_got_it(world, user):
+                self.passed_over.append(user)
+            else:
+                self._send(world, user)
+
+    def _send(self, world: World, user: User) -> None:
+        content = {"version": self.version, "revision": self.revision, "topic": self.topic}
+        world.add(
+            Message(
+                self.name, user, self.channel, self.category, accepted=world.now, due=world.now, **content
+            )
+        )
+
+    def _has_got_it(self, world: World, user: User) -> bool:
+        """Whether the message of another user counts for this user's address."""
+        return self.once_per_address and any(
+            message.user is not user
+            and message.state not in (State.STOPPED, State.REPLACED)
+            and (message.reached or not message.user.erased)
+            and (message.reached or message.places) & user.places
+            for message in self.messages(world)
+        )
+
+    def _period_is_used(self, world: World) -> bool:
+        return self.warm_up is not None and any(
+            message.is_open
+            or (message.attempted is not None and world.now - message.attempted < self.warm_up)
+            for message in world.messages
+            if message.name == self.name
+        )

@@ -1,0 +1,142 @@
+"""What happens to the messages that are due: attempts, frequency caps and fallbacks."""
+
+from itertools import permutations
+
+from stories.model import digests
+from stories.model.people import Place, Suppression, User
+from stories.model.promise import Arrival, Message, State, copy_is_sent, open_places, verdict
+from stories.model.world import World
+from stories.timetable import DOWN, MAX_ATTEMPTS, RETRY_DELAY
+
+
+def settle(world: World) -> None:
+    """Do everything that is due at the world's time."""
+    for source in list(world.later.values()):
+        source.proceed(world)
+    states = None
+    while states != (states := [message.state for message in world.messages]):
+        for fallback in world.having(State.STANDBY, State.HELD):
+            if fallback.first:
+                _decide_fallback(world, fallback)
+        digests.close_due(world)
+        for broadcast in world.broadcasts.values():
+            broadcast.proceed(world)
+        for message in _due_in_order(world):
+            if _is_down(world, message) and not _is_probed(world, message):
+                continue
+            if not message.events or digests.still_stands(world, message):
+                _attempt(world, message)
+
+
+def _is_due(world: World, message: Message) -> bool:
+    return message.state is State.WAITING and message.due <= world.now
+
+
+def _due_in_order(world: World) -> list[Message]:
+    """Messages that are due together have no order. So any of them can get the room under a frequency cap."""
+    due, first = [message for message in world.messages if _is_due(world, message)], []
+    for user in (user for user in world.users if user.cap):
+        sendable = [
+            one for one in due if one.user is user and verdict(one, world.consent, world.now) is State.SENT
+        ]
+        rivals = [one for one in sendable if _is_under_cap(one) and not _is_down(world, one)]
+        room = user.cap.most - sum(
+            one.state is State.SENT and not one.required for one in _recent(world, user)
+        )
+        if len(rivals) > 1 and room > 0:
+            first += world.doubts.choose(list(permutations(rivals, min(room, len(rivals)))))
+    return first + [message for message in due if message not in first]
+
+
+def _is_down(world: World, message: Message) -> bool:
+    return world.outage and message.channel in DOWN
+
+
+def _decide_fallback(world: World, fallback: Message) -> None:
+    """The table in docs/reference/sending.md. If the first message is in a digest, that one counts."""
+    first = world.carrier(fallback.first)
+    reached = first.seen if fallback.unless == "displayed" else first.state is State.SENT
+    if reached or first.state is State.CANCELLED:
+        fallback.state = State.CANCELLED
+    elif fallback.state is State.HELD or first.state is State.HELD:
+        return
+    elif first.state in (State.FAILED, State.STOPPED, State.REPLACED):
+        _release(world, fallback)
+    elif fallback.due <= world.now and (not _is_due(world, first) or world.doubts.maybe()):
+        _release(world, fallback)  # If a jump of the clock passes both times, either can be first.
+
+
+def _release(world: World, fallback: Message) -> None:
+    fallback.state, fallback.due = State.WAITING, world.now
+    if fallback.may_be_held:
+        digests.hold(fallback, fallback.accepted)
+
+
+def _is_probed(world: World, message: Message) -> bool:
+    """During an outage, a worker looks at only some messages. That only matters for those that would end."""
+    changes = verdict(message, world.consent, world.now) is not State.SENT or any(
+        event.is_muted for event in message.events
+    )
+    return (changes or _is_capped(world, message)) and world.doubts.maybe()
+
+
+def _attempt(world: World, message: Message) -> None:
+    state = verdict(message, world.consent, world.now)
+    if state is State.WAITING:
+        message.due = message.quiet_until(world.now)
+    elif state is State.SENT and _is_capped(world, message):
+        message.state = State.STOPPED
+    elif state is State.SENT:
+        _hand_to_provider(world, message)
+    elif state is State.FAILED and message.revision:
+        message.state = State.STOPPED  # A broadcast skips users without an address.
+    else:
+        message.state = state
+    message.has_dead_letter = message.state is State.FAILED
+
+
+def _is_under_cap(message: Message) -> bool:
+    cap = message.user.cap
+    return cap is not None and cap.channel in (None, message.channel) and not message.required
+
+
+def _recent(world: World, user: User) -> list[Message]:
+    """The messages that providers have got in the period of the user's cap."""
+    attempted = (
+        one for one in world.of(user) if one.attempted and world.now - one.attempted < user.cap.hours
+    )
+    return [message for message in attempted if user.cap.channel in (None, message.channel)]
+
+
+def _is_capped(world: World, message: Message) -> bool:
+    """The manual does not say whether required messages count, or those that no provider has accepted."""
+    if not _is_under_cap(message):
+        return False
+    recent = [other for other in _recent(world, message.user) if other is not message]
+    if sum(other.state is State.SENT and not other.required for other in recent) >= message.user.cap.most:
+        return True
+    return len(recent) >= message.user.cap.most and world.doubts.maybe()
+
+
+def _hand_to_provider(world: World, message: Message) -> None:
+    if _is_down(world, message):
+        return
+    message.attempts, message.attempted = message.attempts + 1, world.now
+    responses = {place: world.troubles.get(place) for place in open_places(message, world.consent, world.now)}
+    for place, trouble in responses.items():
+        if trouble is None and place not in message.reached:
+            message.reached.add(place)
+            _arrive(world, message, place)
+        elif trouble == "bounce":
+            message.bounced.add(place)
+            world.consent.suppressions[place] = Suppression("hard_bounce")
+    if "defer" in responses.values() and message.attempts < MAX_ATTEMPTS:
+        message.due = world.now + RETRY_DELAY
+        return
+    message.state = State.SENT if message.reached else State.FAILED
+    if message.reached and copy_is_sent(message, world.consent, world.now):
+        _arrive(world, message, message.copy)
+
+
+def _arrive(world: World, message: Message, place: Place) -> None:
+    world.arrivals.append(Arrival(place, message.user.person, message.text))

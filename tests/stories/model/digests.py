@@ -1,0 +1,95 @@
+"""When events are held, and which digests they become (docs/reference/topics-and-digests.md)."""
+
+from collections import defaultdict
+
+from stories.model.promise import Message, State
+from stories.model.world import World
+from stories.timetable import DIGEST_EVERY, FALLBACK_AFTER, HOUR, WEEK
+
+DIGESTED_CATEGORIES = ("comments", "reviews")
+PER_TOPIC = "reviews"
+
+
+def digest_time(event: Message, since: float) -> float:
+    match event.user.every.get(event.category):
+        case "now":
+            return since
+        case "hour":
+            return since + HOUR
+        case "day":
+            return event.user.next_time(since, 8)
+        case "week":
+            return event.user.next_time(since, 8, WEEK)
+    return since + DIGEST_EVERY
+
+
+def hold(event: Message, since: float) -> None:
+    """Put an event into its open digest. The fallback of an inbox message first leaves time to read."""
+    event.state, event.due = State.HELD, since if event.follows_digest else digest_time(event, since)
+    if event.first and event.first.channel == "inbox":
+        event.due = max(event.due, event.accepted + FALLBACK_AFTER)
+
+
+def close_due(world: World) -> None:
+    open_digests = defaultdict(list)
+    for event in world.having(State.HELD):
+        topic = event.topic if event.category == PER_TOPIC else None
+        open_digests[event.user.number, event.category, event.channel, topic, event.follows_digest].append(
+            event
+        )
+    for events in open_digests.values():
+        if any(event.due <= world.now for event in events) and not events[0].quiet_until(world.now):
+            _close(world, events)
+
+
+def _close(world: World, events: list[Message]) -> None:
+    for event in events:
+        if any(other.seen and other.name == event.name for other in world.of(event.user)):
+            event.state = State.CANCELLED
+        elif event.is_muted:
+            event.state = State.STOPPED
+    for group in _by_address([event for event in events if event.is_open]):
+        if len(group) > 1 and group[0].channel in world.digest_channels:
+            _send_together(world, group)
+    for event in events:
+        if event.is_open:
+            event.state, event.due = State.WAITING, world.now
+    for fallback in world.having(State.STANDBY):
+        if fallback.first in events:
+            fallback.due, fallback.follows_digest = world.now + FALLBACK_AFTER, True
+            fallback.may_be_held &= not fallback.first.is_open
+
+
+def _send_together(world: World, events: list[Message]) -> None:
+    for event in events:
+        event.state = State.DIGESTED
+    world.add_like(events[0], name="digest", topic=None, events=events, version=world.version)
+
+
+def _by_address(events: list[Message]) -> list[list[Message]]:
+    groups = defaultdict(list)
+    for event in events:
+        groups[frozenset(event.places)].append(event)
+    return list(groups.values())
+
+
+def still_stands(world: World, digest: Message) -> bool:
+    """Judge each event of a closed digest as if it were sent alone. If they differ, the digest ends."""
+    wanted = [event for event in digest.events if not event.is_muted]
+    if not wanted:
+        digest.state = State.STOPPED
+    elif wanted != digest.events or len(_by_address(wanted)) > 1:
+        replace(world, digest, wanted)
+    else:
+        digest.named, digest.version = wanted[0].named, world.version
+    return digest.is_open
+
+
+def replace(world: World, digest: Message, events: list[Message]) -> None:
+    """End a closed digest, and send these of its events in new messages."""
+    digest.state = State.REPLACED
+    for group in _by_address(events):
+        if len(group) == 1:
+            world.add_like(group[0], stands_for=group[0])
+        else:
+            _send_together(world, group)

@@ -1,0 +1,156 @@
+"""People, and the facts about them that decide what they get (docs/users.md)."""
+
+import math
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from stories.timetable import DAY, WEEK
+
+CHANNELS = ("email", "sms", "push", "chat", "inbox")
+
+
+class Place(NamedTuple):
+    """A mailbox, a phone number, a device, a chat room or an inbox."""
+
+    channel: str
+    name: str
+
+
+class Switch(NamedTuple):
+    """A category on a channel. Without a category, it is the whole channel."""
+
+    channel: str
+    category: str | None
+
+    def covers(self, channel: str, category: str) -> bool:
+        return self.channel == channel and self.category in (None, category)
+
+
+def topic_covers(name: str, topic: str | None) -> bool:
+    """Whether `name` is the topic, or a prefix of it."""
+    return topic is not None and (topic.startswith(name) if name.endswith("/") else topic == name)
+
+
+class Muting(NamedTuple):
+    topic: str
+    channel: str | None
+    category: str | None
+
+    def covers(self, topic: str | None, channel: str, category: str) -> bool:
+        applies = self.channel in (None, channel) and self.category in (None, category)
+        return applies and topic_covers(self.topic, topic)
+
+
+class FrequencyCap(NamedTuple):
+    most: int
+    hours: int
+    channel: str | None
+
+
+class Quiet(NamedTuple):
+    """Quiet hours, which begin on every day or only on Mondays."""
+
+    start: int
+    end: int
+    channel: str | None
+    only_mondays: bool
+
+
+@dataclass
+class User:
+    """What Tidings knows about a person. After an erasure, the same person can get a new user."""
+
+    person: str
+    number: int
+    places: set[Place]
+    erased: bool = False
+    zone: int = 0
+    """The hours by which the user's clock is ahead of UTC."""
+    switches: dict[Switch, bool] = field(default_factory=dict)
+    """The preferences. If the recipient turns a switch off, that is an opt-out instead."""
+    mutes: set[Muting] = field(default_factory=set)
+    follows: set[str] = field(default_factory=set)
+    quiet: Quiet | None = None
+    cap: FrequencyCap | None = None
+    every: dict[str, str | None] = field(default_factory=dict)
+    """How often the user wants the digest of each category."""
+
+    def places_on(self, *channels: str) -> set[Place]:
+        return {place for place in self.places if place.channel in channels}
+
+    def addresses_for(self, switch: Switch) -> set[Place]:
+        """The addresses with which an opt-out stays. A phone number only keeps those of text messages."""
+        return self.places_on("email", "sms") if switch.channel == "sms" else self.places_on("email")
+
+    def has_muted(self, topic: str | None, channel: str, category: str) -> bool:
+        return any(mute.covers(topic, channel, category) for mute in self.mutes)
+
+    def next_time(self, now: float, hour: int, period: int = DAY) -> float:
+        """When the user's clock next shows this hour of the day, or of the week."""
+        return now + ((hour - now - self.zone) % period or period)
+
+    def quiet_until(self, now: float, channel: str) -> float | None:
+        quiet = self.quiet
+        if quiet is None or channel == "inbox" or quiet.channel not in (None, channel):
+            return None
+        period = WEEK if quiet.only_mondays else DAY
+        last_start = self.next_time(now, quiet.start, period) - period
+        end = last_start + (quiet.end - quiet.start) % DAY
+        return end if now < end else None
+
+
+@dataclass
+class Refusal:
+    """An opt-out. It holds for its users, and for everyone at its addresses."""
+
+    switch: Switch
+    author: int
+    users: set[int]
+    addresses: set[Place]
+
+    def binds(self, user: User) -> bool:
+        return user.number in self.users or bool(self.addresses & user.places)
+
+
+class Suppression(NamedTuple):
+    reason: str
+    until: float = math.inf
+
+
+@dataclass
+class Consent:
+    """The facts that outlive users: opt-outs, and the suppression list."""
+
+    refusals: list[Refusal] = field(default_factory=list)
+    suppressions: dict[Place, Suppression] = field(default_factory=dict)
+
+    def is_suppressed(self, place: Place, now: float, *, required: bool) -> bool:
+        entry = self.suppressions.get(place)
+        return entry is not None and now < entry.until and not (required and entry.reason == "unsubscribe")
+
+    def has_refused(self, places: set[Place], channel: str, category: str, user: User | None = None) -> bool:
+        return any(
+            refusal.switch.covers(channel, category)
+            and (refusal.addresses & places or (user and refusal.binds(user)))
+            for refusal in self.refusals
+        )
+
+    def opt_out(self, user: User, switch: Switch, *addresses: Place) -> None:
+        present = set() if user.erased else user.addresses_for(switch)
+        self.refusals.append(Refusal(switch, user.number, {user.number}, {*present, *addresses}))
+
+    def opt_in(self, user: User, switch: Switch, sharing: list[User]) -> None:
+        """A yes ends the user's own opt-outs everywhere, and those of others at the user's addresses."""
+        self.refusals = [one for one in self.refusals if (one.switch, one.author) != (switch, user.number)]
+        for refusal in self.refusals:
+            if refusal.switch == switch:
+                refusal.addresses -= user.places
+                refusal.users -= {one.number for one in (user, *sharing)}
+
+    def move(self, user: User, places: set[Place]) -> None:
+        """Give a user other places. The user's opt-outs then hold at the old and the new addresses."""
+        binding = [refusal for refusal in self.refusals if refusal.binds(user)]
+        user.places = places
+        for refusal in binding:
+            refusal.users.add(user.number)
+            refusal.addresses |= user.addresses_for(refusal.switch)

@@ -1,0 +1,143 @@
+"""The promise: what one attempt does with one message (docs/users.md, "Consent")."""
+
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import NamedTuple
+
+from stories.model.people import Consent, Place, Switch, User
+
+REQUIRED = ("transactional", "receipts")
+OFF_BY_DEFAULT = "deals"
+"""A category that users only get if they turn it on."""
+
+
+class State(Enum):
+    STANDBY = auto()
+    """A fallback that waits for the first message."""
+    HELD = auto()
+    """An event in an open digest."""
+    WAITING = auto()
+    DIGESTED = auto()
+    SENT = auto()
+    STOPPED = auto()
+    """Suppressed or expired."""
+    FAILED = auto()
+    CANCELLED = auto()
+    REPLACED = auto()
+    """Its broadcast or digest has sent another message in its place, or will."""
+
+
+class Arrival(NamedTuple):
+    """A text that has reached a place, and the person for whom it was written."""
+
+    place: Place
+    person: str
+    text: str
+
+
+@dataclass
+class Message:
+    """One notification for one user on one channel. A digest is a message with `events`."""
+
+    name: str
+    user: User
+    channel: str
+    category: str
+    version: int
+    accepted: float
+    due: float
+    number: int = 0
+    state: State = State.WAITING
+    topic: str | None = None
+    named: Place | None = None
+    """The address in the request."""
+    copy: Place | None = None
+    critical: bool = False
+    expires: float | None = None
+    revision: int = 0
+    """The revision of its broadcast, if it belongs to one."""
+    may_be_held: bool = False
+    events: list["Message"] = field(default_factory=list)
+    stands_for: "Message | None" = None
+    """The event that this message sends alone, because the event's digest was replaced."""
+    first: "Message | None" = None
+    """The message whose fallback this is."""
+    unless: str | None = None
+    follows_digest: bool = False
+    """Whether it is the fallback of an event whose digest has closed. It then only joins others like it."""
+    origin: "Message | None" = None
+    """The message that this one repeats or replays."""
+    is_extra: bool = False
+    """Whether it repeats a broadcast for a user who has got it."""
+    attempts: int = 0
+    attempted: float | None = None
+    """When a provider last got it."""
+    reached: set[Place] = field(default_factory=set)
+    bounced: set[Place] = field(default_factory=set)
+    has_dead_letter: bool = False
+    """Whether it has failed, and has not been sent again."""
+    seen: bool = False
+    removed: bool = False
+    """Its user was removed from its topic after it went into a digest."""
+
+    @property
+    def required(self) -> bool:
+        return self.category in REQUIRED
+
+    @property
+    def is_open(self) -> bool:
+        return self.state in (State.STANDBY, State.HELD, State.WAITING)
+
+    @property
+    def is_muted(self) -> bool:
+        return not self.required and self.user.has_muted(self.topic, self.channel, self.category)
+
+    @property
+    def places(self) -> set[Place]:
+        return {self.named} if self.named else self.user.places_on(self.channel)
+
+    @property
+    def text(self) -> str:
+        if self.events:
+            names = " ".join(event.name for event in self.events)
+            return f"digest v{self.version} of {len(self.events)} {names}"
+        return f"{self.name} r{self.revision} v{self.version}"
+
+    def has_expired(self, time: float) -> bool:
+        return self.expires is not None and self.expires <= time
+
+    def quiet_until(self, now: float) -> float | None:
+        return None if self.required or self.critical else self.user.quiet_until(now, self.channel)
+
+
+def open_places(message: Message, consent: Consent, now: float) -> set[Place]:
+    return {one for one in message.places if not consent.is_suppressed(one, now, required=message.required)}
+
+
+def is_turned_off(message: Message, consent: Consent) -> bool:
+    user, channel, category = message.user, message.channel, message.category
+    channel_is_on = user.switches.get(Switch(channel, None), True)
+    category_is_on = user.switches.get(Switch(channel, category), category != OFF_BY_DEFAULT)
+    has_refused = consent.has_refused(message.places, channel, category, user)
+    return not message.required and (has_refused or not channel_is_on or not category_is_on)
+
+
+def verdict(message: Message, consent: Consent, now: float) -> State:
+    """The state after an attempt, if no frequency cap applies and the provider accepts the message."""
+    places, quiet_until = open_places(message, consent, now), message.quiet_until(now)
+    if message.has_expired(now):
+        return State.STOPPED
+    if message.places and not places and message.channel in ("email", "sms"):
+        return State.STOPPED  # A suppressed device or room is only left out.
+    if is_turned_off(message, consent) or message.is_muted:
+        return State.STOPPED
+    if quiet_until:
+        return State.STOPPED if message.has_expired(quiet_until) else State.WAITING
+    return State.SENT if places else State.FAILED
+
+
+def copy_is_sent(message: Message, consent: Consent, now: float) -> bool:
+    """Whether the copy of an email that is sent arrives too (docs/reference/email.md, "Copies")."""
+    if message.copy is None or consent.is_suppressed(message.copy, now, required=message.required):
+        return False
+    return message.required or not consent.has_refused({message.copy}, "email", message.category)

@@ -1,0 +1,82 @@
+"""Everything that the model knows about one story at one time."""
+
+from dataclasses import dataclass, field, replace
+
+from stories.model.doubts import Doubts
+from stories.model.people import Consent, Place, User
+from stories.model.promise import Arrival, Message, State
+from stories.timetable import ACTS
+
+
+@dataclass
+class World:
+    now: float = ACTS["morning"]
+    outage: bool = False
+    users: list[User] = field(default_factory=list)
+    consent: Consent = field(default_factory=Consent)
+    troubles: dict[Place, str] = field(default_factory=dict)
+    """How providers respond for some places: `defer`, `reject` or `bounce`."""
+    version: int = 1
+    """The newest version of all the story's templates."""
+    digest_channels: tuple[str, ...] = ("email", "sms", "push", "chat")
+    messages: list[Message] = field(default_factory=list)
+    broadcasts: dict = field(default_factory=dict)
+    later: dict = field(default_factory=dict)
+    """The outbox rows and schedules, which become messages later, by their names."""
+    dedupe_keys: dict[tuple[str, int], float] = field(default_factory=dict)
+    """Until when a user has had a key."""
+    arrivals: list[Arrival] = field(default_factory=list)
+    """The arrivals since the judge last looked."""
+    doubts: Doubts = field(default_factory=Doubts, compare=False)
+
+    def last_user(self, person: str) -> User | None:
+        return next((user for user in reversed(self.users) if user.person == person), None)
+
+    def user(self, person: str) -> User | None:
+        user = self.last_user(person)
+        return None if user is None or user.erased else user
+
+    def sharing_with(self, user: User) -> list[User]:
+        """The other users who have this user's email address."""
+        others = (other for other in self.users if other is not user and not other.erased)
+        return [other for other in others if other.places & user.places_on("email")]
+
+    def store(self, person: str, places: set[Place]) -> User:
+        self.users.append(User(person, len(self.users), {*places, Place("inbox", person)}))
+        return self.users[-1]
+
+    def add(self, message: Message) -> Message:
+        message.number = len(self.messages)
+        self.messages.append(message)
+        return message
+
+    def add_like(self, message: Message, **changes) -> Message:
+        """A new message with the same content, which is due immediately and is never held."""
+        fresh = {"state": State.WAITING, "accepted": self.now, "due": self.now, "may_be_held": False}
+        unsent = {"attempts": 0, "attempted": None, "reached": set(), "bounced": set()}
+        return self.add(
+            replace(
+                message, **fresh | unsent | {"first": None, "seen": False, "has_dead_letter": False} | changes
+            )
+        )
+
+    def having(self, *states: State) -> list[Message]:
+        return [message for message in self.messages if message.state in states]
+
+    def of(self, user: User) -> list[Message]:
+        return [message for message in self.messages if message.user is user]
+
+    def carrier(self, message: Message) -> Message:
+        """The message whose outcome counts for an event that went into a digest. Others carry themselves."""
+        carriers = (one for one in self.messages if message in one.events or one.stands_for is message)
+        return max((one for one in carriers if not one.origin), key=lambda one: one.number, default=message)
+
+    def cancel(self, messages: list[Message]) -> None:
+        for message in messages:
+            if message.is_open:
+                message.state = State.CANCELLED
+
+    def may_send_on(self, channel: str) -> bool:
+        sources = [*self.later.values(), *self.broadcasts.values()]
+        waits = any(message.is_open and message.channel == channel for message in self.messages)
+        return waits or any(source.may_send_on(channel) for source in sources)

@@ -1,0 +1,106 @@
+"""One story on the stage: it takes its steps, and shows the judge what arrives."""
+
+import re
+import traceback
+from collections.abc import Awaitable
+
+from stories.application import Application, UnexpectedResponse
+from stories.judge import BrokenPromise, Judge, TooManyDoubts
+from stories.model.people import Place
+from stories.model.promise import Arrival
+from stories.steps.facts import Publish
+from stories.story import Story
+from stories.timetable import ACTS
+
+TEXT = re.compile(r"For s(?P<story>\d+)-(?P<person>\w+): (?P<text>[\w ]+)\.")
+"""What the templates of `application.py` write."""
+
+
+class Performance:
+    def __init__(self, story: Story, app: Application) -> None:
+        self.story, self.app, self.judge = story, app, Judge()
+        self.failure: str | None = None
+        self.is_given_up = False
+        self.remaining = story.by_act()
+        self._moment = "At the start"
+        self._has_changed = False
+        self._arrivals: list[Arrival] = []
+        self._inbox_ids: set[str] = set()
+        app.channels = {channel for request in story.requests for channel in request.channels}
+        if any(isinstance(step, Publish) for step in story.steps):
+            app.catalogue, app.categories = app.own("own"), {request.category for request in story.requests}
+
+    @property
+    def continues(self) -> bool:
+        return not self.failure and not self.is_given_up
+
+    async def guard(self, work: Awaitable) -> None:
+        """A failure ends this story, and the others continue."""
+        try:
+            await work
+        except TooManyDoubts:
+            self.is_given_up = True
+        except (BrokenPromise, UnexpectedResponse) as error:
+            self.failure = f"{self.story}\n{self._moment}:\n{error}"
+        except Exception:  # noqa: BLE001 - a mistake in one story must not hide the results of the others
+            self.failure = f"{self.story}\n{self._moment}:\n{traceback.format_exc()}"
+
+    async def prepare(self) -> None:
+        if self.app.catalogue != "common":
+            await self.app.create_catalogue()
+
+    def enter(self, act: str, *, outage: bool = False) -> None:
+        self._moment, self._has_changed = f"At the start of {act!r}", True
+        for world in self.judge.worlds:
+            world.now, world.outage = ACTS[act], outage
+
+    async def take_steps(self, act: str) -> None:
+        """Take the act's next steps, up to the first that gives Tidings work to do."""
+        while self.remaining[act]:
+            step = self.remaining[act].pop(0)
+            if step.is_possible(self.judge.world):
+                self._moment, self._has_changed = f"In {act!r}, after {step!r}", True
+                await step.perform(self.app, self.judge.world)
+                self.judge.change(step.apply)
+                if step.starts_work:
+                    return
+
+    def receive(self, channel: str, address: str, text: str, links: tuple[str, ...] = ()) -> None:
+        found = TEXT.search(text)
+        arrival = Arrival(
+            self.app.places.get(address.lower(), Place(channel, address)), found["person"], found["text"]
+        )
+        self._arrivals.append(arrival)
+        if links:
+            self.app.links.setdefault(arrival, links[0])
+
+    async def check_arrivals(self) -> None:
+        if self._has_changed or self._arrivals:
+            await self._read_inboxes()
+            arrivals, self._arrivals, self._has_changed = self._arrivals, [], False
+            self.judge.check_arrivals(arrivals)
+
+    async def check_records(self) -> None:
+        self._moment = "At the end"
+        await self._read_inboxes(always=True)
+        self.judge.check_arrivals(self._arrivals)
+        for person in self._stored_people():
+            self.judge.check_records(person, await self.app.notifications(person), self.app.address)
+        for name in self.judge.world.broadcasts:
+            broadcast = await self.app.call("GET", f"/v1/broadcasts/{self.app.created[name]}")
+            self.judge.check_progress(name, broadcast["progress"])
+
+    def _stored_people(self) -> list[str]:
+        return [user.person for user in self.judge.world.users if not user.erased]
+
+    async def _read_inboxes(self, *, always: bool = False) -> None:
+        """Each inbox costs a request, so inboxes are only read while a message may be on its way."""
+        is_busy = any(world.may_send_on("inbox") for world in self.judge.worlds)
+        if "inbox" not in self.app.channels or not (always or is_busy):
+            return
+        for person in {user.person for user in self.judge.world.users}:
+            page = await self.app.call("GET", f"{self.app.user_path(person)}/inbox?limit=100", allow=(404,))
+            for item in page["items"] if page else []:
+                if item["id"] not in self._inbox_ids:
+                    self._inbox_ids.add(item["id"])
+                    self.receive("inbox", person, item["title"])

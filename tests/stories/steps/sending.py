@@ -1,0 +1,325 @@
+"""Steps that ask for messages: requests, outbox rows, schedules and broadcasts."""
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from stories.application import UnexpectedResponse, given
+from stories.model import digests
+from stories.model.broadcasts import Mailing
+from stories.model.people import Place, User
+from stories.model.promise import Message, State, is_turned_off
+from stories.model.world import World
+from stories.steps.step import Step
+from stories.timetable import ACTS, DEDUPE_WINDOW, FALLBACK_AFTER, PERIODS, just_before
+
+
+class Send(Step):
+    """One request. Without people in `to`, it goes to the followers of the topic."""
+
+    name: str
+    to: tuple[str, ...] = ("ada",)
+    channel: str = "email"
+    category: str = "news"
+    topic: str | None = None
+    actor: str | None = None
+    by: str = "id"
+    """How `to` names a person: by our `id`, the `user id` of Tidings, the `address`, or `id and address`."""
+    also: str | None = None
+    fallback: str | None = None
+    unless: str = "sent"
+    at: str | None = None
+    """The act for `send_at`, which may have passed."""
+    local: bool = False
+    """Whether that time is on each user's clock."""
+    expires: str | None = None
+    critical: bool = False
+    copy: str | None = None
+    key: str | None = None
+    batch: bool = False
+    starts_work = True
+
+    @property
+    def channels(self) -> list[str]:
+        return [channel for channel in (self.channel, self.also, self.fallback) if channel]
+
+    @property
+    def is_event(self) -> bool:
+        return bool(self.topic or self.actor or (len(self.to) > 1 and not self.batch))
+
+    def is_possible(self, world):
+        users = [world.user(person) for person in self.to]
+        return all(user and not (self.by == "address" and world.sharing_with(user)) for user in users)
+
+    def addresses(self, world) -> dict[str, set[Place]]:
+        """The addresses that the request names for each person."""
+        named = {"address": ("email",), "id and address": ("email", "sms")}.get(self.by, ())
+        return {person: world.user(person).places_on(*named) for person in self.to}
+
+    def body(self, app, world) -> dict:
+        to = [app.recipient(one, places, self.by) for one, places in self.addresses(world).items()]
+        fallback = {
+            "channel": self.fallback,
+            "after_seconds": int(FALLBACK_AFTER * 3600),
+            "unless": self.unless,
+        }
+        return app.content(self.name, self.category) | given(
+            to=to[0] if len(to) == 1 else to or {"followers": True},
+            channel=self.channel,
+            topic=app.own(self.topic),
+            actor=app.own(self.actor),
+            also=self.also and [self.also],
+            fallback=self.fallback and fallback,
+            expires_at=app.just_before(self.expires),
+            priority="critical" if self.critical else None,
+            email=self.copy and {"cc": [app.address(Place("email", self.copy))]},
+            dedupe_key=app.own(self.key),
+            dedupe_seconds=self.key and int(DEDUPE_WINDOW * 3600),
+        )
+
+    async def perform(self, app, world):
+        path, body = "/v1/notifications", self.body(app, world)
+        if self.at:
+            time = app.just_before(self.at)
+            body |= {"send_at_local": time[:19]} if self.local else {"send_at": time}
+        if self.batch:
+            to = body.pop("to")
+            items = [{"request_id": app.own(self.name), "to": to}]
+            if isinstance(to, list):
+                items = [{"request_id": app.own(f"{self.name}/{n}"), "to": one} for n, one in enumerate(to)]
+            path, body = f"{path}/batch", {"defaults": body, "notifications": items}
+        else:
+            body["request_id"] = app.own(self.name)
+        response = await app.call("POST", path, body)
+        if response.get("refused"):
+            raise UnexpectedResponse(f"The batch got {response}")
+        app.requests[self.name] = (self, path, body)
+
+    def apply(self, world):
+        self.accept(world, self.addresses(world))
+
+    def accept(self, world: World, addresses: dict[str, set[Place]]) -> None:
+        """Create the messages (docs/reference/sending.md, "Several users" and "Business keys")."""
+        followers = [user for user in world.users if self.topic in user.follows and not user.erased]
+        users = [world.user(person) for person in self.to] if self.to else followers
+        had_key = [
+            user for (key, user), end in world.dedupe_keys.items() if key == self.key and world.now < end
+        ]
+        if had_key and not self.is_event:
+            return
+        for user in users:
+            if user is None or user.person == self.actor or user.number in had_key:
+                continue
+            messages = [
+                self._message(world, user, one, addresses.get(user.person, ())) for one in self.channels
+            ]
+            if all(message.is_muted for message in messages):
+                continue
+            if self.key:
+                world.dedupe_keys[self.key, user.number] = world.now + DEDUPE_WINDOW
+            self._enter(world, messages)
+
+    def _message(self, world: World, user: User, channel: str, addresses) -> Message:
+        due = just_before(self.at) - (user.zone if self.local else 0) if self.at else world.now
+        copy = Place("email", self.copy) if self.copy and channel == "email" else None
+        return Message(
+            self.name,
+            user,
+            channel,
+            self.category,
+            world.version,
+            accepted=world.now,
+            due=max(due, world.now),
+            topic=self.topic,
+            named=next((place for place in addresses if place.channel == channel), None),
+            copy=copy,
+            critical=self.critical,
+            expires=self.expires and just_before(self.expires),
+            may_be_held=self.category in digests.DIGESTED_CATEGORIES
+            and channel in world.digest_channels
+            and user.every.get(self.category) != "now"
+            and not (self.at or self.expires or self.critical or copy),
+        )
+
+    def _enter(self, world: World, messages: list[Message]) -> None:
+        first = messages[0]
+        if self.fallback:
+            fallback = messages[-1]
+            fallback.first, fallback.unless = first, self.unless
+            fallback.state, fallback.due = State.STANDBY, first.due + FALLBACK_AFTER
+            # An event that the user cannot get is not held, so that its fallback can be.
+            first.may_be_held &= (
+                bool(first.places) and not first.is_muted and not is_turned_off(first, world.consent)
+            )
+        for message in messages:
+            world.add(message)
+            if message.may_be_held and (message.first is None or first.channel == "inbox"):
+                digests.hold(message, world.now)
+
+
+class SendTwice(Step):
+    """The same request again, as after a lost response. It changes nothing."""
+
+    name: str
+    starts_work = True
+
+    def is_possible(self, world):
+        return any(one.name == self.name and one.accepted == world.now for one in world.messages)
+
+    async def perform(self, app, _):
+        step, path, body = app.requests[self.name]
+        if isinstance(step, Send):
+            await app.call("POST", path, body, allow=(404, 422))
+
+
+class Outbox(Step):
+    """Write a request into the outbox. Its `at` is the row's `send_at`."""
+
+    send: Send
+    starts_work = True
+
+    def is_possible(self, world):
+        return self.send.is_possible(world)
+
+    async def perform(self, app, world):
+        send_at = self.send.at and datetime.fromisoformat(app.just_before(self.send.at))
+        app.created[self.send.name] = await app.stage.write_to_outbox(
+            self.send.body(app, world), send_at=send_at
+        )
+        app.requests[self.send.name] = (self, None, None)
+
+    def apply(self, world):
+        world.later[self.send.name] = Row(self.send, self.send.addresses(world))
+
+
+@dataclass
+class Row:
+    """A row that waits in the outbox. If it has an address, it stores an erased user again."""
+
+    send: Send
+    addresses: dict[str, set[Place]]
+
+    def may_send_on(self, channel: str) -> bool:
+        return channel in self.send.channels
+
+    def proceed(self, world: World) -> None:
+        if self.send.at is None or just_before(self.send.at) <= world.now:
+            del world.later[self.send.name]
+            for person, places in self.addresses.items():
+                if places and world.user(person) is None:
+                    world.store(person, places)
+            self.send.accept(world, self.addresses)
+
+
+class Schedule(Step):
+    """Send a request every hour at half past, from one act to another. A jump skips all but the last time."""
+
+    send: Send
+    last: str
+    starts_work = True
+
+    def is_possible(self, world):
+        return self.send.is_possible(world)
+
+    async def perform(self, app, world):
+        schedule = {
+            "rrule": f"FREQ=HOURLY;COUNT={ACTS[self.last] - ACTS[self.send.at] + 1}",
+            "start_at_local": app.just_before(self.send.at)[:19],
+            "time_zone": "UTC",
+            "notification": self.send.body(app, world),
+        }
+        app.created[self.send.name] = (await app.call("POST", "/v1/schedules", schedule))["id"]
+        app.requests[self.send.name] = (self, None, None)
+
+    def apply(self, world):
+        times = [time for time in ACTS.values() if ACTS[self.send.at] <= time <= ACTS[self.last]]
+        world.later[self.send.name] = Recurrence(self.send, world.user(self.send.to[0]), times)
+
+
+@dataclass
+class Recurrence:
+    """The occurrences that a schedule has left. It keeps its user, but no address."""
+
+    send: Send
+    user: User
+    times: list[float]
+    paused: bool = False
+
+    def may_send_on(self, channel: str) -> bool:
+        return channel in self.send.channels and bool(self.times)
+
+    def proceed(self, world: World) -> None:
+        if world.now in self.times:
+            self.times.remove(world.now)
+            if not self.paused and not self.user.erased:
+                self.send.accept(world, {})
+
+
+class Broadcast(Step):
+    name: str
+    to: tuple[str, ...] = ("ada",)
+    channel: str = "email"
+    category: str = "news"
+    topic: str | None = None
+    at: str | None = None
+    warm_up: str | None = None
+    """The period in which it may send one message: `hour` or `day`."""
+    once_per_address: bool = False
+    starts_work = True
+
+    @property
+    def channels(self) -> list[str]:
+        return [self.channel]
+
+    def is_possible(self, world):
+        return all(world.user(person) for person in self.to)
+
+    def notification(self, app, revision: int) -> dict:
+        return app.content(self.name, self.category, revision) | given(
+            channel=self.channel, topic=app.own(self.topic)
+        )
+
+    async def perform(self, app, _):
+        audience = app.own(self.name)
+        await app.call("PUT", f"/v1/audiences/{audience}", {"name": audience})
+        await app.call(
+            "POST", f"/v1/audiences/{audience}/members", {"add": [app.own(one) for one in self.to]}
+        )
+        body = given(
+            request_id=audience,
+            audience=audience,
+            notification=self.notification(app, 1),
+            send_at=app.just_before(self.at),
+            warm_up=self.warm_up and {"limit": 1, "per": self.warm_up},
+            once_per=None if self.once_per_address else "person",
+            confirm_required=True,
+        )
+        app.created[self.name] = (await app.call("POST", "/v1/broadcasts", body))["id"]
+        app.requests[self.name] = (self, "/v1/broadcasts", body)
+
+    def apply(self, world):
+        world.broadcasts[self.name] = Mailing(
+            self.name,
+            self.channel,
+            self.category,
+            self.topic,
+            start=just_before(self.at) if self.at else world.now,
+            version=world.version,
+            warm_up=PERIODS.get(self.warm_up),
+            once_per_address=self.once_per_address,
+            remaining=[world.user(person) for person in self.to],
+        )
+
+
+class BroadcastTest(Broadcast):
+    """The test of a broadcast, which is sent as the broadcast would be."""
+
+    async def perform(self, app, _):
+        await app.call(
+            "POST",
+            "/v1/broadcasts/test",
+            {"to": app.own(self.to[0]), "notification": self.notification(app, 0)},
+        )
+
+    def apply(self, world):
+        user = world.user(self.to[0])
+        world.add(Message(self.name, user, self.channel, self.category, world.version, world.now, world.now))
