@@ -18,7 +18,7 @@ LISTING = "{{ count }} by {{ actor_count }}:{% for one in events %} {{ one.topic
 async def new_digest(world, new_message):
     template_id = f"digest-{uuid4()}"
     await world.add_template(template_id, {"email": {"subject": LISTING, "text": "Text"}})
-    events = [{"topic": topic, "actor_id": str(uuid4())} for topic in "ab"]
+    events = [{"topic": topic, "actor_id": await world.add_user()} for topic in "ab"]
     variables = {"category": "general", "count": 2, "actor_count": 2, "events": events}
     return lambda **fields: new_message(
         template_id=template_id, is_digest=True, variables=variables, **fields
@@ -82,3 +82,26 @@ async def test_digest_of_an_earlier_release(*, world, handler, simulator, user_i
     await mute(world, user_id, "b")
     assert await handler.deliver(new_digest()) == Acknowledge()
     assert [one["subject"] for one in await emails_to(simulator, address)] == ["1 by 1: a"]
+
+
+async def test_erased_actor_is_not_counted(*, world, handler, simulator, address, new_digest):
+    """The actor is erased after the digest has closed."""
+    message = new_digest(of_events=EventFacts())
+    (await world.users.http.delete(f"/users/{message.listed_events[0]['actor_id']}")).raise_for_status()
+    assert await handler.deliver(message) == Acknowledge()
+    assert [one["subject"] for one in await emails_to(simulator, address)] == ["2 by 1: a b"]
+
+
+@pytest.mark.parametrize("length", [40_000, 400_000], ids=["clipped by Gmail", "too long to render"])
+async def test_long_email_digest(*, world, handler, simulator, address, new_message, length):
+    """The digest lists the newest events that fit, and its count stays exact."""
+    template_id = f"digest-{uuid4()}"
+    html = "<p>{% for one in events %}{{ one.variables.text }}{% endfor %}</p>"
+    await world.add_template(template_id, {"email": {"subject": LISTING, "text": "Text", "html": html}})
+    texts = {"a": "x" * length, "b": "x" * 2 * length, "c": "x", "d": "x"}
+    events = [{"topic": topic, "variables": {"text": text}} for topic, text in texts.items()]
+    variables = {"category": "general", "count": 4, "actor_count": 0, "events": events}
+    message = new_message(template_id=template_id, is_digest=True, variables=variables)
+    assert await handler.deliver(message) == Acknowledge()
+    expected = "4 by 0: b c d" if length == 40_000 else "4 by 0: c d"
+    assert [one["subject"] for one in await emails_to(simulator, address)] == [expected]

@@ -1,11 +1,12 @@
-"""Push digests for users with several devices."""
+"""Push digests that are too large, or go to several devices."""
 
 from uuid import uuid4
 
 import msgspec
+import pytest
 
 from push.outside import end_of, publish, pushes_to
-from tidings.contracts.codes import Status
+from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import EventFacts
 from tidings.kit.broker.port import Message
 from tidings.push.app import open_app
@@ -33,3 +34,23 @@ async def test_digest_that_reached_a_device_is_not_replaced(
         assert [one["message"]["notification"]["title"] for one in await pushes_to(simulator, device)] == [
             title
         ]
+
+
+@pytest.mark.parametrize("shorten", [False, True])
+async def test_large_digest(*, settings, world, broker, reports, simulator, user_id, token, shorten):
+    """It lists the newest events that fit. If none does, it is replaced, so that its events go singly."""
+    template_id, body = f"digest-{uuid4()}", "{% for one in events %}{{ one.variables.text }}{% endfor %}"
+    push = {"title": "{{ count }}", "body": body, "manner": {"shorten": shorten}}
+    await world.add_template(template_id, {"push": push})
+
+    async def outcome(length):
+        events = [{"variables": {"text": one * length}} for one in "abc"]
+        digest = {"template_id": template_id, "variables": {"count": 3, "events": events}}
+        message = await publish(broker, user_id, is_digest=True, of_events=EventFacts(), **digest)
+        return await end_of(reports, message)
+
+    async with open_app(settings):
+        assert (await outcome(1_500)).status is Status.SENT
+        assert (await outcome(5_000)).reason is Reason.DIGESTED
+    [arrived] = await pushes_to(simulator, token)
+    assert arrived["message"]["notification"] == {"title": "3", "body": "b" * 1_500 + "c" * 1_500}

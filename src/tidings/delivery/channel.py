@@ -127,6 +127,10 @@ class Provider(ABC, Generic[Content, Target]):
         """Whether the provider can send to this address or device. By default, it can send to all."""
         return True
 
+    def fits(self, _outbound: OutboundMessage[Content, Target], /) -> bool:
+        """Whether the provider can send the text without cutting it. By default, it has no limit."""
+        return True
+
     def batch_size(self, _outbound: OutboundMessage[Content, Target], /) -> int:
         """How many messages like this one can share a request. By default, each needs its own."""
         return 1
@@ -259,6 +263,15 @@ class DeliveryChannel(ABC, Generic[Content, Target]):
     def with_copies(self, outbound: OutboundMessage[Content, Target], /) -> OutboundMessage[Content, Target]:
         """The message with its `copies`, if the channel has any."""
         return outbound
+
+    def fits(self, message: DeliveryMessage, contact: Contact, content: Content, /) -> bool:
+        """Whether the whole text reaches each of the user's addresses or devices, through any provider."""
+        return all(
+            provider.fits(OutboundMessage(message, contact, target, content))
+            for _, target in self.targets(contact)
+            for provider in self.providers
+            if provider.takes(target)
+        )
 
     def is_magic(self, _target: Target, /) -> bool:
         """Whether this address or device belongs to the sandbox."""

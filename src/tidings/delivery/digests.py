@@ -42,7 +42,7 @@ def judged(
         return replaced("The user has a new address, and only some of its events named the old one")
     if muted and can_be_replaced:
         trace.note(Step.MUTING, Verdict.STOPPED)
-        return replaced("The user has muted some of its events")
+        return replaced("The user has muted some of its events. Events that keep its id are not sent")
     return message if can_be_replaced else _without(message, muted)
 
 

@@ -48,6 +48,8 @@ class ProvidedVariables:
             wanted |= {"actors", "events"}
         try:
             added = await self._people(wanted, message, contact) if wanted & _PEOPLE else {}
+            if message.is_digest and message.variables.get("count") == len(added["events"]):
+                added["actor_count"] = len(added["actors"])  # the stored count may include erased users
             if "sender" in wanted:
                 added["sender"] = await self._sender(sender_id)
         except (RemoteUnavailable, RemoteProblem) as error:

@@ -123,14 +123,15 @@ class Renderer:
         values = {**own, **views, **provided}
         filling = _Filling(self._engine, values, format_locale(form.locale, locales), nulls, variant)
         filled: dict[str, str] = {}
-        faults: list[Fault] = []
+        errors: dict[str, EngineError] = {}
         for field_name in form.sources:
             try:
                 filled[field_name] = filling.fill(form, field_name)
             except EngineError as error:
-                faults.append(form.fault(field_name, error, self._engine))
-        if faults:
-            raise RenderError(faults)
+                errors[field_name] = error
+        if errors:
+            kind = UnfitResult if all(one.kind == "TooLong" for one in errors.values()) else RenderError
+            raise kind([form.fault(name, one, self._engine) for name, one in errors.items()])
         return filled
 
     def _form(self, template: CompiledTemplate, channel: Channel, locale: str) -> "_Form":

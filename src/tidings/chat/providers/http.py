@@ -84,6 +84,11 @@ class ChatProvider(Provider[RenderedChat, OpenDestination]):
     def takes(self, target: OpenDestination) -> bool:
         return target.provider == self.name
 
+    def fits(self, outbound: OutboundChat) -> bool:
+        """Only the main text counts: the body, or the title of a message without a body."""
+        self._payload(draft := Draft(outbound.content), outbound)
+        return f"the {'body' if draft.body.strip() else 'title'} was shortened" not in draft.changes
+
     async def prove(self) -> Proven | Refused:
         """Always succeed: the address of each destination is its own credential."""
         return Proven("It needs no credentials: each destination has its own URL")

@@ -41,8 +41,9 @@ async def resolve_again(
         return msgspec.structs.replace(message, template_version=INLINE_VERSION)
     # The worker adds the `actors` of a digest, whose category is that of its events.
     variables = {"actors": [], **message.variables} if message.is_digest else message.variables
+    goes_singly = message.is_digest and bool(message.of_events)  # if the template lacks its channel
     template = await resolver.templates.check(
-        message.template_id, variables, channels, version=version, fresh=fresh
+        message.template_id, variables, channels, version=version, fresh=fresh, may_lack=goes_singly
     )
     category = variables.get("category", template.category) if message.is_digest else template.category
     secrets = message.secrets

@@ -49,10 +49,12 @@ class TemplateChecks:
         *,
         version: int | None = None,
         fresh: bool = False,
+        may_lack: bool = False,
     ) -> CheckedTemplate:
         """Check variables against a `version` of a template, by default the newest.
 
-        `channels` maps each channel to the field of the request that names it, for errors.
+        `channels` maps each channel to the field of the request that names it, for errors. With `may_lack`,
+        the template needs no content for them.
 
         Raises:
             Unprocessable: the notification could never be delivered.
@@ -70,6 +72,8 @@ class TemplateChecks:
             raise invalid_field("$.template_version", message, code="unknown_version")
         if template is None:
             raise _unknown(template_id)
+        if may_lack:
+            channels = {one: field for one, field in channels.items() if one in template.variables}
         _check_channels(template, channels)
         nulls = [name for name, value in variables.items() if value is None]
         if nulls:

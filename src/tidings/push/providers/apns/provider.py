@@ -69,6 +69,9 @@ class ApnsProvider(PushProvider):
         """Whether this is a device token from Apple."""
         return target.provider == "apns"
 
+    def fits(self, outbound: OutboundPush) -> bool:
+        return len(payload(outbound)) <= MAX_PAYLOAD_BYTES
+
     async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
         device = outbound.target.token
         if not looks_like_token(device):

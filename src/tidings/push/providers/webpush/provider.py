@@ -93,6 +93,10 @@ class WebPushProvider(PushProvider):
         """Whether this is a browser's subscription."""
         return target.provider == "webpush"
 
+    def fits(self, outbound: OutboundPush) -> bool:
+        """Use the lowest limit of all browsers, because the endpoint does not show which one applies."""
+        return len(self._payload(outbound)) <= MAX_BRIDGED_PLAINTEXT_BYTES
+
     async def send(self, outbound: OutboundPush, before_body: BeforeBody) -> Answer:
         try:
             receiver = self._receiver(outbound.target)
