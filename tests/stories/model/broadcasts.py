@@ -112,9 +112,13 @@ class Mailing:
         )
 
     def _period_is_used(self, world: World) -> bool:
-        return self.warm_up is not None and any(
-            message.is_open
-            or (message.attempted is not None and world.now - message.attempted < self.warm_up)
-            for message in world.messages
-            if message.name == self.name
-        )
+        if self.warm_up is None:
+            return False
+        messages = [message for message in world.messages if message.name == self.name]
+        recent = [one for one in messages if one.attempted and world.now - one.attempted < self.warm_up]
+        if any(one.is_open for one in messages) or any(
+            world.now - one.accepted < self.warm_up for one in recent
+        ):
+            return True
+        # After a jump of the clock, an older message may have been sent just before the period began.
+        return bool(recent) and world.doubts.maybe()

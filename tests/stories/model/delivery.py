@@ -33,7 +33,7 @@ def _is_due(world: World, message: Message) -> bool:
 
 
 def _due_in_order(world: World) -> list[Message]:
-    """Messages that are due together have no order. So any of them can get the room under a frequency cap."""
+    """Messages that are due together have no order. That matters under a cap, and before a bounce."""
     due, first = [message for message in world.messages if _is_due(world, message)], []
     for user in (user for user in world.users if user.cap):
         sendable = [
@@ -45,7 +45,10 @@ def _due_in_order(world: World) -> list[Message]:
         )
         if len(rivals) > 1 and room > 0:
             first += world.doubts.choose(list(permutations(rivals, min(room, len(rivals)))))
-    return first + [message for message in due if message not in first]
+    bouncing = [one for one in due if any(world.troubles.get(place) == "bounce" for place in one.places)]
+    if len(bouncing) > 1:
+        first.insert(0, world.doubts.choose(bouncing))
+    return list({one.number: one for one in first + due}.values())
 
 
 def _is_down(world: World, message: Message) -> bool:
@@ -82,6 +85,8 @@ def _is_probed(world: World, message: Message) -> bool:
 
 def _attempt(world: World, message: Message) -> None:
     state = verdict(message, world.consent, world.now)
+    if state is State.STOPPED and _may_not_know_bounce(world, message):
+        state = State.FAILED
     if state is State.WAITING:
         message.due = message.quiet_until(world.now)
     elif state is State.SENT and _is_capped(world, message):
@@ -93,6 +98,14 @@ def _attempt(world: World, message: Message) -> None:
     else:
         message.state = state
     message.has_dead_letter = message.state is State.FAILED
+
+
+def _may_not_know_bounce(world: World, message: Message) -> bool:
+    """Emails that are sent together can all bounce, before the first one has suppressed the address."""
+    together = (other for other in world.messages if other.attempted == world.now)
+    if any(other.bounced & message.places for other in together) and world.doubts.maybe():
+        message.bounced |= message.places
+    return bool(message.bounced)
 
 
 def _is_under_cap(message: Message) -> bool:
