@@ -1,6 +1,6 @@
 """Each destination gets its messages at its own pace."""
 
-from datetime import timedelta
+from datetime import datetime, timedelta
 
 import httpx
 import msgspec
@@ -107,19 +107,18 @@ async def test_throttle_holds_one_destination(posting: Posting, service: httpx.A
     assert "asked-for-a" not in answer.text
 
 
-@pytest.mark.usefixtures("service")
 @pytest.mark.parametrize(
     ("status", "reason"), [(429, Reason.PROVIDER_THROTTLED), (503, Reason.PROVIDER_UNAVAILABLE)]
 )
-async def test_hold_lasts_an_hour_at_most(posting: Posting, status: int, reason: Reason) -> None:
+async def test_hold_lasts_an_hour_at_most(posting: Posting, service, status: int, reason: Reason) -> None:
     """If a destination asks for a longer pause, its messages are still tried after about an hour."""
     name = f"long-pause-{status}"
     await posting.faults({"provider": "webhook", "match": name, "status": status, "retry_after": 80_000})
     user_id = await posting.user("webhook", posting.address("webhook", name))
-    for _ in range(2):
-        event = await posting.waits((await posting.post(user_id))[0], reason)
-        assert event.next_attempt_at
-        assert timedelta(minutes=50) < event.next_attempt_at - event.at < timedelta(minutes=65)
+    event = await posting.waits((await posting.post(user_id))[0], reason)
+    asked = msgspec.json.encode(NewChannelDryRun(message=note(user_id), at=now()))
+    until = (await service.post("/rehearsals", content=asked)).json()["until"]
+    assert timedelta(minutes=50) < datetime.fromisoformat(until) - event.at < timedelta(minutes=65)
 
 
 async def test_pace_without_redis(posting: Posting, chat_settings: ChatSettings) -> None:

@@ -59,7 +59,7 @@ async def test_long_wait_delays_no_other_destination(posting: Posting, busy: dic
     assert await requests(posting) == [1, busy["times"]]
     waits = [one for one in posting.events([message]) if one.target not in {None, sent.target}]
     assert {(one.status, one.attempt) for one in waits} == {(Status.RETRYING, 1)}
-    assert all(one.next_attempt_at > now() + timedelta(minutes=45) for one in waits)
+    assert all(one.next_attempt_at > now() + timedelta(minutes=4) for one in waits)
 
 
 @pytest.mark.usefixtures("service")
@@ -211,3 +211,18 @@ async def test_retry_survives_an_outage_of_the_template_service(
         await eventually(lambda: len(down.requests) > 3)  # each delivery makes three requests
     async with open_app(chat_settings):
         await eventually(lambda: len(sent_to(posting, message)) == 2)
+
+
+@pytest.mark.usefixtures("service")
+@pytest.mark.parametrize("status", [429, 503])
+async def test_messages_do_not_sleep_through_a_long_pause(posting: Posting, status: int) -> None:
+    """Waiting messages look at the destinations again within minutes, and before they expire."""
+    (old,) = names(1)
+    await posting.faults(fault(old, status, retry_after=3000))
+    user_id = await user_with(posting, old)
+    (first,) = await posting.post(user_id)
+    wait = await posting.reports.next_of(first.notification_id)
+    assert wait.next_attempt_at <= wait.at + timedelta(minutes=6)
+    (second,) = await posting.post(user_id, expires_at=now() + timedelta(minutes=2))
+    assert (await posting.reports.next_of(second.notification_id)).next_attempt_at < second.expires_at
+    assert await requests(posting) == [1]

@@ -17,12 +17,15 @@ from tidings.chat.providers.http import ChatProvider, OutboundChat
 from tidings.chat.targets import Pace
 from tidings.contracts.codes import ErrorOwner, Reason
 from tidings.delivery.outcome import Answer, Held, Refused
-from tidings.kit.ids import new_id
+from tidings.kit.ids import new_id, now
 from tidings.kit.redis_servers import redis_reason
 
 REMEMBERED: Final = 10_000
 LONGEST_HOLD_SECONDS: Final = 3600.0
 """A hold cannot be ended early, so a destination that asks for a longer one is tried again after this."""
+LOOK_SECONDS: Final = 300.0
+"""The longest time for which a message waits for a destination that the user may have removed."""
+LAST_LOOK_SECONDS: Final = 5.0
 _REDIS_DOWN: Final = (RedisError, OSError, TimeoutError)
 _WAITS: Final = {
     "": (Reason.PACED, "gets messages at its own pace"),
@@ -50,7 +53,7 @@ class DestinationPacer:
         while (place := await self._ask(outbound, request, leaves_at - monotonic())).verdict == "nap":  # noqa: ASYNC110 - the turn may come from another worker
             await asyncio.sleep(place.seconds)
         if place.verdict == "park":
-            return _parked(outbound, place)
+            return _parked(outbound, place._replace(seconds=_next_look(outbound, place.seconds)))
         ending: Ending = "unused"
         asked = None
         try:
@@ -66,7 +69,10 @@ class DestinationPacer:
             hold = await self._end(outbound, request, ending, asked)
         if isinstance(answer, Refused) and ending == "throttled":
             await self.keep_place(outbound, hold)
-            return Held(Reason.PROVIDER_THROTTLED, answer.detail, hold, answer.provider, is_turn=True)
+            wait = _next_look(outbound, hold)
+            return Held(Reason.PROVIDER_THROTTLED, answer.detail, wait, answer.provider, is_turn=True)
+        if isinstance(answer, Refused) and asked and hold:
+            return replace(answer, retry_after=_next_look(outbound, asked))  # the hold keeps the rest
         return answer
 
     async def keep_place(self, outbound: OutboundChat, seconds: float) -> None:
@@ -116,6 +122,13 @@ def _ending(answer: Answer | Held) -> Ending:
     if answer.owner in {ErrorOwner.RECIPIENT, ErrorOwner.CONTENT}:
         return "answered"
     return "throttled" if answer.owner is ErrorOwner.THROTTLE else "failed"
+
+
+def _next_look(outbound: OutboundChat, seconds: float) -> float:
+    """The part of a wait after which the message looks at the user's destinations, also before it expires."""
+    expires_at = outbound.message.expires_at
+    left = (expires_at - now()).total_seconds() if expires_at else inf
+    return min(seconds, LOOK_SECONDS, max(left / 2, LAST_LOOK_SECONDS))
 
 
 def _parked(outbound: OutboundChat, place: Place) -> Held:
