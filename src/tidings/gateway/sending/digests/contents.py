@@ -65,8 +65,13 @@ async def add_singles(
     by_id, rows = {one.id: one for one in events}, {}
     for found in await connection.fetch(_SINGLES, *span_of(by_id)):
         event, copy_id = by_id[found["id"]], new_id()
+        try:
+            original = _message(found["rest"])
+        except (ValueError, RecursionError) as error:  # this event must not stop all others
+            log.warning("digest_not_built", notification_id=str(event.id), error=type(error).__name__)
+            continue
         message = replace(
-            _message(found["rest"]),
+            original,
             notification_id=copy_id,
             request_id=f"digest-{copy_id}",
             variables=msgspec.Raw(found["variables"]),  # they may be the reason why no digest can be built
