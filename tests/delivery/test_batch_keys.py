@@ -14,7 +14,9 @@ from support.answering import Answering, answering, http
 from support.polling import eventually
 from tidings.contracts.codes import Priority, Reason, Status, WhenAmbiguous
 from tidings.contracts.messages import SENT_AGAIN
+from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Acknowledge, Delay, Reject
+from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
 
 ACCEPTED = http(200, json.dumps({"id": "alone", "data": [{"id": "first"}, {"id": "second"}]}))
@@ -125,6 +127,22 @@ async def test_opt_out_after_an_unconfirmed_batch(ways, world, reports, several)
         (await world.users.http.put(preferences, json={"email": False})).raise_for_status()
         assert list(map(type, await deliver(settings, messages, attempt=2))) == [Reject] * 2
     assert len(server.requests) == 1
+    for event in await ends_of(reports, messages):
+        assert (event.status, event.reason) == (Status.FAILED, Reason.OUTCOME_UNKNOWN)
+
+
+@pytest.mark.parametrize("count", [1, 2])
+async def test_stop_after_an_unknown_outcome(ways, world, reports, several, count):
+    """Neither a single email nor a batch is sent again, and the timelines say that they may have arrived."""
+    messages = several(count, priority=Priority.BULK)
+    ids = [one.notification_id for one in messages]
+    async with answering(LONG_OUTAGE) as server, open_redis(world.cache_url) as redis:
+        settings = ways(resend("resend", server.url))
+        await deliver(settings, messages)
+        requests = len(server.requests)
+        assert await CancelLedger(redis).stop_retries(ids) == ids
+        assert list(map(type, await deliver(settings, messages, attempt=2))) == [Reject] * count
+    assert len(server.requests) == requests
     for event in await ends_of(reports, messages):
         assert (event.status, event.reason) == (Status.FAILED, Reason.OUTCOME_UNKNOWN)
 

@@ -195,3 +195,17 @@ async def test_unclaimed_send_cannot_be_cancelled(
 
         await eventually(decided)
     assert decisions == {message.notification_id: False}
+
+
+async def test_only_unknown_outcomes_are_stopped(redis, ledger, gateway):
+    """The claim of a dead worker is an unknown outcome. A running send and a sent device are not."""
+    _, sending, unsure, partly, abandoned = ids = [uuid4() for _ in range(5)]
+    await ledger.claim(sending, "one", "fcm")
+    for one in (unsure, partly):
+        await ledger.release(one, "one", UnconfirmedSend("fcm", 1))
+    await ledger.record(partly, "two", ProviderAccepted(provider="fcm", at=now()))
+    async with open_ledger(redis) as dead:
+        await dead.claim(abandoned, "one", "fcm")
+    for _ in range(2):
+        assert await gateway.stop_retries(ids) == [unsure, abandoned]
+    assert {await ledger.claim(one, "two", "fcm") for one in (unsure, abandoned)} == {Claim.STOPPED}

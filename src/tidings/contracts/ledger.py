@@ -7,6 +7,13 @@ from tidings.kit.ids import id_text
 
 CANCELLED: Final = "cancelled"
 """The field that bars every send of a notification. All others are named for what is sent to."""
+STOPPED: Final = "stopped"
+"""The field that bars further attempts after an unknown outcome. Its entry is an unconfirmed send.
+
+Workers that do not know the field would take `cancelled` to mean that the notification was never sent.
+"""
+LEASES: Final = "delivery-owner:"
+"""The prefix of a key that exists as long as its worker lives. It counts that worker's calls."""
 CANCELLED_SECONDS: Final = 30 * 86_400
 """How long a cancel is kept: longer than any message waits in the broker."""
 WORKERS_HERE: Final = "delivery-ledger"

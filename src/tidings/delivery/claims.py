@@ -12,6 +12,7 @@ from tidings.delivery.channel import OutboundMessage, Provider
 from tidings.delivery.ledger import COPIES_FOLLOW, Change, Ledger, LedgerUnavailable, WantedClaim, place_of
 from tidings.delivery.ledger_entries import (
     REPLACED_BEFORE,
+    STOPPED_IN_DOUBT,
     Abandoned,
     Claim,
     ClaimResponse,
@@ -229,6 +230,8 @@ def _not_granted(claim: Claim | ProviderAccepted) -> Outcome | None:
             return Cancelled()
         case Claim.REPLACED:
             return REPLACED_BEFORE
+        case Claim.STOPPED:
+            return STOPPED_IN_DOUBT
         case Claim.BUSY:
             detail = "Another worker is sending it"
             return Retry(Reason.OUTCOME_UNKNOWN, detail, after=BUSY_SECONDS, counted=False)

@@ -5,6 +5,7 @@ Each notification has a Redis hash with a field for each address or device. The 
 was no response. A claim is valid as long as its owner's lease, a key that each process renews. If the lease
 has expired, the owner has died, and it is unknown whether the body arrived. Before there is such a field, the
 gateway may write `cancelled`, which prevents all further claims. A worker writes `replaced` in the same way.
+If the outcome of every send is unknown, the gateway may write `stopped`, which also prevents further claims.
 
 Redis may lose its last writes, if it is killed while its disk is slow, or if a replica takes over. So each
 process remembers its own entries. The lease contains the number of calls that the process has made. If that
@@ -30,7 +31,7 @@ from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
-from tidings.contracts.ledger import CANCELLED, WORKERS_HERE, ledger_key
+from tidings.contracts.ledger import CANCELLED, LEASES, WORKERS_HERE, ledger_key
 from tidings.delivery.ledger_entries import (
     REPLACED_BEFORE,
     Abandoned,
@@ -42,7 +43,7 @@ from tidings.delivery.ledger_entries import (
     send_in,
     text_of,
 )
-from tidings.delivery.ledger_script import REPLACED, LedgerScript, Step, lease_key
+from tidings.delivery.ledger_script import REPLACED, LedgerScript, Step
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.background import background
 from tidings.kit.batching import Batcher
@@ -369,7 +370,7 @@ class Ledger:
         """End the lease of this process, so that its claims are free immediately."""
         with suppress(*_UNREACHABLE):
             await self._steps.join()  # each call renews the lease
-            await self._redis.delete(lease_key(self._owner))
+            await self._redis.delete(LEASES + self._owner)
 
 
 @asynccontextmanager

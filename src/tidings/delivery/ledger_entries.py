@@ -7,9 +7,12 @@ from typing import Final
 import msgspec
 
 from tidings.contracts.codes import Reason
-from tidings.delivery.outcome import ProviderAccepted, Suppressed
+from tidings.delivery.outcome import Failed, ProviderAccepted, Suppressed
 
 REPLACED_BEFORE: Final = Suppressed(Reason.DIGESTED, "An earlier attempt found that it has to be replaced")
+STOPPED_IN_DOUBT: Final = Failed(
+    Reason.OUTCOME_UNKNOWN, "An earlier attempt may have arrived. It is not sent again: it was withdrawn"
+)
 _IN_BATCH: Final = "+batch"
 
 
@@ -23,6 +26,8 @@ class Claim(Enum):
     """The notification was cancelled before any send started."""
     REPLACED = auto()
     """Another delivery of the same digest has asked for a replacement."""
+    STOPPED = auto()
+    """The notification was withdrawn after a send with an unknown outcome."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,4 +99,4 @@ def response_in(answer: bytes) -> ClaimResponse:
     if answer.startswith(b"abandoned "):
         name = answer.removeprefix(b"abandoned ").decode()
         return Abandoned(name.removesuffix(_IN_BATCH), name.endswith(_IN_BATCH))
-    return Claim[answer.decode().upper()] if answer in {b"busy", b"cancelled", b"replaced"} else Claim.GRANTED
+    return Claim.__members__.get(answer.decode().upper(), Claim.GRANTED)

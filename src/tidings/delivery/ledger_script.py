@@ -6,7 +6,7 @@ from typing import Final, Literal
 import msgspec
 from redis.asyncio import Redis
 
-from tidings.contracts.ledger import CANCELLED
+from tidings.contracts.ledger import CANCELLED, LEASES, STOPPED
 
 LEASE_SECONDS = 6
 KEPT_SECONDS = 24 * 3600
@@ -19,7 +19,7 @@ Its entry is an unconfirmed send. Workers that do not know the field would lose 
 # One call contains the steps of all current messages: a call for each would cost the worker more than 100 us.
 # Each command, table and function costs Redis time in each call, and so does a number that it must format.
 _APPLY = """
-local kept, leases, cancelled, replaced, lasts = @CONSTANTS@
+local kept, leases, cancelled, replaced, stopped, lasts = @CONSTANTS@
 local call, sub, owner = redis.call, string.sub, ARGV[1]
 local mine = 'sending ' .. owner .. ' '
 local answers = {0}
@@ -32,13 +32,14 @@ for index = 1, #KEYS do
   elseif verb == 'bar' then
     if call('HLEN', key) == call('HEXISTS', key, target) then entry = text else answer = 'busy' end
   elseif verb == 'claim' then
-    local found = call('HMGET', key, target, cancelled, replaced)
+    local found = call('HMGET', key, target, cancelled, replaced, stopped)
     local state = found[1]
     local before, doubted
     if state then before, doubted = string.match(state, '^sending (%S+) (%S+)$') end
     if state and sub(state, 1, 5) == 'sent ' then answer = state
     elseif found[2] then answer = 'cancelled'
     elseif found[3] then answer = 'replaced'
+    elseif found[4] then answer = 'stopped'
     elseif before and before ~= owner and call('EXISTS', leases .. before) == 1 then answer = 'busy'
     else
       entry = mine .. text
@@ -90,7 +91,9 @@ class LedgerScript:
 
     def __init__(self, redis: Redis, owner: str) -> None:
         self._owner: Final = owner
-        constants = f"'{KEPT_SECONDS}', '{lease_key('')}', '{CANCELLED}', '{REPLACED}', '{LEASE_SECONDS}'"
+        constants = (
+            f"'{KEPT_SECONDS}', '{LEASES}', '{CANCELLED}', '{REPLACED}', '{STOPPED}', '{LEASE_SECONDS}'"
+        )
         self._script = redis.register_script(_APPLY.replace("@CONSTANTS@", constants))
 
     async def __call__(self, steps: Sequence[Step]) -> tuple[list[bytes], int]:
@@ -109,8 +112,3 @@ class LedgerScript:
             answer, index = found.pop(), found.pop()
             answers[index] = answer
         return answers, calls
-
-
-def lease_key(owner: str) -> str:
-    """The key that exists as long as the worker `owner` lives. It counts the calls of that worker."""
-    return f"delivery-owner:{owner}"

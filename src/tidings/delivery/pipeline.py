@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from tidings.client.http import RemoteUnavailable
 from tidings.contracts.codes import ErrorOwner, Priority, Reason, Step, Verdict
+from tidings.contracts.ledger import STOPPED
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.tracing import Trace
 from tidings.contracts.users import Contact
@@ -18,7 +19,7 @@ from tidings.delivery.concurrency import ConcurrencyLimit
 from tidings.delivery.copies import as_copy, open_copies, stopped_after
 from tidings.delivery.directory import service_down
 from tidings.delivery.ledger import Ledger, LedgerUnavailable
-from tidings.delivery.ledger_entries import UnconfirmedSend
+from tidings.delivery.ledger_entries import STOPPED_IN_DOUBT, UnconfirmedSend
 from tidings.delivery.outcome import (
     Attempt,
     Cancelled,
@@ -97,8 +98,10 @@ class Pipeline(Generic[Content, Target]):
             if not isinstance(found, dict):
                 trace.note(Step.LEDGER, Verdict.STOPPED, _handled(found))
                 return Attempt(found)
-            history = found
+            is_stopped, history = found.pop(STOPPED, None), found
             _note_history(trace, history)
+            if is_stopped:
+                return _after(message, history, Attempt(STOPPED_IN_DOUBT))
         prepared = await self._preparation.prepare(
             message, trace, at=now(), looked_up=contact, is_begun=bool(history)
         )

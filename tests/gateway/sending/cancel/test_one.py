@@ -12,11 +12,11 @@ from gateway.queues import taking
 from gateway.sending.cancel.conftest import Caller, in_a_while, report
 from support.polling import eventually
 from support.servers import ValkeyNode
-from support.world import World
+from support.world import World, fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
 from tidings.delivery.ledger import Ledger, open_ledger
-from tidings.delivery.ledger_entries import Claim
+from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
 from tidings.delivery.outcome import ProviderAccepted
 from tidings.gateway.sending.cancel.ledger import CancelLedger
 from tidings.kit.broker.port import Broker
@@ -76,6 +76,26 @@ async def test_cancelling_during_a_send(caller: Caller, ledger: Ledger) -> None:
     assert "queued" in answer.json()["detail"]
     await ledger.release(sent, "email")
     assert (await caller.cancel(sent)).status_code == 200
+
+
+async def test_cancelling_after_an_unknown_outcome(caller, ledger, world):
+    """The response says that it may have arrived. Neither another attempt nor its fallback follows."""
+    user_id, request_id = await world.add_user(email=fresh_address()), f"unknown-{uuid4()}"
+    await world.add_device(user_id, f"device-{uuid4()}")
+    sent = await caller.send_queued(
+        request_id=request_id,
+        user_id=user_id,
+        channel="push",
+        variables={"name": "Ada", "link": "/"},
+        fallback={"channel": "email", "after_seconds": 3600},
+    )
+    await ledger.release(sent, "device", UnconfirmedSend("fcm", 1))
+    problem = (await caller.cancel(sent)).json()
+    assert problem["code"] == "already_sending"
+    assert "It may have arrived, but it gets no further attempt" in problem["detail"]
+    assert await ledger.claim(sent, "device", "fcm") is Claim.STOPPED
+    page = (await caller.http.get("/v1/notifications", params={"request_id": request_id})).json()
+    assert sorted(one["status"] for one in page["notifications"]) == ["cancelled", "queued"]
 
 
 async def test_cancelling_just_after_a_send(caller: Caller, ledger: Ledger) -> None:

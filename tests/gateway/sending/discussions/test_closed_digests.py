@@ -3,7 +3,7 @@
 import asyncio
 from contextlib import asynccontextmanager
 from urllib.parse import urlsplit
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import asyncpg
 import httpx
@@ -13,6 +13,9 @@ from delivery.outside import emails_to, misbehave
 from support.polling import eventually
 from support.servers import PATIENCE
 from support.world import fresh_address
+from tidings.delivery.ledger import open_ledger
+from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
+from tidings.kit.cache import open_redis
 from users.pages import page_of
 
 IS_AWAITED = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
@@ -193,3 +196,34 @@ async def test_erasure_after_a_replay(discussion, outside, admin):
         and not exists (select from past_removals where user_id = $1)
     """
     await eventually(lambda: admin.fetchval(is_gone, bo))
+
+
+async def parked(discussion, closing, user_id, events):
+    """Close a digest that then waits for quiet hours; returns its id."""
+    async with closing(events):
+        await discussion.sleep(user_id)
+    return (await discussion.wait_for((await discussion.read(events[0]))["digest_id"], "parked"))["id"]
+
+
+async def test_removal_after_an_unknown_outcome(discussion, closing, engines):
+    """A digest that may have arrived gets no further attempt, and no other digest replaces it."""
+    ada = await discussion.person("1", "2")
+    events = [await discussion.comment(topic) for topic in "122"]
+    digest = await parked(discussion, closing, ada, events)
+    async with open_redis(engines.cache_url) as redis, open_ledger(redis) as ledger:
+        await ledger.release(UUID(digest), "email", UnconfirmedSend("smtp", 1))
+        await discussion.call("DELETE", f"users/{ada}/topics", topic=f"{discussion.prefix}1")
+        assert await ledger.claim(UUID(digest), "email", "smtp") is Claim.STOPPED
+    assert {(await discussion.read(one))["digest_id"] for one in events} == {digest}
+
+
+async def test_unreadable_event_of_a_replaced_digest(discussion, closing, admin):
+    """The other events are sent singly."""
+    ada = await discussion.person("1", "2")
+    _, unreadable, kept = events = [await discussion.comment(topic) for topic in "122"]
+    digest = await parked(discussion, closing, ada, events)
+    await admin.execute(
+        """update notifications set message = message || '{"locale": 1}' where id = $1""", unreadable
+    )
+    await discussion.call("DELETE", f"users/{ada}/topics", topic=f"{discussion.prefix}1")
+    assert (await discussion.read(kept))["digest_id"] != digest

@@ -77,18 +77,24 @@ class Canceller:
             await self._store.cancel(some, some, terms)
             CANCELS.labels("cancelled").inc(len(some))
 
+    async def stop_retries(self, ids: Sequence[UUID]) -> None:
+        """Bar further attempts of those notifications that wait after an unknown outcome."""
+        await self._ledger.stop_retries(ids)
+
     async def _decide(
         self, ids: Sequence[UUID], terms: CancelTerms
     ) -> list[tuple[CurrentState, ProblemError | None]]:
         standings = await self._store.cancel(ids, (), terms)
         waiting = [one.id for one in standings.values() if not one.status.settled]
-        decisions: dict[UUID, bool] = {}
-        if waiting:
-            decisions = await self._ledger.bar(waiting)
-            barred = [one for one, is_barred in decisions.items() if is_barred]
-            if barred:
-                standings |= await self._store.cancel(barred, barred, terms)
-        decided = [(standings[one], _problem(standings[one], decisions)) for one in ids if one in standings]
+        decisions = await self._ledger.bar(waiting)
+        if barred := [one for one, is_barred in decisions.items() if is_barred]:
+            standings |= await self._store.cancel(barred, barred, terms)
+        stopped = await self._ledger.stop_retries([one for one in decisions if not decisions[one]])
+        # A stopped notification fails, which would cause its fallback.
+        if fallbacks := [fallback for one in stopped if (fallback := standings[one].fallback_id)]:
+            standings |= await self._store.cancel(fallbacks, (), terms)
+        found = [standings[one] for one in ids if one in standings]
+        decided = [(one, _problem(one, decisions, is_stopped=one.id in stopped)) for one in found]
         for _, problem in decided:
             CANCELS.labels("cancelled" if problem is None else problem.code).inc()
         return decided
@@ -102,7 +108,7 @@ def _subject(wanted: NewCancels) -> str:
     return str(wanted.group_id or wanted.schedule_id)
 
 
-def _problem(standing: CurrentState, decisions: dict[UUID, bool]) -> ProblemError | None:
+def _problem(standing: CurrentState, decisions: dict[UUID, bool], *, is_stopped: bool) -> ProblemError | None:
     if standing.status is Status.CANCELLED:
         return None
     if standing.status.settled:
@@ -112,7 +118,7 @@ def _problem(standing: CurrentState, decisions: dict[UUID, bool]) -> ProblemErro
         message = (
             f"A worker has already started to send the notification {standing.id}, which is "
             f"{standing.status}. It may have arrived"
-        )
+        ) + (", but it gets no further attempt" if is_stopped else "")
         return Conflict(message, code="already_sending")
     message = (
         f"Cannot find out whether the notification {standing.id} was sent. Either Redis is not "

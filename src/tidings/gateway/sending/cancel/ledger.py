@@ -7,9 +7,10 @@ from uuid import UUID
 
 import structlog
 from redis.asyncio import Redis
+from redis.commands.core import AsyncScript
 from redis.exceptions import RedisError
 
-from tidings.contracts.ledger import CANCELLED, CANCELLED_SECONDS, WORKERS_HERE, ledger_key
+from tidings.contracts.ledger import CANCELLED, CANCELLED_SECONDS, LEASES, STOPPED, WORKERS_HERE, ledger_key
 from tidings.kit.cache import open_redis
 from tidings.kit.redis_servers import redis_reason
 
@@ -34,13 +35,32 @@ for index, key in ipairs(KEYS) do
 end
 return answers
 """
+# The claim of a worker that has died is a send with an unknown outcome, too.
+_STOP = """
+local _, stopped, kept, leases = unpack(ARGV)
+local answers = {}
+for index, key in ipairs(KEYS) do
+  answers[index] = redis.call('EXISTS', key)
+  for _, entry in ipairs(redis.call('HVALS', key)) do
+    local owner = string.match(entry, '^sending (%S+)')
+    local is_abandoned = owner and redis.call('EXISTS', leases .. owner) == 0
+    if not is_abandoned and string.sub(entry, 1, 7) ~= 'unsure ' then answers[index] = 0 end
+  end
+  if answers[index] == 1 then
+    redis.call('HSET', key, stopped, 'unsure 0 ' .. stopped)
+    redis.call('EXPIRE', key, kept)
+  end
+end
+return answers
+"""
 
 
 class CancelLedger:
     """The delivery ledger, as gateways use it. Without Redis, it cannot decide anything."""
 
     def __init__(self, redis: Redis | None) -> None:
-        self._script = None if redis is None else redis.register_script(_BAR)
+        self._bar = None if redis is None else redis.register_script(_BAR)
+        self._stop = None if redis is None else redis.register_script(_STOP)
 
     async def bar(self, ids: Sequence[UUID]) -> dict[UUID, bool]:
         """Bar notifications from being sent, permanently. Repeating it is harmless.
@@ -48,28 +68,32 @@ class CancelLedger:
         Returns: for each id, True if it is barred, and False if a worker was first. Ids are missing if the
         ledger cannot tell, because Redis is not responding or no worker has ever used it.
         """
-        decisions: dict[UUID, bool] = {}
-        for start in range(0, len(ids), AT_ONCE):
-            some = ids[start : start + AT_ONCE]
-            answers = await self._ask(some)
-            if not answers:
-                break
-            decisions |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
-        return decisions
+        return await _decide(self._bar, CANCELLED, ids)
 
-    async def _ask(self, ids: Sequence[UUID]) -> list[int]:
-        if self._script is None:
-            return []
+    async def stop_retries(self, ids: Sequence[UUID]) -> list[UUID]:
+        """Bar further attempts of notifications that wait after an unknown outcome; returns their ids.
+
+        They may have arrived, so they are not cancelled. A worker ends them when their next attempt is due.
+        """
+        decisions = await _decide(self._stop, STOPPED, ids)
+        return [one for one in decisions if decisions[one]]
+
+
+async def _decide(script: AsyncScript | None, field: str, ids: Sequence[UUID]) -> dict[UUID, bool]:
+    decisions: dict[UUID, bool] = {}
+    if script is None:
+        return decisions
+    for start in range(0, len(ids), AT_ONCE):
+        some, why = ids[start : start + AT_ONCE], "No worker keeps its ledger in this Redis"
         try:
-            answers: list[int] = await self._script(
-                keys=[ledger_key(one) for one in ids], args=[WORKERS_HERE, CANCELLED, CANCELLED_SECONDS]
-            )
+            answers = await script([*map(ledger_key, some)], [WORKERS_HERE, field, CANCELLED_SECONDS, LEASES])
         except (RedisError, OSError, TimeoutError) as error:
-            log.warning("cancels_undecided", count=len(ids), error=redis_reason(error))
-            return []
+            answers, why = [], redis_reason(error)
         if not answers:
-            log.warning("cancels_undecided", count=len(ids), error="No worker keeps its ledger in this Redis")
-        return answers
+            log.warning("cancels_undecided", count=len(some), error=why)
+            break
+        decisions |= {one: answer == 1 for one, answer in zip(some, answers, strict=True)}
+    return decisions
 
 
 @asynccontextmanager

@@ -163,6 +163,7 @@ class CurrentState:
     id: UUID
     request_id: str
     status: Status
+    fallback_id: UUID | None
 
 
 class CancelStore:
@@ -204,7 +205,9 @@ class CancelStore:
             if late and terms.reason:
                 await connection.execute(_EXPLAIN, *span_of(late), terms.reason)
         states = {one.id: one.status for one in found} | dict.fromkeys(moving, Status.CANCELLED)
-        return {one.id: CurrentState(one.id, one.request_id, states[one.id]) for one in found}
+        return {
+            one.id: CurrentState(one.id, one.request_id, states[one.id], one.fallback_id) for one in found
+        }
 
     async def _finish(self, connection: Connection, ids: Sequence[UUID], terms: CancelTerms) -> None:
         at, why = now(), terms.reason

@@ -115,6 +115,7 @@ class HistoryErasures:
     async def _bar(self, connection: Connection, names: Sequence[str]) -> list[UUID]:
         """Bar the next notifications that a worker may have, unless it has begun to send them."""
         ids = [row["id"] for row in await connection.fetch(_TAKEN, names, SETTLED, BATCH)]
+        await self._ledger.stop_retries(ids)
         return [one for one, is_barred in (await self._ledger.bar(ids)).items() if is_barred]
 
 

@@ -34,7 +34,8 @@ class RevisionReplacer:
             rows = await connection.fetch(_OUTDATED, claimed["id"], WAITING)
             if not rows:
                 await connection.execute(_DONE, claimed["id"], claimed["revision"])
-        await self._canceller.cancel_queued([row["id"] for row in rows], REASON)
+        await self._canceller.cancel_queued([row["id"] for row in rows if not row["in_doubt"]], REASON)
+        await self._canceller.stop_retries([row["id"] for row in rows])
         return True
 
 
@@ -47,12 +48,11 @@ where id = any(array(
 returning id, revision
 """
 _OUTDATED = f"""
-select id from notifications n
+select id, status = 'retrying' and {MAY_HAVE_ARRIVED} as in_doubt from notifications n
 where broadcast_id = $1 and status = any($2::text[])
     and {ROUND} <= (select max(last_round) from broadcast_revisions where broadcast_id = $1)
-    and not (status = 'retrying' and {MAY_HAVE_ARRIVED})
-union all {WAITING_COPIES}
-    and accepted_at < (select max(replaced_at) from broadcast_revisions where broadcast_id = $1)
+union all select id, false from ({WAITING_COPIES}
+    and accepted_at < (select max(replaced_at) from broadcast_revisions where broadcast_id = $1)) as copies
 order by id
 """  # noqa: S608 - constants of ours
 _DONE = "update broadcasts set replacing_at = null where id = $1 and revision = $2"

@@ -46,7 +46,10 @@ class BroadcastHalter:
             return False
         status = BroadcastStatus(row["status"])
         rows = await self._database.fetch(_UNSENT, row["id"], WAITING, limit=BACKGROUND_TIMEOUT)
-        await self._canceller.cancel_queued([one["id"] for one in rows], _REASONS[status])
+        ids = [one["id"] for one in rows]
+        await self._canceller.cancel_queued(ids, _REASONS[status])
+        if status is BroadcastStatus.STOPPED:  # after a pause, nothing would replace them
+            await self._canceller.stop_retries(ids)
         await self._settle(row["id"], status)
         return True
 
