@@ -92,7 +92,7 @@ async def test_erased_actor_is_not_counted(*, world, handler, simulator, address
     assert [one["subject"] for one in await emails_to(simulator, address)] == ["2 by 1: a b"]
 
 
-@pytest.mark.parametrize("length", [40_000, 400_000], ids=["clipped by Gmail", "too long to render"])
+@pytest.mark.parametrize("length", [40_000, 400_000], ids=["long", "too long to render"])
 async def test_long_email_digest(*, world, handler, simulator, address, new_message, length):
     """The digest lists the newest events that fit, and its count stays exact."""
     template_id = f"digest-{uuid4()}"
@@ -103,5 +103,5 @@ async def test_long_email_digest(*, world, handler, simulator, address, new_mess
     variables = {"category": "general", "count": 4, "actor_count": 0, "events": events}
     message = new_message(template_id=template_id, is_digest=True, variables=variables)
     assert await handler.deliver(message) == Acknowledge()
-    expected = "4 by 0: b c d" if length == 40_000 else "4 by 0: c d"
+    expected = "4 by 0: a b c d" if length == 40_000 else "4 by 0: c d"
     assert [one["subject"] for one in await emails_to(simulator, address)] == [expected]

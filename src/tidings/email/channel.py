@@ -11,7 +11,7 @@ from tidings.client.internal.links import with_inert_links
 from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel, Reason
 from tidings.contracts.contents import NotificationContent
-from tidings.contracts.email import CLIPPED_HTML_BYTES, RenderedEmail
+from tidings.contracts.email import RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.templates import CompiledTemplate
 from tidings.contracts.users import Contact, SuppressionReason, sender_key
@@ -78,10 +78,6 @@ class EmailChannel(DeliveryChannel[ComposedEmail, str]):
 
     def sender(self, content: ComposedEmail) -> EmailSender:
         return content.sender
-
-    def fits(self, _message: DeliveryMessage, _contact: Contact, content: ComposedEmail) -> bool:
-        """Whether Gmail shows all of the HTML. Any domain may use Gmail, and providers accept far more."""
-        return len((content.email.html or "").encode()) <= CLIPPED_HTML_BYTES
 
     def is_magic(self, target: str) -> bool:
         return is_magic(target)
