@@ -16,8 +16,10 @@ from support.polling import eventually
 from support.reports import Reports
 from support.servers import ValkeyNode
 from support.world import World
-from tidings.contracts.codes import Status
+from tidings.contracts.codes import Channel, Status, Verdict
 from tidings.contracts.ledger import WORKERS_HERE
+from tidings.contracts.users import FrequencyCap
+from tidings.delivery.frequency import FrequencyCaps
 from tidings.delivery.ledger import Ledger, open_ledger
 from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
 from tidings.delivery.outcome import Cancelled, ProviderAccepted
@@ -100,6 +102,15 @@ async def test_released_claim_can_be_cancelled(ledger: Ledger, gateway: CancelLe
     await ledger.release(unsure, "email", unsure=UnconfirmedSend("smtp", 1))
     assert await gateway.bar([released, sent, unsure]) == {released: True, sent: False, unsure: False}
     assert await ledger.history(released) == Cancelled()
+
+
+async def test_cancelled_notification_takes_no_place_under_a_cap(redis, ledger, gateway):
+    """A worker checks the cap before its claim finds the cancel. Another notification passes meanwhile."""
+    caps, user, cap, cancelled = FrequencyCaps(redis), uuid4(), [FrequencyCap(most=1, per="day")], uuid4()
+    assert await decided(gateway, cancelled)
+    verdicts = [await caps.verdict(user, Channel.EMAIL, one, cap) for one in (cancelled, uuid4(), uuid4())]
+    assert verdicts == [Verdict.PASSED, Verdict.PASSED, Verdict.STOPPED]
+    assert await ledger.claim(cancelled, "email", "smtp") is Claim.CANCELLED
 
 
 async def test_cancel_applies_to_all_devices(ledger: Ledger, gateway: CancelLedger) -> None:

@@ -1,6 +1,6 @@
 """Fixed stories: one for each fault that Tidings once had. A story that fails can be pasted here."""
 
-from stories.steps.actions import CancelFor, Correct, Erase, Remove, Repeat, Replay, Steer
+from stories.steps.actions import Cancel, CancelFor, Correct, Erase, Remove, Repeat, Replay, Steer
 from stories.steps.facts import (
     Cap,
     Every,
@@ -26,6 +26,7 @@ def comments(**options) -> list[Send]:
 
 ONE_NAMES_THE_ADDRESS = [Send("m", category="comments", by="id and address"), Send("n", category="comments")]
 FAILED_BROADCAST = [Trouble("ada", "reject"), Broadcast("b"), Trouble("ada", None)]
+CAPPED_AND_QUIET = [Store("ada"), Cap("ada", 1, "day"), QuietHours("ada", 8, 13)]
 
 FAULTS = [
     Story(
@@ -159,5 +160,13 @@ FAULTS = [
             ],
             *[Send("m", ("bo", "ada"), "chat"), Trouble("failing", None, "chat")],
         ],
+    ),
+    Story(
+        "a cancelled message takes no place under a cap",
+        [*CAPPED_AND_QUIET, Send("m", channel="push"), Cancel("m"), Send("n", channel="push")],
+    ),
+    Story(
+        "a replaced message takes no place under a cap",
+        [*CAPPED_AND_QUIET, Broadcast("m"), Steer("m", "pause"), Steer("m", "resume")],
     ),
 ]

@@ -10,6 +10,7 @@ from redis.asyncio import Redis
 from redis.exceptions import RedisError
 
 from tidings.contracts.codes import Channel, Verdict
+from tidings.contracts.ledger import CANCELLED, ledger_key
 from tidings.contracts.users import FrequencyCap
 from tidings.kit.ids import now
 from tidings.kit.redis_servers import redis_reason
@@ -18,8 +19,10 @@ WINDOWS = {"hour": timedelta(hours=1), "day": timedelta(days=1), "week": timedel
 
 # A sorted set for each user and channel contains the permitted notifications, by time. One script decides and
 # writes, so two workers cannot both use the last place. Repeating a call with the same id changes nothing.
-_ADMIT = """
+# The last key is the ledger's. A cancelled notification ends at its claim, and must take no place until then.
+_ADMIT = f"""
 local at, member, kept, counts = tonumber(ARGV[1]), ARGV[2], tonumber(ARGV[3]), ARGV[4] == '1'
+if redis.call('HEXISTS', table.remove(KEYS), '{CANCELLED}') == 1 then return 1 end
 for _, key in ipairs(KEYS) do
   if counts then redis.call('ZREMRANGEBYSCORE', key, '-inf', at - kept) end
 end
@@ -81,7 +84,7 @@ class FrequencyCaps:
         longest = WINDOWS["week"].total_seconds()
         try:
             answer = await self._script(
-                keys=keys,
+                keys=[*keys, ledger_key(notification_id)],
                 args=[(at or now()).timestamp(), str(notification_id), longest, int(counts), *limits],
             )
         except (RedisError, OSError, TimeoutError) as error:
