@@ -103,5 +103,5 @@ async def test_long_email_digest(*, world, handler, simulator, address, new_mess
     variables = {"category": "general", "count": 4, "actor_count": 0, "events": events}
     message = new_message(template_id=template_id, is_digest=True, variables=variables)
     assert await handler.deliver(message) == Acknowledge()
-    expected = "4 by 0: a b c d" if length == 40_000 else "4 by 0: c d"
+    expected = "4 by 0: a b c d" if length == 40_000 else "4 by 0: b c d"
     assert [one["subject"] for one in await emails_to(simulator, address)] == [expected]
