@@ -35,7 +35,7 @@ from tidings.gateway.sending.accept.warnings import (
     channel_warnings,
     content_warnings,
 )
-from tidings.gateway.sending.digests.holding import DigestHolds, Holding, has_only_sender, may_wait
+from tidings.gateway.sending.digests.holding import DigestHolds, Holding, has_only_sender
 from tidings.gateway.sending.time_zones import zone_in
 from tidings.kit.auth import Principal
 from tidings.kit.errors import Unprocessable, invalid_field
@@ -62,16 +62,12 @@ class _CheckedContent(NamedTuple):
 
 
 class _Origin(msgspec.Struct, frozen=True):
-    """Where a request comes from. `key` is its idempotency key, and `batch_keys` are those of its batch.
-
-    `holding` is None if none of its notifications can wait for a digest.
-    """
+    """Where a request comes from. `key` is its idempotency key, and `batch_keys` are those of its batch."""
 
     caller: Principal
     key: str
     batch_keys: frozenset[str]
     schedule_id: UUID | None
-    holding: Holding | None
 
 
 class RequestResolver:
@@ -132,13 +128,10 @@ class RequestResolver:
         content = await self._content(request, caller, shared, version, by_template=version is not None)
         # A request with a `user_id` should not have to wait for the user service.
         warnings = await self._warnings(request, content.template.category, cached=request.to is None)
-        holding = None
-        if schedule_id is None and content.template.secrets == [] and may_wait(request):
-            holding = await self._holds.holding_in(content.template.category)
         # Look up the recipients after the content, so that a rejected request stores no user.
-        origin = _Origin(caller, key, batch_keys, schedule_id, holding)
+        origin = _Origin(caller, key, batch_keys, schedule_id)
         if not request.is_event:
-            recipients = await self._to_one(request, content, origin, dry_run=dry_run)
+            recipients, holding = await self._to_one(request, content, origin, dry_run=dry_run)
             rows, doubts = recipients[0].rows, await self._doubts(request, content, holding, recipients)
             return ResolvedRequest(
                 owner=caller.owner,
@@ -161,7 +154,8 @@ class RequestResolver:
         event = FanOut(self.recipients, request, content.template.category, common, people)
         if room is not None:
             await event.enter(room)
-        recipients = await self._to_everyone(request, origin, event)
+        holding = await self._holding(request, content, origin)
+        recipients = await self._to_everyone(request, origin, event, holding)
         return ResolvedRequest(
             owner=caller.owner,
             key=key,
@@ -178,8 +172,8 @@ class RequestResolver:
 
     async def _to_one(
         self, request: NewNotification, content: _CheckedContent, origin: _Origin, *, dry_run: bool
-    ) -> Sequence[ResolvedRecipient]:
-        """The only recipient of a request, with their rows."""
+    ) -> tuple[Sequence[ResolvedRecipient], Holding | None]:
+        """The only recipient of a request with their rows, and the digest that the rows can wait for."""
         user_id, found = await self.recipients.find(request, origin.caller, dry_run=dry_run)
         contact = found.contact
 
@@ -193,10 +187,19 @@ class RequestResolver:
         rows = _rows(request, origin, messages, send_at, group_id)
         recipient = ResolvedRecipient(user_id, None, found, rows, _claim(request, origin, messages[0]))
         contacts = {} if contact is None else {user_id: contact}
-        return await self._holds.hold((recipient,), origin.holding, contacts)
+        holding = await self._holding(request, content, origin)
+        return (await self._holds.hold((recipient,), holding, contacts) if holding else (recipient,)), holding
+
+    async def _holding(
+        self, request: NewNotification, content: _CheckedContent, origin: _Origin
+    ) -> Holding | None:
+        """The digest for a request. Occurrences of schedules and content with secrets never wait for one."""
+        if origin.schedule_id is None and content.template.secrets == []:
+            return await self._holds.holding_for(request, content.template.category)
+        return None
 
     async def _to_everyone(
-        self, request: NewNotification, origin: _Origin, event: FanOut
+        self, request: NewNotification, origin: _Origin, event: FanOut, holding: Holding | None
     ) -> Sequence[ResolvedRecipient]:
         """The recipients of an event, with their rows."""
         recipients: list[ResolvedRecipient] = []
@@ -214,7 +217,7 @@ class RequestResolver:
                 )
                 for recipient, messages, send_at in await event.copies(part, contacts)
             ]
-            recipients += await self._holds.hold(with_rows, origin.holding, contacts)
+            recipients += await self._holds.hold(with_rows, holding, contacts) if holding else with_rows
             if len(event.everyone) > PEOPLE_AT_ONCE:
                 await asyncio.sleep(0)
         return recipients

@@ -72,10 +72,12 @@ class DigestHolds:
         self._fresh_until = 0.0
         self._refreshing = asyncio.Lock()
 
-    async def holding_in(self, category_id: str | None) -> Holding | None:
-        """The digest of a category, if it has one. It is for a request that `may_wait`."""
-        if category_id is None:
-            return None
+    async def holding_for(self, request: NewNotification, category_id: str | None) -> Holding | None:
+        """The digest that the notifications of a request can wait for, if there is one."""
+        return await self.holding_in(category_id) if category_id and _may_wait(request) else None
+
+    async def holding_in(self, category_id: str) -> Holding | None:
+        """The digest of a category, if it has one."""
         if monotonic() >= self._fresh_until:
             await self._refresh()
         category = self._users.categories.get(category_id) or await self._new_category(category_id)
@@ -84,17 +86,12 @@ class DigestHolds:
         return Holding(category, category.digest, await self._channels_of(category.digest))
 
     async def hold(
-        self,
-        recipients: Sequence[ResolvedRecipient],
-        holding: Holding | None,
-        contacts: Mapping[str, Contact],
+        self, recipients: Sequence[ResolvedRecipient], holding: Holding, contacts: Mapping[str, Contact]
     ) -> Sequence[ResolvedRecipient]:
         """Recipients of one request, with a `digest_key` and a `send_at` on the rows that wait for a digest.
 
         `contacts` are those of the recipients that are known already.
         """
-        if holding is None:
-            return recipients
         known = await self._contacts(recipients, contacts)
         return [replace(one, rows=_held(one.rows, known.get(one.user_id), holding)) for one in recipients]
 
@@ -136,7 +133,7 @@ class DigestHolds:
         return {**known, **{user_id: one for user_id, one in zip(missing, found, strict=True) if one}}
 
 
-def may_wait(request: NewNotification) -> bool:
+def _may_wait(request: NewNotification) -> bool:
     """Whether a request leaves the time to Tidings, and has a template. A time that has passed counts too."""
     has_time = request.send_at or request.send_at_local or request.expires_at
     return not (has_time or request.content or request.priority is Priority.CRITICAL)
