@@ -131,7 +131,8 @@ async def test_export_contains_what_still_waits(installation):
 
 async def test_description_of_the_inbox(installation):
     """The API page lists the paths for people and for back ends, and none for other services."""
-    async with httpx.AsyncClient(base_url=installation.url, timeout=PATIENCE) as client:
+    # The first request makes four services build their descriptions, one after the other in this process.
+    async with httpx.AsyncClient(base_url=installation.url, timeout=4 * PATIENCE) as client:
         assert 'href="schema/inbox"' in (await client.get("/schema")).text
         document = (await client.get("/schema/inbox/openapi.json")).json()
     assert {path.split("/")[2] for path in document["paths"]} == {"inbox", "users"}

@@ -86,7 +86,8 @@ async def test_batch_of_a_thousand(
     transactions = await admin.fetchval(
         "select count(distinct xmin::text) from idempotency_keys where notification_id = any($1::uuid[])", ids
     )
-    assert transactions <= 20
+    # Groups of 25 only share a transaction if they arrive during another one, which depends on the machine.
+    assert transactions <= 1_000 / 25
 
 
 async def test_notification_of_batch_equals_a_single_one(
