@@ -6,7 +6,7 @@ The places come from the API description, so a new one fails here until it has a
 import json
 from dataclasses import dataclass
 from datetime import timedelta
-from functools import cache
+from functools import cache, partial
 from urllib.parse import quote
 from uuid import uuid4
 
@@ -19,6 +19,7 @@ from gateway.sending.dead_letters.letters import Letters
 from http_contract.asking import NOBODYS
 from http_contract.conftest import client_of
 from http_contract.descriptions import operations_in
+from support.polling import eventually
 from support.world import fresh_address
 from tidings.kit.ids import new_id, now
 
@@ -249,6 +250,26 @@ async def test_filters_take_own_ids(http, add_history, form, subtests):
             assert count(await ask(http, place, **request(user.own))) == 1
 
 
+async def test_broadcasts_take_own_ids(http):
+    """The list contains the broadcasts to this user alone. With an unknown id, it is empty."""
+    users, audience = [await add_user(http, form()) for form in FORMS.values()], f"own-{uuid4().hex}"
+    outsider = await add_user(http, FORMS["uuid"]())
+    await http.put(f"/v1/audiences/{audience}", json={"name": audience})
+    await http.post(f"/v1/audiences/{audience}/members", json={"add": [one.id for one in users]})
+    body = {"request_id": audience, "audience": audience, "notification": {"channel": "email", **CONTENT}}
+    broadcast_id = (await http.post("/v1/broadcasts", json=body)).raise_for_status().json()["id"]
+
+    async def listed(name):
+        found = await ask(http, "GET /v1/broadcasts user_id", **in_query(name))
+        return [(one["id"], one["recipient"]["user_id"]) for one in found["broadcasts"]]
+
+    for user in users:
+        await eventually(partial(listed, user.id))
+        assert await listed(user.own) == [(broadcast_id, user.id)]
+    assert [await listed(name) for name in ("nobody", outsider.own)] == [[], []]
+    await http.delete(f"/v1/broadcasts/{broadcast_id}")
+
+
 @pytest.mark.parametrize("form", FORMS)
 async def test_stream_takes_own_ids(http, form):
     """A stream has the steps of this user alone. An unknown id is rejected, because no step could match."""
@@ -307,6 +328,7 @@ def test_every_place_is_tested():
     tested = {
         *SENDING,
         *FILTERS,
+        "GET /v1/broadcasts user_id",
         "GET /v1/events user_id",
         *(f"{one} {name}" for one in LISTS for name in ("add", "remove")),
         *(f"{one} {name}" for one in TOKENS for name in ("recipient", "external_id", "user_id")),

@@ -69,7 +69,7 @@ class BroadcastsClient:
         return await self._http.read(Broadcast, f"{PATH}/{broadcast_id}")
 
     def find(
-        self, *, status: BroadcastStatus | None = None, user_id: UUID | None = None
+        self, *, status: BroadcastStatus | None = None, user_id: UUID | str | None = None
     ) -> Listing[Broadcast, Broadcasts]:
         """The API key's own broadcasts, newest first; with the scope `*`, all broadcasts."""
         return each(

@@ -27,15 +27,15 @@ def between(since: datetime | None, until: datetime | None) -> tuple[datetime | 
     return since, until
 
 
-_TEXT = r"^[^\x00]{1,255}(?!\n)$"
+TEXT = r"^[^\x00]{1,255}(?!\n)$"
 
 RequestId = Annotated[
-    str | None, QueryParameter(pattern=_TEXT, description="Only notifications with this `request_id`")
+    str | None, QueryParameter(pattern=TEXT, description="Only notifications with this `request_id`")
 ]
 User = Annotated[
     str | None,
     QueryParameter(
-        pattern=_TEXT, description="Only notifications to the user with this `id` or `external_id`"
+        pattern=TEXT, description="Only notifications to the user with this `id` or `external_id`"
     ),
 ]
 States = Annotated[

@@ -2,7 +2,6 @@
 
 from http import HTTPStatus
 from typing import Annotated
-from uuid import UUID
 
 import msgspec
 from litestar import Response
@@ -28,6 +27,8 @@ from tidings.gateway.access.credentials.reach import owner_for
 from tidings.gateway.access.idempotency.middleware import HAS_KEYS_OF_ITS_OWN, read_key
 from tidings.gateway.access.limits.middleware import usage_of
 from tidings.gateway.history.explain.outages import OutageFinder
+from tidings.gateway.history.search.filters import TEXT
+from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.gateway.sending.accept.acceptance import Acceptance, Submission
 from tidings.gateway.sending.accept.senders import SENDER_NOT_ALLOWED
 from tidings.gateway.sending.broadcasts.api import examples
@@ -46,6 +47,7 @@ from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import Cursor, PageSize, page_of, position_of
 from tidings.kit.http.resources import IdInPath, Resource
 from tidings.kit.http.routes import Routes
+from tidings.kit.ids import uuid_of
 
 BROADCAST = Resource("broadcast", code="unknown_broadcast")
 UNKNOWN = "`unknown_broadcast`: The broadcast does not exist or belongs to another API key"
@@ -75,7 +77,11 @@ Key = Annotated[
 ]
 InState = Annotated[BroadcastStatus | None, QueryParameter(description="Only broadcasts in this state")]
 OfUser = Annotated[
-    UUID | None, QueryParameter(description="Only broadcasts to this user, each with the user as `recipient`")
+    str | None,
+    QueryParameter(
+        description="Only broadcasts to the user with this `id` or `external_id`, each with its `recipient`",
+        pattern=TEXT,
+    ),
 ]
 Outcome = Annotated[BroadcastOutcome | None, QueryParameter(description="Only recipients with this outcome")]
 Because = Annotated[
@@ -192,7 +198,7 @@ async def test_broadcast(
 @routes.get(
     summary="List broadcasts, newest first",
     operation_class=example_of(answer=examples.BROADCASTS),
-    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`"},
+    errors={400: "`malformed_request` or `bad_cursor`", 422: "`invalid_request`", 503: UNAVAILABLE},
 )
 async def list_broadcasts(
     *,
@@ -200,18 +206,23 @@ async def list_broadcasts(
     broadcasts: Store,
     outage_finder: Outages,
     broadcast_recipients: NamedDependency[RecipientStore],
+    user_ids: NamedDependency[UserIds],
     status: InState = None,
     user_id: OfUser = None,
     cursor: Cursor = None,
     limit: PageSize = 50,
 ) -> Broadcasts:
     """Lists the broadcasts of your API key with their progress. The scope `*` lists all broadcasts."""
+    before = position_of(cursor)
+    user = uuid_of(await user_ids.find_for_filter(user_id) or user_id) if user_id else None
+    if user_id and user is None:
+        return Broadcasts(broadcasts=[], next_cursor=None)
     found = await broadcasts.page(
-        owner_for(request.user), status=status, user_id=user_id, before=position_of(cursor), limit=limit + 1
+        owner_for(request.user), status=status, user_id=user, before=before, limit=limit + 1
     )
     page, next_cursor = page_of(found, limit)
-    if user_id:
-        page = [await broadcast_recipients.with_user(one, user_id) for one in page]
+    if user:
+        page = [await broadcast_recipients.with_user(one, user) for one in page]
     return Broadcasts(broadcasts=await with_outages(page, outage_finder), next_cursor=next_cursor)
 
 
