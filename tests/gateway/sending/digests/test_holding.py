@@ -47,6 +47,37 @@ def test_due_times_follow_the_clock_of_the_user(frequency, zone, start, due):
     assert found == datetime.fromisoformat(due)
 
 
+def with_policy(where, policy):
+    """The fields of a template with `when_ambiguous`, for the whole template or for its text message."""
+    if where == "sms":
+        return {"content": {"en": {**COMMENT, "sms": {"text": "Hi", "manner": {"when_ambiguous": policy}}}}}
+    return {"content": {"en": COMMENT}, "when_ambiguous": policy}
+
+
+@pytest.mark.parametrize(
+    ("where", "of_event", "of_digest", "is_held"),
+    [
+        ("template", "give_up", "retry", False),
+        ("template", "give_up", "wait", False),
+        ("template", "give_up", None, False),
+        ("template", "wait", "retry", False),
+        ("template", "give_up", "give_up", True),
+        ("template", "retry", "fail_over", True),
+        ("sms", "give_up", "retry", False),
+        ("sms", "give_up", "give_up", True),
+    ],
+)
+async def test_careful_events_are_never_held(comments, where, of_event, of_digest, is_held):
+    """An event does not wait for a digest that would risk more duplicates after an unknown outcome."""
+    own, digest, add = f"{comments.name}-own", f"{comments.name}-all", comments.site.world.templates.add
+    await comments.set_digest("10m", template_id=digest)
+    await add("/templates", {"id": own, "category": comments.name, **with_policy(where, of_event)})
+    if of_digest:
+        await add("/templates", {"id": digest, **with_policy(where, of_digest)})
+    [event] = await comments.send(template_id=own)
+    assert await comments.states(event) == [WAITING if is_held else ("accepted", None)]
+
+
 async def test_event_waits_for_the_window_of_its_category(comments):
     """Without a choice of the user, an event is scheduled for the end of the category's window."""
     [event] = await comments.send()

@@ -195,7 +195,7 @@ class RequestResolver:
     ) -> Holding | None:
         """The digest for a request. Occurrences of schedules and content with secrets never wait for one."""
         if origin.schedule_id is None and content.template.secrets == []:
-            return await self._holds.holding_for(request, content.template.category)
+            return await self._holds.holding_for(request, content.template.compiled)
         return None
 
     async def _to_everyone(

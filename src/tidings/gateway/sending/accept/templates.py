@@ -23,7 +23,7 @@ log = structlog.get_logger(__name__)
 
 @dataclass(frozen=True, slots=True)
 class CheckedTemplate:
-    """The version to send, the paths of the secret values in the variables, and the category.
+    """The version to send, the paths of the secret values in the variables, the category and the template.
 
     All can be None if the template service is not responding. The worker then checks the template.
     """
@@ -31,6 +31,7 @@ class CheckedTemplate:
     version: int | None
     secrets: list[list[str]] | None
     category: str | None
+    compiled: CompiledTemplate | None = None
 
 
 class TemplateChecks:
@@ -80,7 +81,7 @@ class TemplateChecks:
             unfit = await self._unfit(template)
             nulls = [name for name in nulls if any(name in unfit[channel] for channel in channels)]
         _check_variables(template, variables, channels, nulls)
-        return CheckedTemplate(template.version, _secrets(template, variables), template.category)
+        return CheckedTemplate(template.version, _secrets(template, variables), template.category, template)
 
     async def choosing(self, template_id: str) -> CompiledTemplate:
         """The newest version of a template, which has to choose the channels of a request.

@@ -20,9 +20,10 @@ from tidings.contracts.digests import BRAND, Digest, Frequency
 from tidings.contracts.email import EmailParts
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import NewNotification
-from tidings.contracts.templates import DEFAULT_CATEGORY
+from tidings.contracts.templates import DEFAULT_CATEGORY, CompiledTemplate
 from tidings.contracts.users import Category, Contact
 from tidings.gateway.notifications.storage.resolved import NewRow, ResolvedRecipient
+from tidings.gateway.sending.digests.templates import is_more_careful
 from tidings.gateway.sending.digests.timing import due_time, period_of
 
 REFRESH_LIMIT: Final = 0.25
@@ -43,6 +44,7 @@ class Holding(NamedTuple):
     category: Category
     digest: Digest
     channels: Mapping[Channel, Sequence[str]]
+    template: CompiledTemplate | None
 
     def takes(self, message: DeliveryMessage) -> bool:
         """Whether a digest can contain a notification."""
@@ -72,9 +74,12 @@ class DigestHolds:
         self._fresh_until = 0.0
         self._refreshing = asyncio.Lock()
 
-    async def holding_for(self, request: NewNotification, category_id: str | None) -> Holding | None:
+    async def holding_for(
+        self, request: NewNotification, template: CompiledTemplate | None
+    ) -> Holding | None:
         """The digest that the notifications of a request can wait for, if there is one."""
-        return await self.holding_in(category_id) if category_id and _may_wait(request) else None
+        holding = await self.holding_in(template.category) if template and _may_wait(request) else None
+        return None if template and holding and is_more_careful(template, holding.template) else holding
 
     async def holding_in(self, category_id: str) -> Holding | None:
         """The digest of a category, if it has one."""
@@ -83,7 +88,12 @@ class DigestHolds:
         category = self._users.categories.get(category_id) or await self._new_category(category_id)
         if category is None or category.digest is None or category.required:
             return None
-        return Holding(category, category.digest, await self._channels_of(category.digest))
+        template = None  # without its template, a digest becomes a dead letter to replay
+        with suppress(RemoteUnavailable, RemoteProblem):
+            template = await self._templates.newest(category.digest.template_id)
+        needs = template.variables if template else {one: [] for one in Channel}
+        channels = {one: names for one, names in needs.items() if CHANNELS[one].address}
+        return Holding(category, category.digest, channels, template)
 
     async def hold(
         self, recipients: Sequence[ResolvedRecipient], holding: Holding, contacts: Mapping[str, Contact]
@@ -112,14 +122,6 @@ class DigestHolds:
             with suppress(RemoteUnavailable, RemoteProblem):
                 return await self._users.category(category_id)
         return None
-
-    async def _channels_of(self, digest: Digest) -> dict[Channel, list[str]]:
-        """The channels that have digests. Without its template, a digest becomes a dead letter to replay."""
-        template = None
-        with suppress(RemoteUnavailable, RemoteProblem):
-            template = await self._templates.newest(digest.template_id)
-        needs = template.variables if template else {one: [] for one in Channel}
-        return {one: names for one, names in needs.items() if CHANNELS[one].address}
 
     async def _contacts(
         self, recipients: Sequence[ResolvedRecipient], known: Mapping[str, Contact]

@@ -1,13 +1,16 @@
-"""Decides whether a template can render digests."""
+"""Decides whether a template can render digests, and which events those can contain."""
 
+from itertools import product
 from typing import Final
 
 from tidings.contracts.channels import CHANNELS
+from tidings.contracts.codes import WhenAmbiguous
 from tidings.contracts.digests import DigestVariables
 from tidings.contracts.templates import CompiledTemplate
 
 REMEDY: Final = "Change the template, or use another one, such as the ready-made `activity-digest`"
 _GIVEN: Final = (*DigestVariables.__struct_fields__, "actors")
+_CAUTION: Final = {WhenAmbiguous.WAIT: 1, WhenAmbiguous.GIVE_UP: 2}
 
 
 def unfit_for_digests(template: CompiledTemplate) -> str | None:
@@ -22,3 +25,14 @@ def unfit_for_digests(template: CompiledTemplate) -> str | None:
             f"A digest has {', '.join(_GIVEN)}"
         )
     return None
+
+
+def is_more_careful(event: CompiledTemplate, digest: CompiledTemplate | None) -> bool:
+    """Whether an event's template does more against duplicates than the digest's, which may be missing."""
+    pairs = [(event.when_ambiguous, digest.when_ambiguous if digest else WhenAmbiguous.RETRY)]
+    pairs += product(_of_sms(event), _of_sms(digest) if digest else ())
+    return any(_CAUTION.get(own, 0) > _CAUTION.get(other, 0) for own, other in pairs)
+
+
+def _of_sms(template: CompiledTemplate) -> set[WhenAmbiguous]:
+    return {local.sms.manner.when_ambiguous for local in template.forms.values() if local.sms}
