@@ -2,12 +2,15 @@
 
 import asyncio
 from datetime import timedelta
-from uuid import uuid4
+from uuid import UUID, uuid4
 
 import pytest
 
 from gateway.sending.digests.conftest import DIGESTED, NOT_NEEDED, QUEUED, WAITING
 from tidings.contracts.codes import Reason, Status
+from tidings.delivery.ledger import open_ledger
+from tidings.delivery.ledger_entries import UnconfirmedSend
+from tidings.kit.cache import open_redis
 from tidings.kit.ids import now
 
 
@@ -38,6 +41,11 @@ async def close_pushes(comments, *topics, **fields):
 async def mute(comments, topic):
     body = {"add": [{"topic": topic, "channel": "push"}]}
     (await comments.site.gateway.post(f"/v1/users/{comments.user_id}/mutes", json=body)).raise_for_status()
+
+
+async def remove(comments, topic, gateway=None):
+    path = f"/v1/users/{comments.user_id}/topics"
+    (await (gateway or comments.site.gateway).delete(path, params={"topic": topic})).raise_for_status()
 
 
 @pytest.mark.parametrize(
@@ -150,11 +158,57 @@ async def test_removal_keeps_the_other_fallbacks(comments):
         "insert into withdrawn_digests values ($1, $2)", digest, comments.user_id
     )
     await comments.report(digest, Status.CANCELLED)
-    path = f"/v1/users/{comments.user_id}/topics"
-    (await comments.site.gateway.delete(path, params={"topic": "1"})).raise_for_status()
+    await remove(comments, "1")
     await comments.site.gateway.drain()
     assert await comments.states(*fallbacks) == [("cancelled", None), WAITING, WAITING]
     assert [one["id"] for one in (await comments.digests())[-1]["variables"]["events"]] == events[1:]
+
+
+@pytest.mark.parametrize("topics", ["12", "123", "1233"], ids=["nothing", "single", "digest"])
+@pytest.mark.parametrize("ender", ["removal", "worker"])
+async def test_fallbacks_after_a_mute_and_a_removal(comments, topics, ender):
+    """Whatever ends the digest, the muted event's fallback is sent, and the removed one's is cancelled."""
+    digest, _, fallbacks = await close_pushes(comments, *topics, unless="sent")
+    await mute(comments, "1")
+    if ender == "removal":
+        withdraw = "insert into withdrawn_digests values ($1, $2)"
+        await comments.site.admin.execute(withdraw, digest, comments.user_id)
+        await comments.report(digest, Status.CANCELLED)
+    else:
+        await comments.report(digest, Status.SUPPRESSED, Reason.DIGESTED)
+    await remove(comments, "2")
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [QUEUED, ("cancelled", None)] + [WAITING] * (len(topics) - 2)
+
+
+@pytest.mark.parametrize(("action", "other"), [("cancel", ("cancelled", None)), ("removal", QUEUED)])
+async def test_fallbacks_after_an_unknown_outcome(comments, world, open_quiet, action, other):
+    """Cancelling a digest that may have arrived cancels all fallbacks. A removal only cancels its event's."""
+    digest, _, fallbacks = await close_pushes(comments, "1", "2", unless="sent")
+    async with (
+        open_redis(world.cache_url) as redis,
+        open_ledger(redis) as ledger,
+        open_quiet(cache_url=world.cache_url) as gateway,
+    ):
+        await ledger.release(UUID(digest), "device", UnconfirmedSend("fcm", 1))
+        if action == "cancel":
+            answer = await gateway.post(f"/v1/notifications/{digest}/cancel", json={})
+            assert answer.json()["code"] == "already_sending"
+        else:
+            await remove(comments, "1", gateway)
+    await comments.report(digest, Status.FAILED, Reason.OUTCOME_UNKNOWN)
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [("cancelled", None), other]
+
+
+async def test_removal_after_a_cancellation_sends_no_fallback(comments):
+    """The caller has cancelled every event of the digest, including the muted one."""
+    digest, _, fallbacks = await close_pushes(comments, *"123", unless="sent")
+    await mute(comments, "1")
+    await comments.report(digest, Status.CANCELLED)
+    await remove(comments, "2")
+    await comments.site.gateway.drain()
+    assert await comments.states(*fallbacks) == [("cancelled", None)] * 3
 
 
 @pytest.mark.parametrize(

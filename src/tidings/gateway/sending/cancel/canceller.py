@@ -90,9 +90,12 @@ class Canceller:
         if barred := [one for one, is_barred in decisions.items() if is_barred]:
             standings |= await self._store.cancel(barred, barred, terms)
         stopped = await self._ledger.stop_retries([one for one in decisions if not decisions[one]])
-        # A stopped notification fails, which would cause its fallback.
-        if fallbacks := [fallback for one in stopped if (fallback := standings[one].fallback_id)]:
-            standings |= await self._store.cancel(fallbacks, (), terms)
+        # A stopped notification fails, which would cause its fallback, or the fallbacks of its events.
+        fallbacks = [fallback for one in stopped if (fallback := standings[one].fallback_id)]
+        if stopped and terms.whole_digests:
+            fallbacks += await self._store.fallbacks_of_events(stopped)
+        for start in range(0, len(fallbacks), MAX_CANCELS):
+            standings |= await self._store.cancel(fallbacks[start : start + MAX_CANCELS], (), terms)
         found = [standings[one] for one in ids if one in standings]
         decided = [(one, _problem(one, decisions, is_stopped=one.id in stopped)) for one in found]
         for _, problem in decided:

@@ -146,7 +146,8 @@ class CancelTerms:
     """The reason for cancelling. For bulk requests also the caller and the selection.
 
     `only_tests`: a test key has sent the request, so other notifications are not found. `replaceable`: after
-    a pause, a broadcast creates other notifications for the same recipients.
+    a pause, a broadcast creates other notifications for the same recipients. `whole_digests` is false if only
+    some events of a digest are meant.
     """
 
     reason: str | None
@@ -154,6 +155,7 @@ class CancelTerms:
     actor: str | None = None
     subject: str = ""
     replaceable: bool = False
+    whole_digests: bool = True
 
 
 @dataclass(frozen=True, slots=True)
@@ -209,6 +211,11 @@ class CancelStore:
             one.id: CurrentState(one.id, one.request_id, states[one.id], one.fallback_id) for one in found
         }
 
+    async def fallbacks_of_events(self, digest_ids: Sequence[UUID]) -> list[UUID]:
+        """The fallbacks of the events in these digests."""
+        rows = await self._database.fetch(_OF_EVENTS, digest_ids, limit=CANCEL_MANY_TIMEOUT)
+        return [row["fallback_id"] for row in rows]
+
     async def _finish(self, connection: Connection, ids: Sequence[UUID], terms: CancelTerms) -> None:
         at, why = now(), terms.reason
         endings = [
@@ -234,6 +241,7 @@ async def _keep_from_broadcasts(connection: Connection, found: Sequence[LockedNo
         await connection.execute(_REPLACE_NO_MORE, cancelled)
 
 
+_OF_EVENTS = "select fallback_id from notifications where digest_id = any($1) and fallback_id is not null"
 _NEVER_REPLACE = """
 update broadcast_recipients r set round = null
 from unnest($1::uuid[], $2::uuid[]) as cancelled (broadcast_id, user_id)

@@ -58,16 +58,24 @@ async def next_changes(database: Database) -> list[asyncpg.Record]:
 
 
 async def take_firsts(connection: Connection, changes: Sequence[asyncpg.Record]) -> list[First]:
-    """Delete changes; returns the events of their digests that have fallbacks, with the digests' outcomes."""
+    """Delete changes; returns the events of their digests that have fallbacks, each with its outcome."""
     await connection.execute(_FORGET_CHANGES, [one["number"] for one in changes])
     rows = await connection.fetch(_FIRSTS, list({one["digest_id"] for one in changes}))
     return [
-        First.of(fallback_id, Status(row["status"]), reason, [known(one, Reason) for one in row["remarks"]])
+        First.of(fallback_id, *_outcome(row, is_removed=gone), [known(one, Reason) for one in row["remarks"]])
         for row in rows
-        # An event that a replaced digest has left behind is not sent on this channel.
-        for reason in [None if row["reason"] == Reason.DIGESTED else known(row["reason"], Reason)]
-        for fallback_id in row["fallback_ids"]
+        for fallback_id, gone in zip(row["fallback_ids"] or (), row["removed"] or (), strict=True)
+        if fallback_id
     ]
+
+
+def _outcome(digest: asyncpg.Record, *, is_removed: bool) -> tuple[Status, Reason | None]:
+    """The state that an event of a digest would have if it were sent alone."""
+    if is_removed:
+        return Status.CANCELLED, None
+    if digest["is_replaced"]:  # the event was left behind, for example because it is muted
+        return Status.SUPPRESSED, None
+    return Status(digest["status"]), known(digest["reason"], Reason)
 
 
 async def outdated(database: Database, user_ids: Sequence[str]) -> list[UUID]:
@@ -103,12 +111,13 @@ select id, template_id, replay_of, message ->> 'address' is not null as has_addr
     exists (select from events where notification_id = $1 and trace @> '[["render", "stopped"]]') as is_unfit
 from notifications where id = $1 and redacted_at is null
 """
+_IS_REMOVED = f"""exists (
+    select from past_removals r
+    where r.user_id = e.user_id and e.accepted_at <= r.removed_at and {covers_sql("r.topic", "e.topic")}
+)"""
 _EVENTS = f"""
 select found.* from notifications digest cross join lateral (
-    select exists (
-        select from past_removals r
-        where r.user_id = e.user_id and e.accepted_at <= r.removed_at and {covers_sql("r.topic", "e.topic")}
-    ) as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
+    select {_IS_REMOVED} as is_removed, redacted_at is not null as is_redacted, {EVENT_COLUMNS}
     from notifications e where {events_of("digest")} order by id
 ) as found
 where digest.id = $1
@@ -118,12 +127,17 @@ _FORGET_CHANGES = """
 delete from digest_changes
 where number = any(array(select number from digest_changes where number = any($1) for update skip locked))
 """
-_FIRSTS = """
+# A digest that a removal has cancelled is redacted (`withdraw`). One that the caller has cancelled is not.
+_FIRSTS = f"""
 select digest.* from unnest($1::uuid[]) as changed (id) cross join lateral (
     select status, reason, array(select reason from events where notification_id = changed.id) as remarks,
-        array(select fallback_id from notifications where digest_id = changed.id and fallback_id is not null)
-            as fallback_ids
-    from notifications where id = changed.id offset 0
+        its.*, reason = 'digested'
+            or status = 'cancelled' and redacted_at is not null and true = any(removed) as is_replaced
+    from notifications, (
+        select array_agg(fallback_id) as fallback_ids, array_agg({_IS_REMOVED}) as removed
+        from notifications e where digest_id = changed.id
+    ) as its
+    where id = changed.id offset 0
 ) as digest
 """
 _OUTDATED = """

@@ -66,7 +66,9 @@ class Removals:
 
     async def _cancel(self, removal: FollowerRemoval) -> list[CancelItem]:
         # A test key removes the live follower, so it also cancels the live notifications.
-        terms = CancelTerms(REASON, only_tests=False, actor=removal.actor, subject="followers")
+        terms = CancelTerms(
+            REASON, only_tests=False, actor=removal.actor, subject="followers", whole_digests=False
+        )
         items: list[CancelItem] = []
         # Until nothing is found, because an event may go into a digest just before it is cancelled. Replacing
         # comes first: it waits for another gateway that is replacing a digest and does not know this removal.
