@@ -12,8 +12,12 @@ from stories.play import Result, play
 STORIES_ON_A_STAGE = 500
 
 
+def show(text: str) -> None:
+    print(text, end="\n\n", flush=True)  # noqa: T201 - a command
+
+
 def play_seeds(seeds: range) -> Result:
-    return asyncio.run(play([invent(seed) for seed in seeds]))
+    return asyncio.run(play([invent(seed) for seed in seeds], show))
 
 
 def main() -> int:
@@ -26,10 +30,8 @@ def main() -> int:
     total, began = Result(), time.monotonic()
     with ProcessPoolExecutor() as pool:
         for finished in as_completed(pool.submit(play_seeds, part) for part in parts):
-            result = finished.result()
-            total += result
-            progress = f"After {time.monotonic() - began:.0f} s: {total}"
-            print(*result.failures.values(), progress, sep="\n\n", flush=True)  # noqa: T201 - a command
+            total += finished.result()
+            show(f"After {time.monotonic() - began:.0f} s: {total}")
     return 1 if total.failures else 0
 
 

@@ -2,7 +2,7 @@
 
 import re
 import traceback
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Callable
 
 from stories.application import Application, UnexpectedResponse
 from stories.judge import BrokenPromise, Judge, TooManyDoubts
@@ -17,18 +17,19 @@ TEXT = re.compile(r"For s(?P<story>\d+)-(?P<person>\w+): (?P<text>[\w ]+)\.")
 
 
 class Performance:
-    def __init__(self, story: Story, app: Application) -> None:
+    def __init__(self, story: Story, app: Application, report: Callable[[str], None]) -> None:
         self.story, self.app, self.judge = story, app, Judge()
         self.failure: str | None = None
         self.is_given_up = False
         self.remaining = story.by_act()
+        self._report = report
         self._moment = "At the start"
         self._has_changed = False
         self._arrivals: list[Arrival] = []
         self._inbox_ids: set[str] = set()
         app.channels = {channel for request in story.requests for channel in request.channels}
         if any(isinstance(step, Publish) for step in story.steps):
-            app.catalogue, app.categories = app.own("own"), {request.category for request in story.requests}
+            app.catalogue, app.categories = app.own("own"), story.categories
 
     @property
     def continues(self) -> bool:
@@ -41,9 +42,13 @@ class Performance:
         except TooManyDoubts:
             self.is_given_up = True
         except (BrokenPromise, UnexpectedResponse) as error:
-            self.failure = f"{self.story}\n{self._moment}:\n{error}"
+            self._fail(str(error))
         except Exception:  # noqa: BLE001 - a mistake in one story must not hide the results of the others
-            self.failure = f"{self.story}\n{self._moment}:\n{traceback.format_exc()}"
+            self._fail(traceback.format_exc())
+
+    def _fail(self, cause: str) -> None:
+        self.failure = f"{self.story}\n{self._moment}:\n{cause}"
+        self._report(self.failure)
 
     async def prepare(self) -> None:
         if self.app.catalogue != "common":

@@ -41,11 +41,12 @@ class Result:
         )
 
 
-async def play(stories: list[Story]) -> Result:
-    """Play the stories on a new stage."""
+async def play(stories: list[Story], report: Callable[[str], None] = lambda _: None) -> Result:
+    """Play the stories on a new stage. `report` gets each failure as soon as it is known."""
     async with open_stage(**SETTINGS) as stage:
         cast = [
-            Performance(story, Application(stage, MONDAY, number)) for number, story in enumerate(stories)
+            Performance(story, Application(stage, MONDAY, number), report)
+            for number, story in enumerate(stories)
         ]
         await Application(stage, MONDAY, len(cast)).create_catalogue()
         await _Director(stage, cast).direct()

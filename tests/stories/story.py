@@ -24,6 +24,11 @@ class Story:
         steps = (getattr(step, "send", step) for step in self.steps)
         return [step for step in steps if isinstance(step, Send | Broadcast)]
 
+    @property
+    def categories(self) -> set[str]:
+        """The categories that its steps name."""
+        return {getattr(step, "category", None) for step in (*self.steps, *self.requests)} - {None}
+
     def by_act(self) -> dict[str, list[Step]]:
         acts, act = defaultdict(list), "morning"
         for step in self.steps:

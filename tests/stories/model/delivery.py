@@ -6,7 +6,7 @@ from stories.model import digests
 from stories.model.people import Place, Suppression, User
 from stories.model.promise import Arrival, Message, State, copy_is_sent, open_places, verdict
 from stories.model.world import World
-from stories.timetable import DOWN, MAX_ATTEMPTS, RETRY_DELAY
+from stories.timetable import MAX_ATTEMPTS, RETRY_DELAY
 
 
 def settle(world: World) -> None:
@@ -14,7 +14,7 @@ def settle(world: World) -> None:
     for source in list(world.later.values()):
         source.proceed(world)
     states = None
-    while states != (states := [message.state for message in world.messages]):
+    while states != (states := [(message.state, message.due) for message in world.messages]):
         for fallback in world.having(State.STANDBY, State.HELD):
             if fallback.first:
                 _decide_fallback(world, fallback)
@@ -22,24 +22,20 @@ def settle(world: World) -> None:
         for broadcast in world.broadcasts.values():
             broadcast.proceed(world)
         for message in _due_in_order(world):
-            if _is_down(world, message) and not _is_probed(world, message):
+            if world.is_down(message) and not _is_probed(world, message):
                 continue
             if not message.events or digests.still_stands(world, message):
                 _attempt(world, message)
 
 
-def _is_due(world: World, message: Message) -> bool:
-    return message.state is State.WAITING and message.due <= world.now
-
-
 def _due_in_order(world: World) -> list[Message]:
     """Messages that are due together have no order. That matters under a cap, and before a bounce."""
-    due, first = [message for message in world.messages if _is_due(world, message)], []
+    due, first = [message for message in world.messages if world.is_due(message)], []
     for user in (user for user in world.users if user.cap):
         sendable = [
             one for one in due if one.user is user and verdict(one, world.consent, world.now) is State.SENT
         ]
-        rivals = [one for one in sendable if _is_under_cap(one) and not _is_down(world, one)]
+        rivals = [one for one in sendable if _is_under_cap(one) and not world.is_down(one)]
         room = user.cap.most - sum(
             one.state is State.SENT and not one.required for one in _recent(world, user)
         )
@@ -49,10 +45,6 @@ def _due_in_order(world: World) -> list[Message]:
     if len(bouncing) > 1:
         first.insert(0, world.doubts.choose(bouncing))
     return list({one.number: one for one in first + due}.values())
-
-
-def _is_down(world: World, message: Message) -> bool:
-    return world.outage and message.channel in DOWN
 
 
 def _decide_fallback(world: World, fallback: Message) -> None:
@@ -65,7 +57,7 @@ def _decide_fallback(world: World, fallback: Message) -> None:
         return
     elif first.state in (State.FAILED, State.STOPPED, State.REPLACED):
         _release(world, fallback)
-    elif fallback.due <= world.now and (not _is_due(world, first) or world.doubts.maybe()):
+    elif fallback.due <= world.now and (not world.is_due(first) or world.doubts.maybe()):
         _release(world, fallback)  # If a jump of the clock passes both times, either can be first.
 
 
@@ -132,7 +124,7 @@ def _is_capped(world: World, message: Message) -> bool:
 
 
 def _hand_to_provider(world: World, message: Message) -> None:
-    if _is_down(world, message):
+    if world.is_down(message):
         return
     message.attempts, message.attempted = message.attempts + 1, world.now
     responses = {place: world.troubles.get(place) for place in open_places(message, world.consent, world.now)}

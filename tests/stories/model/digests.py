@@ -11,23 +11,23 @@ PER_TOPIC = "reviews"
 
 
 def digest_time(event: Message, since: float) -> float:
+    """When an event is due. A fallback first leaves its time to the first message."""
+    earliest = max(since, event.accepted + FALLBACK_AFTER) if event.first else since
     match event.user.every.get(event.category):
         case "now":
-            return since
+            return earliest
         case "hour":
-            return since + HOUR
+            return event.user.next_time(earliest, 0, HOUR)
         case "day":
-            return event.user.next_time(since, 8)
+            return event.user.next_time(earliest, 8)
         case "week":
-            return event.user.next_time(since, 8, WEEK)
-    return since + DIGEST_EVERY
+            return event.user.next_time(earliest, 8, WEEK)
+    return max(since + DIGEST_EVERY, earliest)
 
 
 def hold(event: Message, since: float) -> None:
-    """Put an event into its open digest. The fallback of an inbox message first leaves time to read."""
+    """Put an event into its open digest."""
     event.state, event.due = State.HELD, since if event.follows_digest else digest_time(event, since)
-    if event.first and event.first.channel == "inbox":
-        event.due = max(event.due, event.accepted + FALLBACK_AFTER)
 
 
 def close_due(world: World) -> None:
@@ -37,9 +37,16 @@ def close_due(world: World) -> None:
         open_digests[event.user.number, event.category, event.channel, topic, event.follows_digest].append(
             event
         )
-    for events in open_digests.values():
-        if any(event.due <= world.now for event in events) and not events[0].quiet_until(world.now):
+    for events in (same for held in open_digests.values() for same in _by_address(held)):
+        is_due = any(event.due <= world.now for event in events) and not events[0].quiet_until(world.now)
+        if is_due and not _is_overtaken(world, events):
             _close(world, events)
+
+
+def _is_overtaken(world: World, events: list[Message]) -> bool:
+    """If a jump of the clock makes a held fallback due with its first message, either can be first."""
+    firsts = [event.first for event in events if event.first]
+    return any(world.is_due(first) and not world.is_down(first) for first in firsts) and world.doubts.maybe()
 
 
 def _close(world: World, events: list[Message]) -> None:
@@ -48,9 +55,9 @@ def _close(world: World, events: list[Message]) -> None:
             event.state = State.CANCELLED
         elif event.is_muted:
             event.state = State.STOPPED
-    for group in _by_address([event for event in events if event.is_open]):
-        if len(group) > 1 and group[0].channel in world.digest_channels:
-            _send_together(world, group)
+    wanted = [event for event in events if event.is_open]
+    if len(wanted) > 1 and wanted[0].channel in world.digest_channels:
+        _send_together(world, wanted)
     for event in events:
         if event.is_open:
             event.state, event.due = State.WAITING, world.now

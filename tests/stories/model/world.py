@@ -5,7 +5,7 @@ from dataclasses import dataclass, field, replace
 from stories.model.doubts import Doubts
 from stories.model.people import Consent, Place, User
 from stories.model.promise import Arrival, Message, State
-from stories.timetable import ACTS
+from stories.timetable import ACTS, DOWN
 
 
 @dataclass
@@ -65,6 +65,12 @@ class World:
 
     def of(self, user: User) -> list[Message]:
         return [message for message in self.messages if message.user is user]
+
+    def is_due(self, message: Message) -> bool:
+        return message.state is State.WAITING and message.due <= self.now
+
+    def is_down(self, message: Message) -> bool:
+        return self.outage and message.channel in DOWN
 
     def carrier(self, message: Message) -> Message:
         """The message whose outcome counts for an event that went into a digest. Others carry themselves."""

@@ -219,10 +219,10 @@ class Every(Step):
             return
         user.every[self.category] = self.every
         held = [one for one in world.of(user) if one.state is State.HELD and one.category == self.category]
-        # The manual does not say whether the new time counts from the event or from the choice.
-        from_now = any(event.accepted < world.now for event in held) and world.doubts.maybe()
+        # Quiet hours may have kept a digest open that is due by both choices.
+        stays_due = any(one.due <= world.now for one in held) and world.doubts.maybe()
         for event in held:
-            digests.hold(event, world.now if from_now else event.accepted)
+            digests.hold(event, event.accepted if self.every is None or stays_due else world.now)
 
 
 class Publish(Step):

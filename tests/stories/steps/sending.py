@@ -152,7 +152,7 @@ class Send(Step):
             )
         for message in messages:
             world.add(message)
-            if message.may_be_held and (message.first is None or first.channel == "inbox"):
+            if message.may_be_held and (message.first is None or not first.may_be_held):
                 digests.hold(message, world.now)
 
 

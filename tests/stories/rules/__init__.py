@@ -1,0 +1,14 @@
+"""Fixed stories for the rules around the table, each with the cases that the rule must not touch.
+
+Random stories meet each of these cases only now and then. The model says what must arrive.
+"""
+
+from stories.rules.broadcasts import BROADCASTS
+from stories.rules.channels import ON_CHANNELS
+from stories.rules.consent import CONSENT
+from stories.rules.digests import DIGESTS
+from stories.rules.requests import REQUESTS
+from stories.rules.times import TIMES
+from stories.rules.topics import TOPICS
+
+RULES = [*ON_CHANNELS, *CONSENT, *TOPICS, *TIMES, *REQUESTS, *DIGESTS, *BROADCASTS]

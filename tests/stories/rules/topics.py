@@ -1,0 +1,53 @@
+"""Stories about mutes, removals and followers."""
+
+from stories.rules.parts import BOTH, of_each_kind, on_topics, story
+from stories.steps.actions import (
+    Remove,
+)
+from stories.steps.facts import (
+    Follow,
+    Mute,
+)
+from stories.steps.sending import Send
+
+TOPICS = [
+    story(
+        "a mute of a topic", *on_topics("acme/a", "acme/ab", "acme/a/b", at="night"), Mute("ada", "acme/a")
+    ),
+    story(
+        "a mute of a prefix",
+        *on_topics("acme/a/b", "acme2/a", "acme", None, at="night"),
+        Mute("ada", "acme/"),
+    ),
+    story("a mute of a long prefix", Mute("ada", "acme/a/"), *on_topics("acme/a/b/c", "acme/a", "acme/b/c")),
+    story("a mute leaves users out", Mute("ada", "acme/a"), *of_each_kind(topic="acme/a")),
+    story("a mute of one channel", Mute("ada", "acme/a", "sms"), *of_each_kind(topic="acme/a")),
+    story(
+        "a mute ends",
+        *on_topics("a", at="night"),
+        Mute("ada", "a"),
+        Send("n", topic="a", at="night"),
+        Mute("ada", "a", undo=True),
+    ),
+    story(
+        "a removal from a topic",
+        *on_topics("acme/a", "acme/ab", "acme/a/b", at="night", to=BOTH),
+        Remove("ada", "acme/a"),
+    ),
+    story(
+        "a removal from a prefix",
+        *on_topics("acme/a/b", "acme2/a", "acme", None, at="night"),
+        Remove("ada", "acme/"),
+    ),
+    story(
+        "a removal ends required ones",
+        *of_each_kind(topic="a", at="night"),
+        Remove("ada", "a"),
+        Send("n", topic="a"),
+    ),
+    story(
+        "followers, without the actor",
+        *[Follow("ada", "acme/a"), Follow("bo", "acme/a"), Send("m", (), topic="acme/a", actor="bo")],
+        *[Send("n", (), topic="acme/ab"), Remove("ada", "acme/"), Send("o", (), topic="acme/a")],
+    ),
+]
