@@ -115,10 +115,14 @@ class Mailing:
         if self.warm_up is None:
             return False
         messages = [message for message in world.messages if message.name == self.name]
-        recent = [one for one in messages if one.attempted and world.now - one.attempted < self.warm_up]
-        if any(one.is_open for one in messages) or any(
-            world.now - one.accepted < self.warm_up for one in recent
-        ):
+        if any(one.is_open for one in messages):
+            return True
+        end = 0.0
+        for message in messages:  # A period begins with its first message, even if that is cancelled later.
+            end = end if message.accepted < end else message.accepted + self.warm_up
+        begin = end - self.warm_up if world.now < end else end
+        sent = [one for one in messages if one.attempted and one.attempted >= begin]
+        if any(one.accepted >= begin for one in sent):
             return True
         # After a jump of the clock, an older message may have been sent just before the period began.
-        return bool(recent) and world.doubts.maybe()
+        return any(world.now - one.attempted < self.warm_up for one in sent) and world.doubts.maybe()
