@@ -23,6 +23,7 @@ class Mailing:
     remaining: list[User]
     """The recipients who have no message yet."""
     revision: int = 1
+    has_started: bool = False
     paused: bool = False
     stopped: bool = False
     passed_over: list[User] = field(default_factory=list)
@@ -80,6 +81,9 @@ class Mailing:
         """Create the messages that may be sent now."""
         if self.paused or self.stopped or world.now < self.start:
             return
+        if not self.has_started:
+            self.has_started = True
+            self.remaining = [user for user in self.remaining if self._has_address(world, user)]
         if self.is_finished(world):
             self.remaining, self.passed_over = self.passed_over, []
             self.remaining = [user for user in self.remaining if not self._has_got_it(world, user)]
@@ -92,6 +96,13 @@ class Mailing:
                 self.passed_over.append(user)
             else:
                 self._send(world, user)
+
+    def _has_address(self, world: World, user: User) -> bool:
+        """A suppressed device or room does not count."""
+        places = user.places_on(self.channel)
+        if self.channel in ("email", "sms"):
+            return bool(places)
+        return any(not world.consent.is_suppressed(place, world.now, required=False) for place in places)
 
     def _send(self, world: World, user: User) -> None:
         content = {"version": self.version, "revision": self.revision, "topic": self.topic}

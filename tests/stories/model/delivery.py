@@ -85,8 +85,6 @@ def _attempt(world: World, message: Message) -> None:
         message.state = State.STOPPED
     elif state is State.SENT:
         _hand_to_provider(world, message)
-    elif state is State.FAILED and message.revision:
-        message.state = State.STOPPED  # A broadcast skips users without an address.
     else:
         message.state = state
     message.has_dead_letter = message.state is State.FAILED

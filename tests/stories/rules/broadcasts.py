@@ -37,6 +37,11 @@ BROADCASTS = [
         Turn("ada", False, by_recipient=False),
         Broadcast("m", BOTH, once_per_address=True),
     ),
+    story(
+        "a broadcast needs an address at its start and at the attempt",
+        *[*QUIET, Move("ada", (), "sms"), Broadcast("m", BOTH, "sms")],
+        *[Move("ada", ("new",), "sms"), Move("bo", (), "sms")],
+    ),
     story("a broadcast warms up by the hour", Broadcast("m", BOTH, warm_up="hour")),
     story(
         "a broadcast warms up by the day",
