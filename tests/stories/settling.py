@@ -26,6 +26,8 @@ POLL = timedelta(seconds=5)
 """The longest interval at which services ask each other for changes, such as erasures and new time zones."""
 SOON = timedelta(seconds=10)
 """Work that waits no longer than this is under way, such as a chat message that waits for its turn."""
+LONGEST_PAUSE = timedelta(seconds=75)
+"""The longest wait for a provider that is down. A wait that is stored after a jump counts from then."""
 LONGEST_SETTLING = timedelta(minutes=30)
 
 _WORK = {
@@ -79,22 +81,24 @@ class Settler:
         with self._clock.held():
             await self._processes.until_idle()
             await self._finish_work(down, self._clock.now() + LONGEST_SETTLING)
+            recovering = set(down)
             if before_jump:
                 await before_jump()
+            recovering -= set(down)
             limit = max(goal, self._clock.now()) + LONGEST_SETTLING
             while True:
                 published = await self._database.fetchval(_PUBLISHED)
                 await self._step(max(POLL, goal - self._clock.now()))
-                had_work = await self._finish_work(down, limit)
+                had_work = await self._finish_work(down, limit, LONGEST_PAUSE if recovering else SOON)
                 # A channel that is down reports its probes for as long as the outage lasts.
                 if not had_work and (down or published == await self._database.fetchval(_PUBLISHED)):
                     return
                 assert self._clock.now() < limit, f"New messages still appear after {LONGEST_SETTLING}"
 
-    async def _finish_work(self, down: Collection[str], limit: datetime) -> bool:
+    async def _finish_work(self, down: Collection[str], limit: datetime, horizon: timedelta = SOON) -> bool:
         """Step until no work remains, faster while nothing changes. Returns whether there was work."""
         began, step, before = self._clock.now(), SHORTEST_STEP, None
-        while remaining := await self._remaining(down, began):
+        while remaining := await self._remaining(down, began, horizon):
             assert self._clock.now() < limit, f"This work remains after {LONGEST_SETTLING}: {remaining}"
             step = min(2 * step, POLL) if remaining == before else SHORTEST_STEP
             before = remaining
@@ -105,11 +109,16 @@ class Settler:
         self._clock.jump(distance)
         await self._processes.until_idle()
 
-    async def _remaining(self, down: Collection[str], began: datetime) -> dict[str, object]:
-        """The time of each job that is due, and the number of messages in each queue and in the outbox."""
+    async def _remaining(
+        self, down: Collection[str], began: datetime, horizon: timedelta
+    ) -> dict[str, object]:
+        """The time of each job that is due, and the number of messages in each queue and in the outbox.
+
+        Messages count if they wait no longer than `horizon`.
+        """
         soon = self._clock.now() + SOON
         times = await self._database.fetchrow(self._next_times)
         due = {job: at for job, at in times.items() if at and at <= (began if job in _LOOKS else soon)}
-        queues = dict(await self._database.fetch(_MESSAGES, soon, list(down)))
+        queues = dict(await self._database.fetch(_MESSAGES, self._clock.now() + horizon, list(down)))
         rows = await self._shop.fetchval(_OUTBOX_ROWS, soon, began)
         return due | queues | ({"outbox": rows} if rows else {})

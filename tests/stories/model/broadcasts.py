@@ -83,7 +83,7 @@ class Mailing:
             return
         if not self.has_started:
             self.has_started = True
-            self.remaining = [user for user in self.remaining if self._has_address(world, user)]
+            self.remaining = [user for user in self.remaining if user.places_on(self.channel)]
         if self.is_finished(world):
             self.remaining, self.passed_over = self.passed_over, []
             self.remaining = [user for user in self.remaining if not self._has_got_it(world, user)]
@@ -96,13 +96,6 @@ class Mailing:
                 self.passed_over.append(user)
             else:
                 self._send(world, user)
-
-    def _has_address(self, world: World, user: User) -> bool:
-        """A suppressed device or room does not count."""
-        places = user.places_on(self.channel)
-        if self.channel in ("email", "sms"):
-            return bool(places)
-        return any(not world.consent.is_suppressed(place, world.now, required=False) for place in places)
 
     def _send(self, world: World, user: User) -> None:
         content = {"version": self.version, "revision": self.revision, "topic": self.topic}
