@@ -109,10 +109,9 @@ class Application:
     def category(self, name: str | None) -> str | None:
         return f"{self.catalogue}-{name}" if name in DIGESTED_CATEGORIES else name
 
-    def content(self, name: str, category: str, revision: int = 0) -> dict:
+    def content(self, name: str, category: str, revision: int = 0, sender: str | None = None) -> dict:
         """The fields of a request that say what to send."""
-        # A variable of our own that is named `sender` must not keep events out of one digest.
-        variables = {"name": name, "revision": revision, "sender": f"The author of {name}"}
+        variables = given(name=name, revision=revision, sender=sender)
         return {
             "template_id": f"{self.catalogue}-{category}",
             "variables": variables,

@@ -162,6 +162,10 @@ FAULTS = [
         ],
     ),
     Story(
+        "a variable that is named sender does not split a digest",
+        [Store("ada"), *(Send(name, category="comments", sender=name) for name in ("m", "n"))],
+    ),
+    Story(
         "a cancelled message takes no place under a cap",
         [*CAPPED_AND_QUIET, Send("m", channel="push"), Cancel("m"), Send("n", channel="push")],
     ),

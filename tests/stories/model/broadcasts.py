@@ -125,7 +125,8 @@ class Mailing:
         for message in messages:  # A period begins with its first message, even if that is cancelled later.
             end = end if message.accepted < end else message.accepted + self.warm_up
         begin = end - self.warm_up if world.now < end else end
-        sent = [one for one in messages if one.attempted and one.attempted >= begin]
+        counted = (one for one in messages if one.state in (State.SENT, State.FAILED))
+        sent = [one for one in counted if one.attempted and one.attempted >= begin]
         if any(one.accepted >= begin for one in sent):
             return True
         # After a jump of the clock, an older message may have been sent just before the period began.

@@ -1,6 +1,6 @@
 """Stories about broadcasts."""
 
-from stories.rules.parts import ACCEPT, BOTH, FAMILY, NO, QUIET, REJECT, story
+from stories.rules.parts import ACCEPT, BOTH, DEFER, FAMILY, NO, QUIET, REJECT, story
 from stories.steps.actions import (
     Correct,
     Repeat,
@@ -102,6 +102,10 @@ BROADCASTS = [
         Until("night"),
         Steer("m", "resume"),
         Replay("ada"),
+    ),
+    story(
+        "a stop ends a waiting extra copy",
+        *[QUIET[1], Broadcast("m", BOTH), DEFER, Repeat("ada", "m"), Steer("m", "stop"), ACCEPT],
     ),
     story("a repeat has the correction", Broadcast("m"), Correct("m"), Repeat("ada", "m")),
 ]

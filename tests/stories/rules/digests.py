@@ -58,6 +58,10 @@ DIGESTS = [
     story(
         "an open digest and addresses", *events("m", "n", by=NAMED), *events("o", "p"), Move("ada", ("new",))
     ),
+    story(
+        "a single event stays open in quiet hours",
+        *[QuietHours("ada", 13, 20), *events("m"), Until("afternoon"), *events("n")],
+    ),
     story("one address, one digest", *events("m", by="address"), *events("n")),
     story(
         "an open digest and topics",

@@ -36,6 +36,8 @@ class Send(Step):
     copy: str | None = None
     key: str | None = None
     batch: bool = False
+    sender: str | None = None
+    """A variable with this name, which the templates do not use."""
     starts_work = True
 
     @property
@@ -62,7 +64,7 @@ class Send(Step):
             "after_seconds": int(FALLBACK_AFTER * 3600),
             "unless": self.unless,
         }
-        return app.content(self.name, self.category) | given(
+        return app.content(self.name, self.category, sender=self.sender) | given(
             to=to[0] if len(to) == 1 else to or {"followers": True},
             channel=self.channel,
             topic=app.own(self.topic),
