@@ -48,10 +48,12 @@ async def test_long_digest_lists_its_newest_events(posting, provider, length, li
 
 
 async def test_digest_is_replaced_if_no_event_fits(posting):
+    """If even one event is too long, nothing is posted, and the gateway sends the events singly."""
     end, arrived = await post_digest(posting, "slack", 4_000, of_events=EventFacts())
     assert (end.reason, "z" * 100 in arrived) == (Reason.DIGESTED, False)
 
 
 async def test_digest_that_cannot_be_replaced_is_cut(posting):
+    """The digest of an earlier release cannot be built again, so the provider shortens its text."""
     end, arrived = await post_digest(posting, "slack", 4_000)
     assert (end.status, "z" * 100 in arrived) == (Status.SENT, True)
