@@ -120,6 +120,7 @@ async def some_ids(url: str, gateway: httpx.AsyncClient, world: World, new_body:
 
 @BESIDE_EXAMPLES
 @FEW_OR_MANY_CASES
+@pytest.mark.timeout(1_800)  # seconds; many cases take minutes
 async def test_generated_requests_get_documented_responses(
     url: str, gateway: httpx.AsyncClient, new_body: NewBody, some_ids: Mapping[str, str], cases: int
 ) -> None:
