@@ -67,7 +67,7 @@ class Judge:
             world.arrivals.clear()
 
     def check_records(self, person: str, records: list[dict], address_of: Callable) -> None:
-        """A user's records agree with the mailboxes: what was sent and where, what failed, and what waits."""
+        """A user's recorded states and addresses agree with the mailboxes."""
         recorded = Counter(_summary_of_record(record) for record in records if record["status"] in _STATES)
 
         def expected(world: World) -> Counter:

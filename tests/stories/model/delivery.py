@@ -1,4 +1,4 @@
-"""What happens to the messages that are due: attempts, frequency caps and fallbacks."""
+"""The rules for messages that are due: attempts, frequency caps and fallbacks."""
 
 from itertools import permutations
 

@@ -58,7 +58,7 @@ class Quiet(NamedTuple):
 
 @dataclass
 class User:
-    """What Tidings knows about a person. After an erasure, the same person can get a new user."""
+    """The stored details of a person. After an erasure, the same person can get a new user."""
 
     person: str
     number: int

@@ -1,4 +1,4 @@
-"""The promise: what one attempt does with one message (docs/users.md, "Consent")."""
+"""The promise: the result of one attempt to send one message (docs/users.md, "Consent")."""
 
 from dataclasses import dataclass, field
 from enum import Enum, auto

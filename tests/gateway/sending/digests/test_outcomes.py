@@ -1,4 +1,4 @@
-"""What the outcome of a closed digest means for its events and their fallbacks."""
+"""Events and their fallbacks follow the outcome of their closed digest."""
 
 import asyncio
 from datetime import timedelta
@@ -167,7 +167,7 @@ async def test_removal_keeps_the_other_fallbacks(comments):
 @pytest.mark.parametrize("topics", ["12", "123", "1233"], ids=["nothing", "single", "digest"])
 @pytest.mark.parametrize("ender", ["removal", "worker"])
 async def test_fallbacks_after_a_mute_and_a_removal(comments, topics, ender):
-    """Whatever ends the digest, the muted event's fallback is sent, and the removed one's is cancelled."""
+    """The fallback of a muted event is sent, and the fallback of a removed event is cancelled."""
     digest, _, fallbacks = await close_pushes(comments, *topics, unless="sent")
     await mute(comments, "1")
     if ender == "removal":
