@@ -9,6 +9,7 @@ from delivery.outside import emails_to, misbehave
 from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import EventFacts
+from tidings.gateway.sending.cancel.ledger import open_cancel_ledger
 from tidings.kit.broker.port import Acknowledge, Delay, Reject
 
 LISTING = "{{ count }} by {{ actor_count }}:{% for one in events %} {{ one.topic }}{% endfor %}"
@@ -43,6 +44,17 @@ async def test_replaced_digest_is_never_sent(
     async with open_handler(settings) as other:
         assert await other.deliver(message, redelivered=redelivered) == Acknowledge()
     assert await emails_to(simulator, address) == []
+    assert (await reports.next_of(message.notification_id, after=1)).reason is Reason.DIGESTED
+
+
+async def test_action_does_not_stop_a_replaced_digest(*, world, handler, reports, user_id, new_digest):
+    """It was never sent. If its worker dies, the next one still asks for the replacement."""
+    message = new_digest(of_events=EventFacts())
+    await mute(world, user_id, "a")
+    assert await handler.deliver(message) == Acknowledge()
+    async with open_cancel_ledger(world.cache_url) as gateway:
+        stopped = await gateway.stop_retries([message.notification_id])
+    assert (await handler.deliver(message, redelivered=True), stopped) == (Acknowledge(), [])
     assert (await reports.next_of(message.notification_id, after=1)).reason is Reason.DIGESTED
 
 

@@ -12,6 +12,11 @@ STOPPED: Final = "stopped"
 
 Workers that do not know the field would take `cancelled` to mean that the notification was never sent.
 """
+REPLACED: Final = "replaced"
+"""The field that bars every send of a digest, because a gateway builds other notifications from its events.
+
+Its entry is an unconfirmed send. Workers that do not know the field would lose the events after a cancel.
+"""
 LEASES: Final = "delivery-owner:"
 """The prefix of a key that exists as long as its worker lives. It counts that worker's calls."""
 CANCELLED_SECONDS: Final = 30 * 86_400

@@ -31,7 +31,7 @@ from redis.exceptions import ConnectionError as RedisConnectionError
 from redis.exceptions import RedisError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
-from tidings.contracts.ledger import CANCELLED, LEASES, WORKERS_HERE, ledger_key
+from tidings.contracts.ledger import CANCELLED, LEASES, REPLACED, WORKERS_HERE, ledger_key
 from tidings.delivery.ledger_entries import (
     REPLACED_BEFORE,
     Abandoned,
@@ -43,7 +43,7 @@ from tidings.delivery.ledger_entries import (
     send_in,
     text_of,
 )
-from tidings.delivery.ledger_script import REPLACED, LedgerScript, Step
+from tidings.delivery.ledger_script import LedgerScript, Step
 from tidings.delivery.outcome import Cancelled, ProviderAccepted, Suppressed
 from tidings.kit.background import background
 from tidings.kit.batching import Batcher

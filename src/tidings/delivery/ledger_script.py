@@ -6,15 +6,10 @@ from typing import Final, Literal
 import msgspec
 from redis.asyncio import Redis
 
-from tidings.contracts.ledger import CANCELLED, LEASES, STOPPED
+from tidings.contracts.ledger import CANCELLED, LEASES, REPLACED, STOPPED
 
 LEASE_SECONDS = 6
 KEPT_SECONDS = 24 * 3600
-REPLACED: Final = "replaced"
-"""The field that bars every send of a digest, because a gateway builds other notifications from its events.
-
-Its entry is an unconfirmed send. Workers that do not know the field would lose the events after a cancel.
-"""
 
 # One call contains the steps of all current messages: a call for each would cost the worker more than 100 us.
 # Each command, table and function costs Redis time in each call, and so does a number that it must format.

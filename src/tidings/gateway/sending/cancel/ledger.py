@@ -10,7 +10,15 @@ from redis.asyncio import Redis
 from redis.commands.core import AsyncScript
 from redis.exceptions import RedisError
 
-from tidings.contracts.ledger import CANCELLED, CANCELLED_SECONDS, LEASES, STOPPED, WORKERS_HERE, ledger_key
+from tidings.contracts.ledger import (
+    CANCELLED,
+    CANCELLED_SECONDS,
+    LEASES,
+    REPLACED,
+    STOPPED,
+    WORKERS_HERE,
+    ledger_key,
+)
 from tidings.kit.cache import open_redis
 from tidings.kit.redis_servers import redis_reason
 
@@ -35,12 +43,13 @@ for index, key in ipairs(KEYS) do
 end
 return answers
 """
-# The claim of a worker that has died is a send with an unknown outcome, too.
-_STOP = """
+# The claim of a worker that has died is a send with an unknown outcome, too. The entry of a replaced digest
+# only looks like one: that digest was never sent, and its events would be lost if it failed.
+_STOP = f"""
 local _, stopped, kept, leases = unpack(ARGV)
-local answers = {}
+local answers = {{}}
 for index, key in ipairs(KEYS) do
-  answers[index] = redis.call('EXISTS', key)
+  answers[index] = redis.call('EXISTS', key) - redis.call('HEXISTS', key, '{REPLACED}')
   for _, entry in ipairs(redis.call('HVALS', key)) do
     local owner = string.match(entry, '^sending (%S+)')
     local is_abandoned = owner and redis.call('EXISTS', leases .. owner) == 0
