@@ -123,6 +123,15 @@ async def test_pause_stop_and_retention(caster: Caster, audience: Audience, admi
     assert await resend(caster, door, second, again=True) == "broadcast_ended"
 
 
+async def test_reason_of_a_cancelled_replay(caster: Caster, audience: Audience, admin):
+    """The recipient has the reason under which the progress counts it."""
+    broadcast_id, (first,) = await failed(caster, audience, admin)
+    replay = await resend(caster, "replay", first)
+    (await caster.http.post(f"/v1/notifications/{replay}/cancel", json={})).raise_for_status()
+    await caster.wait_for(broadcast_id, "finished", skipped=1)
+    assert [one["reason"] for one in await caster.recipients(broadcast_id)] == ["cancelled"]
+
+
 async def test_notification_that_a_pause_replaced(caster: Caster, audience: Audience):
     """It is only repeated with `again`, and it does not count in the results of its template."""
     template_id = f"{audience.id}-news"
@@ -156,6 +165,29 @@ async def test_template_version_and_person(caster: Caster, audience: Audience, a
     assert (await caster.edit(broadcast_id, template_version=None)).is_success
     message = msgspec.json.decode(await admin.fetchval(MESSAGE, UUID(await resend(caster, "replay", third))))
     assert (message["template_version"], message["variables"]["person"]["name"]) == (2, "Ada")
+
+
+@pytest.mark.parametrize(
+    ("door", "edit", "name"),
+    [
+        *((door, None, "Ada King") for door in ("repeat", "replay", "job")),
+        ("replay", {"month": "June"}, "Ada King"),
+        ("replay", {"person": {"name": "Countess"}}, "Countess"),
+    ],
+)
+async def test_present_person(*, caster: Caster, audience: Audience, admin, door, edit, name):
+    """The user's details are read again, unless an edit of the dead letter has changed them."""
+    template_id = f"{audience.id}-news"
+    content = {"en": {"email": {"subject": "{{ month }}", "text": "Hello {{ person.name }}"}}}
+    (await caster.http.post("/v1/templates", json={"id": template_id, "content": content})).raise_for_status()
+    notification = {"template_id": template_id, "variables": {"month": "May"}, "content": None}
+    _, (first,) = await failed(caster, audience, admin, notification=notification)
+    user_id = (await read(caster, first))["user_id"]
+    (await caster.http.patch(f"/v1/users/{user_id}", json={"name": "Ada King"})).raise_for_status()
+    if edit:
+        (await caster.http.patch(f"/v1/dead-letters/{first}", json={"variables": edit})).raise_for_status()
+    message = msgspec.json.decode(await admin.fetchval(MESSAGE, UUID(await resend(caster, door, first))))
+    assert message["variables"]["person"]["name"] == name
 
 
 @pytest.mark.parametrize("door", ["replay", "job"])

@@ -148,7 +148,8 @@ def _recipient(row: asyncpg.Record) -> BroadcastRecipient:
     outcome = BroadcastOutcome.SKIPPED if row["reason"] else BroadcastOutcome.WAITING
     if row["status"] is not None:
         outcome = OUTCOMES[Status(row["status"])]
-    return msgspec.convert({**row, "outcome": outcome}, BroadcastRecipient)
+    reason = row["reason"] or (row["status"] if outcome is BroadcastOutcome.SKIPPED else None)
+    return msgspec.convert({**row, "outcome": outcome, "reason": reason}, BroadcastRecipient)
 
 
 # Each part follows the order of an index, so a page with a rare outcome reads few rows. With `status =`,

@@ -7,6 +7,7 @@ from uuid import UUID
 import msgspec
 from msgspec import UNSET
 
+from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.dead_letters import DeadLetterEdits, DeadLetterPatch
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import (
@@ -21,6 +22,7 @@ from tidings.gateway.sending.accept.fingerprints import storable
 from tidings.gateway.sending.accept.inline_content import edited_content
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import resolve_again
+from tidings.gateway.sending.broadcasts.corrections.repeating import Edited
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.kit.auth import Principal
 from tidings.kit.datetimes import storable_time
@@ -67,6 +69,14 @@ def revised(letter: StoredDeadLetter) -> DeliveryMessage:
     changes = {name: value for name, value in edited.items() if value is not UNSET}
     newest = {} if letter.summary.broadcast_id else {"template_version": None}
     return msgspec.structs.replace(original_of(letter), **newest | changes)
+
+
+def edited_part(letter: StoredDeadLetter) -> Edited | None:
+    """What its edits change. A new expiry does not count."""
+    if msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=UNSET) == NO_EDITS:
+        return None
+    is_same = revised(letter).variables.get(PERSON) == original_of(letter).variables.get(PERSON)
+    return "text" if is_same else "person"
 
 
 class DeadLetterEditor:

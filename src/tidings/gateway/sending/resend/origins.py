@@ -11,6 +11,7 @@ from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
     BroadcastClaim,
+    Edited,
     Repeat,
     admit,
     current_revision,
@@ -31,13 +32,13 @@ OF_ORIGIN = (
 class Original:
     """A message to send again. Without a template version, it gets the newest one.
 
-    `address` is that of its last attempt. `is_edited`: a person has changed its text.
+    `address` is that of its last attempt.
     """
 
     message: DeliveryMessage
     address: str | None
     broadcast_id: UUID | None
-    is_edited: bool = False
+    edited: Edited | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,9 +58,13 @@ class Origins:
         """
         message, claim = await without_removed(self.database, original.message), None
         if original.broadcast_id:
-            broadcast_id, is_edited = original.broadcast_id, original.is_edited
             message, claim = await current_revision(
-                self.database, self.checks, broadcast_id, message, is_edited=is_edited, again=again
+                self.database,
+                self.checks,
+                original.broadcast_id,
+                message,
+                edited=original.edited,
+                again=again,
             )
         message = await resolve_again(
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh

@@ -6,7 +6,7 @@ new one is an extra copy, which does not count in the progress.
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
-from typing import Final, NamedTuple
+from typing import Final, Literal, NamedTuple
 from uuid import UUID
 
 import msgspec
@@ -37,6 +37,8 @@ OTHER: Final = f"""coalesce(
 
 The caller has decided to send the `original` again, although its outcome, or an earlier one, may be unknown.
 """
+Edited = Literal["text", "person"]
+"""What the edits of a dead letter change: only its text, or also the details in `person`."""
 
 
 class BroadcastClaim(NamedTuple):
@@ -81,7 +83,7 @@ class _Broadcast(msgspec.Struct, frozen=True):
             text = f"The broadcast {self.id} is paused. Resume it first"
             return 0, Conflict(text, code="broadcast_paused")
         room = await read_room(connection, self.id, self.warm_up, begin=begin) if self.warm_up else MAX_LIMIT
-        text = f"The warm-up of the broadcast {self.id} has reached its limit. Retry the broadcast instead"
+        text = f"The warm-up of the broadcast {self.id} has reached its limit. Wait for its next period"
         return room, Conflict(text, code="warm_up_used")
 
 
@@ -91,7 +93,7 @@ async def current_revision(
     broadcast_id: UUID,
     old: DeliveryMessage,
     *,
-    is_edited: bool,
+    edited: Edited | None,
     again: bool,
 ) -> tuple[DeliveryMessage, BroadcastClaim]:
     """The message as its broadcast would send it now, and the claim to `admit`.
@@ -104,15 +106,15 @@ async def current_revision(
     is_once = broadcast.once_per != OncePer.PERSON
     address = await checks.address(broadcast.message, UUID(old.user_id)) if is_once else None
     claim = BroadcastClaim(broadcast_id, broadcast.revision, again, address)
-    if broadcast.corrected_at is None or (is_edited and old.accepted_at > broadcast.corrected_at):
-        return old, claim
-    if is_edited:
+    new = old
+    if broadcast.corrected_at and not edited:
+        own = {"notification_id": old.notification_id, "user_id": old.user_id, "expires_at": old.expires_at}
+        new = replace(broadcast.message.of_broadcast(broadcast_id), **own)
+    elif broadcast.corrected_at and old.accepted_at <= broadcast.corrected_at:
         raise _corrected(broadcast_id, "since, so the edits are outdated. Retry the broadcast instead")
-    new = broadcast.message.of_broadcast(broadcast_id)
-    if PERSON in new.variables and (person := (await checks.people([old.user_id])).get(old.user_id)):
+    if PERSON in new.variables and edited != "person" and (person := await checks.person(old.user_id)):
         new = replace(new, variables={**new.variables, PERSON: person})
-    own = {"notification_id": old.notification_id, "user_id": old.user_id, "expires_at": old.expires_at}
-    return replace(new, **own), claim
+    return new, claim
 
 
 async def foresee(connection: Connection, broadcast_id: UUID, count: int) -> tuple[int, str]:

@@ -38,6 +38,7 @@ class RunningChecks:
         self._users = users
         self._templates = templates
         self._single = Batcher(self._addresses_of)
+        self._single_person = Batcher(self._people_of)
 
     async def address(self, message: DeliveryMessage, user_id: UUID) -> UUID | None:
         """One of the `addresses`. Simultaneous calls for the same broadcast's message share a request."""
@@ -80,6 +81,13 @@ class RunningChecks:
                 return None
             return Unfit(f"{error.problem.detail}. Add it and resume the broadcast, or stop the broadcast")
         return {user_id: digest_of(key) for user_id, key in found.address_keys.items()}
+
+    async def person(self, user_id: str) -> Details | None:
+        """One of the `people`. Simultaneous calls share a request."""
+        return await self._single_person.submit(user_id)
+
+    async def _people_of(self, user_ids: list[str]) -> list[Details | None]:
+        return [*map((await self.people(user_ids)).get, user_ids)]
 
     async def people(self, user_ids: Sequence[str]) -> dict[str, Details]:
         """The present `person` of these users."""

@@ -14,7 +14,7 @@ from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispat
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.sending.dead_letters.editor import NO_EDITS, found, revised
+from tidings.gateway.sending.dead_letters.editor import edited_part, found, revised
 from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, Slice
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.gateway.sending.resend.origins import Original, Origins
@@ -127,8 +127,7 @@ class Replayer:
             _refuse_second(letter)
         if not terms.skip_expired and message.expires_at is not None and message.expires_at <= now():
             message = msgspec.structs.replace(message, expires_at=None)
-        is_edited = msgspec.structs.replace(letter.edits or NO_EDITS, expires_at=msgspec.UNSET) != NO_EDITS
-        original = Original(message, letter.address, letter.summary.broadcast_id, is_edited)
+        original = Original(message, letter.address, letter.summary.broadcast_id, edited_part(letter))
         # The template may just have been fixed, and an older version would fail the same way.
         message, claim = await self._origins.renew(
             original, terms.senders, again=terms.again, to_current=terms.to_current_address, fresh=True
