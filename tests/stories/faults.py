@@ -166,6 +166,10 @@ FAULTS = [
         [Store("ada"), *(Send(name, category="comments", sender=name) for name in ("m", "n"))],
     ),
     Story(
+        "an outbox row for the inbox stores an erased user again",
+        [Store("ada"), Outbox(Send("m", channel="inbox", at="afternoon")), Erase("ada")],
+    ),
+    Story(
         "a cancelled message takes no place under a cap",
         [*CAPPED_AND_QUIET, Send("m", channel="push"), Cancel("m"), Send("n", channel="push")],
     ),

@@ -243,7 +243,7 @@ def unknown_outcome(policy: WhenAmbiguous, detail: str, provider: str | None) ->
     """The outcome of a send without a response, if the policy does not allow sending again immediately."""
     if policy is WhenAmbiguous.WAIT:
         return Retry(Reason.OUTCOME_UNKNOWN, detail, provider, after=RECEIPT_SECONDS)
-    return Failed(Reason.OUTCOME_UNKNOWN, f"{detail}. It is never sent twice.", provider)
+    return Failed(Reason.OUTCOME_UNKNOWN, f"{detail}. Only a replay sends it again.", provider)
 
 
 def wait_for_ledger(error: LedgerUnavailable) -> Retry:

@@ -195,7 +195,7 @@ class Outbox(Step):
 
 @dataclass
 class Row:
-    """A row that waits in the outbox. If it has an address, it stores an erased user again."""
+    """A row that waits in the outbox. With an address, or for the inbox, it stores an erased user again."""
 
     send: Send
     addresses: dict[str, set[Place]]
@@ -207,7 +207,7 @@ class Row:
         if self.send.at is None or just_before(self.send.at) <= world.now:
             del world.later[self.send.name]
             for person, places in self.addresses.items():
-                if places and world.user(person) is None:
+                if (places or self.send.channel == "inbox") and world.user(person) is None:
                     world.store(person, places)
             self.send.accept(world, self.addresses)
 

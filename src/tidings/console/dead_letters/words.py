@@ -36,7 +36,7 @@ CAUSES: Final = {
     ),
     Reason.OUTCOME_UNKNOWN: CauseExplanation(
         "It may or may not have been delivered",
-        "The provider stopped responding, and the template allows no second attempt. A replay may be one.",
+        "The provider stopped responding, and the template allows no retry. A replay may arrive twice.",
     ),
     Reason.UNKNOWN_USER: CauseExplanation("The user does not exist", "Add the user, then replay."),
     **{
@@ -96,7 +96,7 @@ SKIPPED: Final = {
     "template_lacks_channel": "with a template without this channel",
     "archived_template": "with an archived template",
     "unreadable_dead_letter": "not from Tidings",
-    "redacted_dead_letter": "with content that was deleted after its retention period",
+    "redacted_dead_letter": "with content that was deleted",
     "unknown_dead_letter": "discarded in the meantime",
     "internal_error": "stopped by an internal error (see the logs)",
 }
