@@ -24,6 +24,7 @@ RELEASE = "1aa48a8"
 SECOND_FORMAT = "e590bf7"
 """The last commit that stores data in the second format."""
 THIRD_FORMAT = "cc78712"
+FOURTH_FORMAT = "ec478a4"
 DESTINATION = {"provider": "webhook", "address": "https://hooks.example.com/of-ada"}
 """Tests store it, and send nothing there."""
 ROWS = Path(__file__).with_name("first_release") / "rows.sql"

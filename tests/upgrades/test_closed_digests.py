@@ -23,13 +23,14 @@ from tidings.gateway.app import open_app
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.broker import open_broker
 from tidings.kit.broker.port import Message
+from upgrades.conftest import FOURTH_FORMAT
 
 
 async def have(comments, ids, state):
     return await comments.states(*ids) == [state] * len(ids)
 
 
-@pytest.mark.parametrize("release", ["ec478a4"])
+@pytest.mark.parametrize("release", [FOURTH_FORMAT])
 async def test_earlier_gateway_loses_no_event(postgres_admin_url, service_token, process_of_then):
     """It stores the request for a replacement, which ours builds. It closes the digest of the fallbacks."""
     database = await create_migrated_database(postgres_admin_url)

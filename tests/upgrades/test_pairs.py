@@ -3,6 +3,7 @@
 import pytest
 
 from tidings.kit.ids import now
+from upgrades.conftest import FOURTH_FORMAT
 
 ADDRESS = "ada@example.com"
 
@@ -10,7 +11,7 @@ ADDRESS = "ada@example.com"
 @pytest.fixture
 def release():
     """The last release in which PUT stores a second user for an address."""
-    return "ec478a4"
+    return FOURTH_FORMAT
 
 
 async def test_pairs_of_an_earlier_release(users_service, earlier_users_service):

@@ -20,7 +20,7 @@ from tidings.gateway.settings import GatewaySettings
 from tidings.push.settings import PushSettings
 from tidings.templates.settings import TemplatesSettings
 from tidings.users.settings import UsersSettings
-from upgrades.conftest import DESTINATION, RELEASE, SECOND_FORMAT, THIRD_FORMAT, first_database
+from upgrades.conftest import DESTINATION, FOURTH_FORMAT, RELEASE, SECOND_FORMAT, THIRD_FORMAT, first_database
 from upgrades.third_format import assert_whole, stock, use
 
 API_KEY = "tdg_live_" + "o" * 32
@@ -28,6 +28,8 @@ REPLICAS = 2
 PER_SECOND = 10
 AGAIN_SECONDS = 0.2
 LIMIT = 1_200
+RECENT = (THIRD_FORMAT, FOURTH_FORMAT)
+"""The releases that have chat, audiences, schedules and broadcasts."""
 CONTENT = {
     "email": {"subject": "Hello", "text": "Hello {{ name }}"},
     "push": {"title": "Hello", "body": "{{ name }}"},
@@ -168,7 +170,7 @@ async def add_chat(http, user_id, template_id, release):
     """Give the user of the test a destination and a choice for chat, and the template a chat message."""
     await add(http, f"/v1/users/{user_id}/destinations", DESTINATION)
     assert (await http.patch(f"/v1/users/{user_id}/preferences", json={"chat": False})).is_success
-    if release == THIRD_FORMAT:  # the releases before cannot read a template with another channel
+    if release in RECENT:  # the releases before cannot read a template with another channel
         content = {"en": CONTENT | {"chat": {"title": "Hello"}}}
         assert (await http.put(f"/v1/templates/{template_id}", json={"content": content})).is_success
 
@@ -232,7 +234,7 @@ async def all_of(simulator, path):
 @pytest.mark.long
 @pytest.mark.rabbitmq
 @pytest.mark.timeout(LIMIT)
-@pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, THIRD_FORMAT])
+@pytest.mark.parametrize("release", [RELEASE, SECOND_FORMAT, *RECENT])
 async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of_then, release):
     """All processes are replaced twice under load, with a sender and chat in between: each arrives once."""
     template_id = f"upgrade-{release}"
@@ -244,14 +246,14 @@ async def test_rolling_upgrade_and_downgrade(installation, simulator, process_of
         user_id = (await add(http, "/v1/users", {"email": "grace@example.com"}))["id"]
         await add(http, f"/v1/users/{user_id}/tokens", {"provider": "fcm", "token": "phone" * 30})
         await add(http, "/v1/templates", {"id": template_id, "content": {"en": CONTENT}})
-        stored = await stock(http, user_id) if release == THIRD_FORMAT else None
+        stored = await stock(http, user_id) if release in RECENT else None
         enough, sent = asyncio.Event(), []
         sending = asyncio.create_task(keep_sending(http, user_id, template_id, sent, enough))
         await installation.replace_all(SERVICE_PROCESSES.start)
         others = []
         if stored:
             await assert_whole(http, stored)
-            others = await use(http, stored)
+            others = await use(http, stored, has_recipient=release == FOURTH_FORMAT)
         await add_chat(http, user_id, template_id, release)
         there, key = len(sent), await add_brand(http)
         await installation.replace_all(process_of_then)

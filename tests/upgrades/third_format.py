@@ -1,4 +1,4 @@
-"""Data that the release with the third format stores, and how the current release must show and use it."""
+"""Data that releases store since the third format, and how the current release must show and use it."""
 
 from dataclasses import dataclass
 from datetime import timedelta
@@ -57,11 +57,14 @@ async def assert_whole(http, stored):
         assert within(await call(http, "GET", path), earlier) == earlier, path
 
 
-async def use(http, stored):
-    """Work with the stored data. Returns the ids of the notifications that have arrived."""
+async def use(http, stored, *, has_recipient):
+    """Work with the stored data. Returns the ids of the notifications that have arrived.
+
+    `has_recipient`: the earlier release has recorded the address to which it sent a notification.
+    """
     path = f"notifications/{stored.sent}"
-    assert (await call(http, "GET", path))["recipient"] is None
-    assert "lin@example.com" not in str(await call(http, "GET", f"{path}/content"))
+    assert ((await call(http, "GET", path))["recipient"] is not None) == has_recipient
+    assert ("lin@example.com" in str(await call(http, "GET", f"{path}/content"))) == has_recipient
     for request_id in ("third-1", "third-4"):
         request = NEWS | {"request_id": request_id, "to": "lin@example.com", "dedupe_key": "once"}
         assert (await call(http, "POST", "notifications", request))["id"] == stored.sent
