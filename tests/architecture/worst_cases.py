@@ -23,7 +23,7 @@ SHORT, LONG = 1_000, 16_000
 NOTICEABLE = 0.0001
 """Seconds of CPU. Shorter times are not examined further."""
 ENDLESS = 0.25
-"""Seconds of CPU after which a scan is stopped: hundreds of times the duration of a linear one."""
+"""Seconds of CPU after which the scan of a short text is stopped: many times the duration of a linear one."""
 Scan = Callable[[Any], object]
 
 
@@ -43,11 +43,11 @@ def _scan(pattern: re.Pattern[Any], method: str) -> Scan:
     return lambda text: sum(1 for _ in pattern.finditer(text))
 
 
-def _seconds(scan: Scan, text: Any) -> float:
+def _seconds(scan: Scan, text: Any, limit: float = ENDLESS) -> float:
     """The CPU time of a scan, which is stopped if it takes too long."""
     began = thread_time()
     before = signal.signal(signal.SIGVTALRM, _stop)
-    signal.setitimer(signal.ITIMER_VIRTUAL, ENDLESS)
+    signal.setitimer(signal.ITIMER_VIRTUAL, limit)
     try:
         scan(text)
     except _Endless:
@@ -71,8 +71,9 @@ def _grows(scan: Scan, pattern: re.Pattern[Any], pieces: tuple[str, str, str]) -
     short = min(_seconds(scan, _text(pattern, pieces, SHORT)) for _ in range(3))
     if short <= NOTICEABLE:  # the first scan was disturbed, and such a short time is no measure
         return False
+    allowed = 64 * short
     # A disturbance only makes a scan slower, so the first fast one decides.
-    return all(_seconds(scan, _text(pattern, pieces, LONG)) > 64 * short for _ in range(3))
+    return all(_seconds(scan, _text(pattern, pieces, LONG), allowed + ENDLESS) > allowed for _ in range(3))
 
 
 def _text(pattern: re.Pattern[Any], pieces: tuple[str, str, str], size: int) -> Any:

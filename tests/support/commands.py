@@ -13,7 +13,8 @@ from click.testing import CliRunner
 
 from tidings.cli.app import app
 
-COMMAND_SECONDS = 60.0
+COMMAND_SECONDS = 280.0
+"""It only ends a command that hangs. On a slow machine, `tidings demo` needs more than a minute."""
 
 
 @contextmanager
