@@ -146,6 +146,13 @@ FAULTS = [
         ],
     ),
     Story(
+        "a message that is cancelled during a pause is not replaced",
+        [
+            *[Store("ada"), QuietHours("ada", 8, 13), Broadcast("b"), Steer("b", "pause")],
+            *[CancelFor("ada", "b"), Steer("b", "resume")],
+        ],
+    ),
+    Story(
         "a broadcast's retry includes a corrected address",
         [Store("ada"), Trouble("ada", "bounce"), Broadcast("b"), Move("ada", ("new",)), Steer("b", "retry")],
     ),

@@ -61,6 +61,13 @@ class Mailing:
                 self.remaining.append(message.user)
         world.cancel([message for message in world.messages if message.name == self.name])
 
+    def cancel_replacement(self, messages: list[Message]) -> None:
+        """Cancel one user's messages. If a pause has ended the last one, nothing replaces it."""
+        for message in [one for one in messages if not one.is_extra][-1:]:
+            if message.state is State.REPLACED and message.user in self.remaining:
+                message.state = State.CANCELLED
+                self.remaining.remove(message.user)
+
     def retry(self, world: World) -> None:
         """Send to the failed recipients again, unless their present address has bounced."""
         for message in {message.user.number: message for message in self.messages(world)}.values():

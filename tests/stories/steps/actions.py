@@ -56,7 +56,10 @@ class CancelFor(Action):
             await app.call("POST", f"/v1/notifications/{record['id']}/cancel", {}, allow=TOO_LATE)
 
     def apply(self, world):
-        world.cancel(_messages(world, self.who, self.name, self.channel))
+        messages = _messages(world, self.who, self.name, self.channel)
+        world.cancel(messages)
+        if self.name in world.broadcasts:
+            world.broadcasts[self.name].cancel_replacement(messages)
 
 
 class SteerSchedule(Action):
