@@ -39,12 +39,13 @@ async def test_cancelling_a_large_group(discussion, admin):
 
 
 async def test_held_event(discussion, admin):
-    """It is explained and exported, and is not a backlog however long it has waited."""
+    """It is explained and exported, and is not a backlog while its window of two hours lasts."""
     ada = await discussion.person("1")
     event = await discussion.comment("1", "Still here")
     await admin.execute(
-        "update notifications set accepted_at = now() - interval '6 days' where id = $1", event
+        "update notifications set accepted_at = now() - interval '1 hour' where id = $1", event
     )
+    await discussion.gateway.run("digest_periods")
     explained = await discussion.read(event, "/explain")
     assert explained["summary"].startswith("It is held for a digest")
     assert (explained["steps"][-1]["step"], explained["steps"][-1]["verdict"]) == ("digest", "waits")
