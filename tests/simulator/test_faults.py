@@ -97,11 +97,12 @@ async def test_drop_connection_loses_email(simulator: Simulator, stage: str) -> 
 
 
 async def test_smtp_fault_only_affects_matching_recipients(simulator: Simulator) -> None:
-    """`match` limits a fault to recipients that contain the text."""
+    """`match` limits a fault to recipients that contain the text, in upper or lower case."""
     await put(simulator, {"provider": "smtp", "smtp_code": 550, "match": "bob@"})
     await send(simulator, "ada@example.com")
-    with pytest.raises(aiosmtplib.SMTPRecipientRefused):
-        await send(simulator, "bob@example.com")
+    for address in ("bob@example.com", "BOB@example.com"):
+        with pytest.raises(aiosmtplib.SMTPRecipientRefused):
+            await send(simulator, address)
 
 
 async def test_fault_rate(simulator: Simulator) -> None:

@@ -168,14 +168,14 @@ class Faults:
     ) -> F | None:
         """The fault of this kind that occurs now, if any.
 
-        Its `match` is compared with the `subjects`, and its `sender` with the From of the `emails`.
+        Its `match` is compared with the `subjects`, ignoring case, and its `sender` with the `emails`' From.
         """
         for name, fault in self._faults.items():
             if not isinstance(fault, kind) or not fits(fault):
                 continue
             if fault.times is not None and self._fired[name] >= fault.times:
                 continue
-            if fault.match and not any(fault.match in subject for subject in subjects):
+            if fault.match and not any(fault.match.lower() in subject.lower() for subject in subjects):
                 continue
             if fault.sender and not any(fault.sender in _sender_of(email) for email in emails):
                 continue
