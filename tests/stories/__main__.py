@@ -2,6 +2,7 @@
 
 import argparse
 import asyncio
+import multiprocessing
 import sys
 import time
 from concurrent.futures import ProcessPoolExecutor, as_completed
@@ -28,7 +29,8 @@ def main() -> int:
     seeds = range(arguments.first_seed, arguments.first_seed + arguments.count)
     parts = [seeds[start : start + STORIES_ON_A_STAGE] for start in range(0, len(seeds), STORIES_ON_A_STAGE)]
     total, began = Result(), time.monotonic()
-    with ProcessPoolExecutor() as pool:
+    # Forked processes would all choose the same ports.
+    with ProcessPoolExecutor(mp_context=multiprocessing.get_context("spawn")) as pool:
         for finished in as_completed(pool.submit(play_seeds, part) for part in parts):
             total += finished.result()
             show(f"After {time.monotonic() - began:.0f} s: {total}")
