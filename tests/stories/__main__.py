@@ -1,24 +1,14 @@
 """Plays random stories, on one stage for each core. Exits with 1 if a story fails."""
 
 import argparse
-import asyncio
 import multiprocessing
 import sys
 import time
 from concurrent.futures import ProcessPoolExecutor, as_completed
 
-from stories.chance import invent
-from stories.play import Result, play
+from stories.play import Result, play_seeds, show
 
 STORIES_ON_A_STAGE = 500
-
-
-def show(text: str) -> None:
-    print(text, end="\n\n", flush=True)  # noqa: T201 - a command
-
-
-def play_seeds(seeds: range) -> Result:
-    return asyncio.run(play([invent(seed) for seed in seeds], show))
 
 
 def main() -> int:

@@ -6,6 +6,7 @@ from dataclasses import astuple, dataclass, field
 from datetime import timedelta
 
 from stories.application import Application
+from stories.chance import invent
 from stories.clock import START
 from stories.performance import TEXT, Performance
 from stories.stage import Stage, open_stage
@@ -57,6 +58,15 @@ async def play(stories: list[Story], report: Callable[[str], None] = lambda _: N
         verdicts=sum(len(one.judge.verdicts) for one in cast),
         doubted=sum(len(one.judge.doubted) for one in cast),
     )
+
+
+def play_seeds(seeds: range) -> Result:
+    """Play random stories, and print each failure as soon as it is known."""
+    return asyncio.run(play([invent(seed) for seed in seeds], show))
+
+
+def show(text: str) -> None:
+    print(text, end="\n\n", flush=True)  # noqa: T201 - for a command
 
 
 @dataclass
