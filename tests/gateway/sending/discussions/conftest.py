@@ -1,5 +1,7 @@
 """Comments on topics, with followers, a digest and a real email service."""
 
+import asyncio
+from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from datetime import timedelta
 from itertools import count
@@ -20,6 +22,15 @@ TEMPLATES = {
     "remarks": ("remarks", "{{ count }}: {% for event in events %}{{ event.variables.text }} {% endfor %}"),
     "mention": ("general", "{{ text }}"),
 }
+CLOSER_WAITS = """
+select exists (
+    select from pg_locks digest_key join pg_locks wanted using (pid)
+    where digest_key.locktype = 'advisory' and wanted.locktype in ('tuple', 'transactionid')
+        and not wanted.granted
+        and digest_key.database = (select oid from pg_database where datname = current_database())
+)
+"""
+"""Only the closer locks a digest's key. The job `digest_periods` may wait for the same events before it."""
 _numbers = count()
 
 
@@ -112,3 +123,21 @@ async def comments(world: World) -> None:
 def discussion(caller: Gateway, admin: asyncpg.Connection, world: World, comments: None) -> Discussion:
     del comments
     return Discussion(caller, admin, world)
+
+
+@pytest.fixture
+async def closing(discussion, engines):
+    """Closes a digest. The block runs after the gateway has read the user, and before the first attempt."""
+    other = await asyncpg.connect(engines.admin_url, server_settings={"search_path": "gateway"})
+
+    @asynccontextmanager
+    async def close(events):
+        async with other.transaction():
+            await other.execute("select from notifications where id = $1 for key share", events[0])
+            task = asyncio.create_task(discussion.close(*events))
+            await eventually(lambda: other.fetchval(CLOSER_WAITS))
+            yield
+        await task
+
+    yield close
+    await other.close()

@@ -1,11 +1,8 @@
 """The events of a closed digest are judged one by one, at each attempt, replay and repeat."""
 
-import asyncio
-from contextlib import asynccontextmanager
 from urllib.parse import urlsplit
 from uuid import UUID, uuid4
 
-import asyncpg
 import httpx
 import pytest
 
@@ -17,26 +14,6 @@ from tidings.delivery.ledger import open_ledger
 from tidings.delivery.ledger_entries import Claim, UnconfirmedSend
 from tidings.kit.cache import open_redis
 from users.pages import page_of
-
-IS_AWAITED = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
-
-
-@pytest.fixture
-async def closing(discussion, engines):
-    """Closes a digest. The block runs after the gateway has read the user, and before the first attempt."""
-    other = await asyncpg.connect(engines.admin_url, server_settings={"search_path": "gateway"})
-
-    @asynccontextmanager
-    async def close(events):
-        async with other.transaction():
-            await other.execute("select from notifications where id = $1 for key share", events[0])
-            task = asyncio.create_task(discussion.close(*events))
-            await eventually(lambda: other.fetchval(IS_AWAITED))
-            yield
-        await task
-
-    yield close
-    await other.close()
 
 
 async def address_of(discussion, user_id):

@@ -4,10 +4,10 @@ import asyncio
 from datetime import timedelta
 from urllib.parse import quote
 
-import asyncpg
 import pytest
 
 from gateway.conftest import TEST_API_KEY
+from gateway.sending.discussions.test_closed_digests import parked
 from support.polling import eventually
 from tidings.kit.ids import now
 
@@ -18,24 +18,6 @@ IS_BLOCKED = (
 
 async def leave(discussion, user_id, topic=""):
     return await discussion.call("DELETE", f"users/{user_id}/topics", topic=discussion.prefix + topic)
-
-
-@pytest.fixture
-async def park(discussion, engines):
-    """Closes a digest just before the user's quiet hours begin, so that the worker parks it."""
-    other = await asyncpg.connect(engines.admin_url, server_settings={"search_path": "gateway"})
-    is_awaited = "select exists (select from pg_locks where pg_backend_pid() = any(pg_blocking_pids(pid)))"
-
-    async def close(user_id, events):
-        async with other.transaction():
-            await other.execute("select from notifications where id = $1 for key share", events[0])
-            closing = asyncio.create_task(discussion.close(*events))
-            await eventually(lambda: other.fetchval(is_awaited))
-            await discussion.sleep(user_id)
-        return (await discussion.wait_for(await closing, "parked"))["id"]
-
-    yield close
-    await other.close()
 
 
 async def test_removal_from_a_prefix(discussion):
@@ -105,11 +87,11 @@ async def test_late_event_of_a_gateway_that_died(discussion, admin):
     assert await discussion.states(late, new) == ["cancelled", "scheduled"]
 
 
-async def test_closed_digest_is_replaced(discussion, park):
+async def test_closed_digest_is_replaced(discussion, closing):
     """The other events get one new digest, also after two removals at once. The old one cannot be sent."""
     ada = await discussion.person("1", "2", "3")
     events = [await discussion.comment(topic, f"on{topic}") for topic in "1233"]
-    old = await park(ada, events)
+    old = await parked(discussion, closing, ada, events)
     await asyncio.gather(leave(discussion, ada, "1"), leave(discussion, ada, "2"))
     new = (await discussion.read(events[2]))["digest_id"]
     await discussion.wait_for(new, "parked")
@@ -121,11 +103,11 @@ async def test_closed_digest_is_replaced(discussion, park):
     assert (await discussion.gateway.post(f"/v1/notifications/{old}/repeat", json={})).status_code == 410
 
 
-async def test_replacing_a_digest_survives_a_crash(discussion, admin, park):
+async def test_replacing_a_digest_survives_a_crash(discussion, admin, closing):
     """If the digest was cancelled, but not replaced, a repeated request replaces it."""
     ada = await discussion.person("1", "2")
     events = [await discussion.comment(topic) for topic in "122"]
-    old = await park(ada, events)
+    old = await parked(discussion, closing, ada, events)
     await admin.execute("insert into withdrawn_digests values ($1, $2)", old, ada)
     await discussion.call("POST", f"notifications/{old}/cancel")
     await leave(discussion, ada, "1")
