@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from chat.posting import Posting
 from support.answering import answering, http
 from support.polling import eventually
+from support.servers import PATIENCE
 from tidings.chat.app import open_app
 from tidings.chat.settings import ChatSettings
 from tidings.contracts.codes import Priority, Reason, Status
@@ -26,6 +27,14 @@ async def user_with(posting: Posting, *rooms: str) -> str:
 
 def fault(room: str, status: int, **more: object) -> dict[str, object]:
     return {"provider": "webhook", "match": room, "status": status, **more}
+
+
+def finishing(settings: ChatSettings, **changed: object) -> ChatSettings:
+    """The settings of a worker that finishes its deliveries before it stops.
+
+    A delivery that is cancelled as it gets its turn would block the room for a request's time limit.
+    """
+    return replace(settings, shutdown_seconds=PATIENCE, **changed)
 
 
 async def requests(posting: Posting) -> list[int]:
@@ -189,7 +198,7 @@ async def test_further_attempts_apply_to_a_destination_that_had_none_left(
     """If `max_attempts` is raised while the message waits for another room, both rooms get it."""
     broken, busy = names(2)
     await posting.faults(fault(broken, 500), fault(busy, 429, retry_after=1))
-    async with open_app(replace(chat_settings, max_attempts=1)):
+    async with open_app(finishing(chat_settings, max_attempts=1)):
         (message,) = await posting.post(await user_with(posting, broken, busy))
         await step(posting, message, Status.FAILED)
     await posting.faults()
@@ -203,7 +212,7 @@ async def test_retry_survives_an_outage_of_the_template_service(
     """One room has the message. The other still gets it, although a worker could not prepare its retry."""
     working, busy = names(2)
     await posting.faults(fault(busy, 429, retry_after=1))
-    async with open_app(chat_settings):
+    async with open_app(finishing(chat_settings)):
         (message,) = await posting.post(await user_with(posting, working, busy))
         await step(posting, message, Status.SENT)
     await posting.faults()
