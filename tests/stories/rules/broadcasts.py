@@ -92,7 +92,7 @@ BROADCASTS = [
     ),
     story("a retry leaves out a replay", REJECT, Broadcast("m"), ACCEPT, Replay("ada"), Steer("m", "retry")),
     story(
-        "a replay waits for a resume",
+        "a replay only works after a resume",
         QUIET[1],
         REJECT,
         Broadcast("m", BOTH),

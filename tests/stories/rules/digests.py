@@ -22,7 +22,7 @@ from stories.story import Story
 DIGESTS = [
     *(
         Story(
-            f"a digest each {every}",
+            f"a digest each {every} at UTC{zone:+}",
             [
                 Store("ada", zone=zone),
                 Every("ada", every),
@@ -33,7 +33,7 @@ DIGESTS = [
         )
         for every, zone in [("now", 0), ("hour", 0), ("day", 0), ("day", 9), ("week", 0), ("week", -5)]
     ),
-    story("a digest is due after its first event", *events("m"), Until("outage"), *events("n")),
+    story("a later event joins the open digest", *events("m"), Until("outage"), *events("n")),
     story("a digest becomes weekly", *events("m", "n"), Every("ada", "week")),
     story("a digest is wanted now", Every("ada", "week"), *events("m", "n"), Every("ada", "now")),
     story(

@@ -70,7 +70,7 @@ REQUESTS = [
     story("a fallback that is not needed", Send("m", channel="push", fallback="email")),
     story("a fallback after a suppression", NO, Send("m", fallback="sms")),
     story("a fallback after a failure", REJECT, Send("m", fallback="sms"), ACCEPT, Replay("ada")),
-    story("a fallback after quiet hours", QuietHours("ada", 8, 20), Send("m", fallback="inbox")),
+    story("a fallback during quiet hours", QuietHours("ada", 8, 20), Send("m", fallback="inbox")),
     story("a fallback counts from send_at", Send("m", at="afternoon", fallback="sms", unless="displayed")),
     story(
         "a fallback of what was seen",

@@ -20,7 +20,7 @@ TOPICS = [
         Mute("ada", "acme/"),
     ),
     story("a mute of a long prefix", Mute("ada", "acme/a/"), *on_topics("acme/a/b/c", "acme/a", "acme/b/c")),
-    story("a mute leaves users out", Mute("ada", "acme/a"), *of_each_kind(topic="acme/a")),
+    story("a mute of one topic", Mute("ada", "acme/a"), *of_each_kind(topic="acme/a")),
     story("a mute of one channel", Mute("ada", "acme/a", "sms"), *of_each_kind(topic="acme/a")),
     story(
         "a mute ends",
