@@ -76,7 +76,7 @@ def _is_probed(world: World, message: Message) -> bool:
 
 
 def _attempt(world: World, message: Message) -> None:
-    state = verdict(message, world.consent, world.now)
+    state, message.handled = verdict(message, world.consent, world.now), world.now
     if state is State.STOPPED and _may_not_know_bounce(world, message):
         state = State.FAILED
     if state is State.WAITING:

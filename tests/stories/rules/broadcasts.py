@@ -50,6 +50,11 @@ BROADCASTS = [
         Move("bo", ("other",)),
     ),
     story(
+        "a message that fails without an attempt counts for the warm-up",
+        Suppress("ada", "chat"),
+        Broadcast("m", BOTH, "chat", warm_up="hour"),
+    ),
+    story(
         "a warming broadcast is stopped",
         Broadcast("m", BOTH, warm_up="hour"),
         Steer("m", "stop"),
