@@ -57,8 +57,11 @@ select count(*) from tidings_outbox
 where case when status in ('waiting', 'sending') then send_at <= $1 else check_at <= $2 end
 """
 _PUBLISHED = "select pg_sequence_last_value(pg_get_serial_sequence('broker.message', 'seq')::regclass)"
-_CANCELLED = "select count(*) from notifications where status = 'cancelled'"
-"""A cancellation publishes nothing, but a warming broadcast may use the free place at its next look."""
+_SILENT_CHANGES = """
+select (select count(*) from notifications where status = 'cancelled'),
+       (select array_agg((status, listing_at is null)::text order by id) from broadcasts)
+"""
+"""Cancelling and listing publish nothing, but they can give a broadcast work for its next look."""
 
 
 class Settler:
@@ -90,10 +93,10 @@ class Settler:
             limit = max(goal, self._clock.now()) + LONGEST_SETTLING
             while True:
                 published = await self._database.fetchval(_PUBLISHED)
-                cancelled = await self._database.fetchval(_CANCELLED)
+                silent = await self._database.fetchrow(_SILENT_CHANGES)
                 await self._step(max(POLL, goal - self._clock.now()))
                 had_work = await self._finish_work(down, limit, LONGEST_PAUSE if recovering else SOON)
-                had_work |= cancelled != await self._database.fetchval(_CANCELLED)
+                had_work |= silent != await self._database.fetchrow(_SILENT_CHANGES)
                 # A channel that is down reports its probes for as long as the outage lasts.
                 if not had_work and (down or published == await self._database.fetchval(_PUBLISHED)):
                     return
