@@ -168,7 +168,7 @@ class Faults:
     ) -> F | None:
         """The fault of this kind that occurs now, if any.
 
-        Its `match` is compared with the `subjects`, ignoring case, and its `sender` with the `emails`' From.
+        Ignoring case, its `match` is compared with the `subjects`, and its `sender` with the `emails`' From.
         """
         for name, fault in self._faults.items():
             if not isinstance(fault, kind) or not fits(fault):
@@ -177,7 +177,7 @@ class Faults:
                 continue
             if fault.match and not any(fault.match.lower() in subject.lower() for subject in subjects):
                 continue
-            if fault.sender and not any(fault.sender in _sender_of(email) for email in emails):
+            if fault.sender and not any(fault.sender.lower() in _sender_of(email) for email in emails):
                 continue
             if random.random() < fault.rate:  # noqa: S311 - chance, not secrecy
                 self._fired[name] += 1
@@ -186,4 +186,4 @@ class Faults:
 
 
 def _sender_of(email: bytes) -> str:
-    return str(BytesHeaderParser().parsebytes(email)["From"] or "")
+    return str(BytesHeaderParser().parsebytes(email)["From"] or "").lower()
