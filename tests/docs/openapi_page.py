@@ -1,19 +1,25 @@
 """The text of docs/openapi.json, the copy of `/schema/openapi.json`. It needs no server."""
 
 import json
+from copy import deepcopy
 from importlib import import_module
 from pathlib import Path
 
 from tidings.gateway.front.schema.documents import SERVICES, forwarded_part, whole_api
 from tidings.gateway.routes import API
+from tidings.gateway.sending.schedules.examples import SCHEDULE
 
 PAGE = Path(__file__).parents[2] / "docs" / "openapi.json"
 LEVELS = 5
 
 
 def as_copy(document):
-    """A description as the text of the copy, which has the version of the API instead of the release."""
-    return _text(document | {"info": document["info"] | {"version": "1"}}) + "\n"
+    """A description as the text of the copy, which depends neither on the release nor on today's date."""
+    copy = deepcopy(document)
+    copy["info"]["version"] = "1"
+    bodies = copy["paths"]["/v1/schedules"]["post"]["requestBody"]["content"]["application/json"]
+    bodies["examples"]["example"]["value"]["start_at_local"] = SCHEDULE.start_at_local.isoformat()
+    return _text(copy) + "\n"
 
 
 def _text(node, depth=0):

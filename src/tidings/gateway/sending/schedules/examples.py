@@ -1,6 +1,6 @@
 """Examples in the API description: a reminder on Monday morning, in the recipient's time zone."""
 
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
 from uuid import UUID
 
 import msgspec
@@ -18,14 +18,14 @@ from tidings.contracts.schedules import (
 from tidings.gateway.history.search.examples import USER_ID
 from tidings.kit.ids import now
 
-AT = now().replace(hour=12, minute=0, second=0, microsecond=0)
-"""Today, because a schedule with a start more than a year ago is rejected."""
-NEXT = AT.replace(hour=9) + timedelta(days=7 - AT.weekday())
+AT = datetime(2026, 12, 26, 12, tzinfo=UTC)
+NEXT = datetime(2026, 12, 28, 9, tzinfo=UTC)
 
 NEW = NewSchedule(
     name="Weekly reminder",
     rrule="FREQ=WEEKLY;BYDAY=MO",
-    start_at_local=NEXT.replace(tzinfo=None),
+    # Today, so that the request works when it is copied. A start more than a year ago is rejected.
+    start_at_local=datetime.combine(now().date(), NEXT.time()),
     notification=RecurringNotification(
         channel=Channel.EMAIL,
         to="ada@example.com",
@@ -36,7 +36,7 @@ SCHEDULE = Schedule(
     id=UUID("01990c3e-9a4b-7e52-b3c1-7d5e2f8a6b91"),
     name=NEW.name,
     rrule=NEW.rrule,
-    start_at_local=NEW.start_at_local,
+    start_at_local=NEXT.replace(tzinfo=None),
     notification=msgspec.structs.replace(NEW.notification, to=None, user_id=USER_ID),
     status=ScheduleStatus.ACTIVE,
     next_at=[NEXT + weeks * timedelta(days=7) for weeks in range(5)],
