@@ -133,8 +133,8 @@ class Mailing:
             end = end if message.accepted < end else message.accepted + self.warm_up
         begin = end - self.warm_up if world.now < end else end
         counted = (one for one in messages if one.state in (State.SENT, State.FAILED))
-        sent = [one for one in counted if one.handled >= begin]
-        if any(one.accepted >= begin for one in sent):
+        in_period = [one for one in counted if one.handled >= begin]
+        if any(one.accepted >= begin for one in in_period):
             return True
         # After a jump of the clock, an older message may have been sent just before the period began.
-        return any(world.now - one.handled < self.warm_up for one in sent) and world.doubts.maybe()
+        return any(world.now - one.handled < self.warm_up for one in in_period) and world.doubts.maybe()

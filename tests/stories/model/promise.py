@@ -73,7 +73,7 @@ class Message:
     attempted: float | None = None
     """When a provider last got it."""
     handled: float | None = None
-    """When a worker last took it. It can fail without an attempt."""
+    """When a worker last handled the message, which can fail without an attempt."""
     reached: set[Place] = field(default_factory=set)
     bounced: set[Place] = field(default_factory=set)
     has_dead_letter: bool = False

@@ -22,7 +22,7 @@ from stories.story import Story
 DIGESTS = [
     *(
         Story(
-            f"a digest each {every} at UTC{zone:+}",
+            "events are sent immediately" if every == "now" else f"a digest each {every} at UTC{zone:+}",
             [
                 Store("ada", zone=zone),
                 Every("ada", every),
