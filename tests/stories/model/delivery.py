@@ -26,6 +26,8 @@ def settle(world: World) -> None:
                 continue
             if not message.events or digests.still_stands(world, message):
                 _attempt(world, message)
+    for message in world.messages:
+        message.is_parked = world.is_due(message)
 
 
 def _due_in_order(world: World) -> list[Message]:
@@ -111,6 +113,14 @@ def _recent(world: World, user: User) -> list[Message]:
     return [message for message in attempted if user.cap.channel in (None, message.channel)]
 
 
+def _being_tried(world: World, user: User) -> list[Message]:
+    """The messages that meet an outage now. Each has a place under the cap until its attempt has failed."""
+    fresh = (one for one in world.of(user) if world.is_due(one) and world.is_down(one) and not one.is_parked)
+    return [
+        one for one in fresh if _is_under_cap(one) and verdict(one, world.consent, world.now) is State.SENT
+    ]
+
+
 def _is_capped(world: World, message: Message) -> bool:
     """The manual does not say whether required messages count, or those that no provider has accepted."""
     if not _is_under_cap(message):
@@ -118,7 +128,8 @@ def _is_capped(world: World, message: Message) -> bool:
     recent = [other for other in _recent(world, message.user) if other is not message]
     if sum(other.state is State.SENT and not other.required for other in recent) >= message.user.cap.most:
         return True
-    return len(recent) >= message.user.cap.most and world.doubts.maybe()
+    places = {other.number for other in recent + _being_tried(world, message.user)} - {message.number}
+    return len(places) >= message.user.cap.most and world.doubts.maybe()
 
 
 def _hand_to_provider(world: World, message: Message) -> None:

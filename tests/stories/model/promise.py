@@ -74,6 +74,8 @@ class Message:
     """When a provider last got it."""
     handled: float | None = None
     """When a worker last handled the message, which can fail without an attempt."""
+    is_parked: bool = False
+    """Whether it already waits for the end of an outage."""
     reached: set[Place] = field(default_factory=set)
     bounced: set[Place] = field(default_factory=set)
     has_dead_letter: bool = False

@@ -53,7 +53,7 @@ class World:
     def add_like(self, message: Message, **changes) -> Message:
         """A new message with the same content, which is due immediately and is never held."""
         fresh = {"state": State.WAITING, "accepted": self.now, "due": self.now, "may_be_held": False}
-        unsent = {"attempts": 0, "attempted": None, "reached": set(), "bounced": set()}
+        unsent = {"attempts": 0, "attempted": None, "is_parked": False, "reached": set(), "bounced": set()}
         return self.add(
             replace(
                 message, **fresh | unsent | {"first": None, "seen": False, "has_dead_letter": False} | changes

@@ -72,6 +72,14 @@ TIMES = [
     story("a retry counts once for a cap", Cap("ada", 1, "day"), DEFER, Send("m"), ACCEPT),
     story("a stopped message does not count for a cap", Cap("ada", 1, "day"), NO, Send("m"), YES, Send("n")),
     story(
+        "a message may count for a cap while it meets an outage",
+        *[Cap("ada", 1, "day"), Until("outage"), Send("m", channel="push", also="inbox")],
+    ),
+    story(
+        "a message that waits in an outage does not count for a cap",
+        *[Cap("ada", 1, "day"), Until("outage"), Send("m", channel="push"), Send("n", channel="inbox")],
+    ),
+    story(
         "a digest counts once for a cap",
         Cap("ada", 2, "day"),
         *events("m", "n"),
