@@ -56,8 +56,10 @@ LONGEST_FILES = (
     "tests/deploy/test_server.py",
 )
 """Their long tests come next, for the same reason. The first ones compute while those of `@real` wait."""
-BEFORE_MIDNIGHT_SECONDS = 45
-"""No test starts this shortly before midnight in UTC, when the servers reset all daily limits."""
+CRITICAL_HOURS = (0, 8)
+"""The hours in UTC at which the servers reset all daily limits, and at which digests are due by default."""
+BEFORE_CRITICAL_SECONDS = 45
+"""No test starts this shortly before a critical hour."""
 
 _UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _WATCH = pytest.StashKey[subprocess.Popen[bytes]]()
@@ -173,23 +175,23 @@ def _order(item: pytest.Item) -> tuple[bool, int, bool, bool, str]:
     )
 
 
-def _until_midnight() -> float:
-    """The seconds until midnight if it is near, and otherwise 0."""
-    left = -time.time() % 86_400
-    return left if left < BEFORE_MIDNIGHT_SECONDS else 0
+def _until_critical_hour() -> float:
+    """The seconds until a critical hour if it is near, and otherwise 0."""
+    left = min((hour * 3_600 - time.time()) % 86_400 for hour in CRITICAL_HOURS)
+    return left if left < BEFORE_CRITICAL_SECONDS else 0
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Function) -> None:
-    """Only tests near midnight get the fixture that waits, because it would slow down all others."""
-    if _until_midnight():
-        item.fixturenames.append("_next_day")
+    """Only tests near a critical hour get the fixture that waits, because it would slow down all others."""
+    if _until_critical_hour():
+        item.fixturenames.append("_after_critical_hour")
 
 
 @pytest.fixture
-async def _next_day() -> None:
-    """Waits for midnight, while the services in this process keep running."""
-    await asyncio.sleep(_until_midnight())
+async def _after_critical_hour() -> None:
+    """Waits for the critical hour, while the services in this process keep running."""
+    await asyncio.sleep(_until_critical_hour())
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -253,11 +253,13 @@ async def test_choosing_now_sends_what_waits(comments):
 
 async def test_waiting_events_follow_the_frequency_and_the_time_zone(comments):
     """Waiting events get the time of a new choice, of a new time zone, and of the default again."""
-    await comments.change_user(time_zone=TOKYO.key)
+    # In these zones, 08:00 is one of the `CRITICAL_HOURS`, so the digest cannot become due during the test.
+    zones = ZoneInfo("Asia/Singapore"), ZoneInfo("Africa/Abidjan")
+    await comments.change_user(time_zone=zones[0].key)
     [event] = await comments.send()
     first = await comments.time_of(event)
     await comments.choose(every="week")
-    for zone in (TOKYO, LAGOS):
+    for zone in zones:
         await comments.change_user(time_zone=zone.key)
         await comments.site.gateway.run("moves")
         due = (await comments.time_of(event)).astimezone(zone)
