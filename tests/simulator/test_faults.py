@@ -7,7 +7,7 @@ import pytest
 
 from simulator.running import Simulator
 
-RAW = b"Subject: test\r\n\r\nHello\r\n"
+RAW = b"From: News@Shop.example\r\nSubject: test\r\n\r\nHello\r\n"
 
 
 async def put(simulator: Simulator, *faults: dict[str, Any]) -> None:
@@ -103,6 +103,15 @@ async def test_smtp_fault_only_affects_matching_recipients(simulator: Simulator)
     for address in ("bob@example.com", "BOB@example.com"):
         with pytest.raises(aiosmtplib.SMTPRecipientRefused):
             await send(simulator, address)
+
+
+async def test_fault_only_affects_matching_senders(simulator: Simulator) -> None:
+    """`sender` limits a fault to emails whose From contains the text, in upper or lower case."""
+    refusal = {"provider": "smtp", "smtp_code": 554, "stage": "data"}
+    await put(simulator, refusal | {"sender": "@club."}, refusal | {"sender": "news@SHOP."})
+    with pytest.raises(aiosmtplib.SMTPDataError):
+        await send(simulator)
+    assert await fired(simulator) == [0, 1]
 
 
 async def test_fault_rate(simulator: Simulator) -> None:
