@@ -14,6 +14,7 @@ from stories.steps.facts import (
     Turn,
     Unsubscribe,
 )
+from stories.steps.hiccups import Burst, Hiccup, JoinMovedGroup
 from stories.steps.sending import Broadcast, BroadcastTest, Outbox, Send
 from stories.steps.step import Until
 from stories.story import Story
@@ -157,18 +158,6 @@ FAULTS = [
         [Store("ada"), Trouble("ada", "bounce"), Broadcast("b"), Move("ada", ("new",)), Steer("b", "retry")],
     ),
     Story(
-        "a chat room that fails does not delay the user's other room",
-        [
-            *[
-                Store("ada"),
-                Store("bo"),
-                Move("ada", ("bo", "failing"), "chat"),
-                Trouble("failing", "defer", "chat"),
-            ],
-            *[Send("m", ("bo", "ada"), "chat"), Trouble("failing", None, "chat")],
-        ],
-    ),
-    Story(
         "a variable that is named sender does not split a digest",
         [Store("ada"), *(Send(name, category="comments", sender=name) for name in ("m", "n"))],
     ),
@@ -185,3 +174,42 @@ FAULTS = [
         [*CAPPED_AND_QUIET, Broadcast("m"), Steer("m", "pause"), Steer("m", "resume")],
     ),
 ]
+
+READERS = [Store("ada"), Store("bo"), Store("cy")]
+NEWSLETTER = Broadcast("b", ("ada", "bo", "cy"))
+
+HICCUPS = [
+    Story(
+        "a chat room that fails does not delay the user's other room",
+        [
+            *[Store("ada"), Move("ada", ("busy", "failing"), "chat"), Hiccup("busy", ("throttle",), "chat")],
+            *[
+                Trouble("failing", "defer", "chat", 3600),
+                Send("m", channel="chat"),
+                Trouble("failing", None, "chat"),
+            ],
+        ],
+    ),
+    Story(
+        "a chat retry keeps its place",
+        [
+            Store("ada"),
+            Hiccup("ada", ("error",), "chat"),
+            Burst((Send("down", channel="chat"), Send("up", channel="chat"))),
+        ],
+    ),
+    Story(
+        "a group with two ids gets a message once",
+        [Store("ada"), JoinMovedGroup("ada"), Send("m", channel="chat")],
+    ),
+    # These two play in different acts, so that they share no batch.
+    Story(
+        "a batch keeps its key after a proxy's 502",
+        [*READERS, Until("afternoon"), Hiccup("ada", ("bad gateway",)), NEWSLETTER],
+    ),
+    Story(
+        "a batch keeps its key while its provider throttles",
+        [*READERS, Until("night"), Hiccup("ada", ("lost response", *["throttle"] * 3)), NEWSLETTER],
+    ),
+]
+"""These stories need a stage with short retries, and with a provider that takes batches."""

@@ -69,8 +69,13 @@ class Installation:
 
 
 @asynccontextmanager
-async def open_installation(source: Path, variables: Mapping[str, str]) -> AsyncIterator[Installation]:
-    """An installation whose services run the code in the folder `source`. The simulator is always ours."""
+async def open_installation(
+    source: Path, variables: Mapping[str, str], *, resend: bool
+) -> AsyncIterator[Installation]:
+    """An installation whose services run the code in the folder `source`. The simulator is always ours.
+
+    With `resend`, emails go through that provider instead of SMTP, and `bulk` emails go in batches.
+    """
     async with AsyncExitStack() as stack:
         home, state = Home(stack.enter_context(folder_for_homes())), HomeState()
         home.make()
@@ -81,6 +86,8 @@ async def open_installation(source: Path, variables: Mapping[str, str]) -> Async
         inherited = {name: value for name, value in os.environ.items() if not name.startswith("TIDINGS_")}
         outbox = {"TIDINGS_OUTBOX_DATABASE_URL": shop_url, "TIDINGS_OUTBOX_API_KEY": state.api_key}
         given = inherited | clock.variables | _SETTINGS | outbox | dict(variables)
+        if resend:
+            given["TIDINGS_EMAIL_PROVIDERS_FILE"] = _write_resend(home, ports)
         environment = service_environment(home, state, ports, engines, given)
 
         async def run(name: str, code: Path, *services: str) -> int:
@@ -95,6 +102,13 @@ async def open_installation(source: Path, variables: Mapping[str, str]) -> Async
         processes = ProcessTree([*reversed(loops), *await _pids_of(database_url, valkey)])
         log = home.log_file("all")
         yield Installation(clock, processes, ports, state.api_key, database_url, shop_url, log)
+
+
+def _write_resend(home: Home, ports: Ports) -> str:
+    file = home.root / "resend.toml"
+    url = f"{ports.url('simulator')}/resend"
+    file.write_text(f'[providers.resend]\nkind = "resend"\napi_key = "simulator-key"\nurl = "{url}"\n')
+    return str(file)
 
 
 @contextmanager

@@ -2,13 +2,13 @@
 
 The judge keeps every world that the manual allows, and drops those whose arrivals differ from the real ones.
 If none is left, Tidings has broken its promise: a message went to the wrong place, had the wrong text, or
-came too often, too early, too late or never.
+came too often, too early, too late, out of order or never.
 """
 
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from itertools import islice
+from itertools import islice, product
 
 from stories.model.delivery import settle
 from stories.model.doubts import outcomes
@@ -63,6 +63,7 @@ class Judge:
         self.change(settle)
         self._note_doubts()
         self._keep("arrived", Counter(arrivals), lambda world: Counter(world.arrivals))
+        self._check_order(arrivals)
         for world in self.worlds:
             world.arrivals.clear()
 
@@ -87,6 +88,12 @@ class Judge:
             )
 
         self._keep(f"counted for {name}", Counter(sent=progress["sent"] + progress["delivered"]), expected)
+
+    def _check_order(self, arrivals: list[Arrival]) -> None:
+        for sequence, place in product(self.world.sequences, {one.place for one in arrivals}):
+            names = [one.text.split()[0] for one in arrivals if one.place == place]
+            if [name for name in names if name in sequence] != [name for name in sequence if name in names]:
+                raise BrokenPromise(f"  {place} got {names}, but the promised order is {sequence}")
 
     def _keep(self, what: str, real: Counter, expected: Callable[[World], Counter]) -> None:
         fitting = [world for world in self.worlds if expected(world) == real]

@@ -18,6 +18,8 @@ SETTINGS = {
     "TIDINGS_RETRY_DELAYS": str(RETRY_DELAY * 3600),
     "TIDINGS_MAX_ATTEMPTS": str(MAX_ATTEMPTS),
 }
+FOR_HICCUPS = SETTINGS | {"TIDINGS_RETRY_DELAYS": "5", "resend": True}
+"""Here, a retry comes within its act. So a `Trouble` that defers needs a long `retry_after`."""
 
 
 @dataclass
@@ -42,9 +44,11 @@ class Result:
         )
 
 
-async def play(stories: list[Story], report: Callable[[str], None] = lambda _: None) -> Result:
+async def play(
+    stories: list[Story], report: Callable[[str], None] = lambda _: None, settings: dict = SETTINGS
+) -> Result:
     """Play the stories on a new stage. `report` gets each failure as soon as it is known."""
-    async with open_stage(**SETTINGS) as stage:
+    async with open_stage(**settings) as stage:
         cast = [
             Performance(story, Application(stage, MONDAY, number), report)
             for number, story in enumerate(stories)

@@ -20,8 +20,8 @@ class Story:
 
     @property
     def requests(self) -> list[Send | Broadcast]:
-        """Its requests, also those inside of outbox rows and schedules."""
-        steps = (getattr(step, "send", step) for step in self.steps)
+        """Its requests, also those inside of outbox rows, schedules and bursts."""
+        steps = (one for step in self.steps for one in getattr(step, "sends", [getattr(step, "send", step)]))
         return [step for step in steps if isinstance(step, Send | Broadcast)]
 
     @property

@@ -3,8 +3,8 @@
 import pytest
 
 from stories.chance import invent
-from stories.faults import FAULTS
-from stories.play import play
+from stories.faults import FAULTS, HICCUPS
+from stories.play import FOR_HICCUPS, play
 from stories.rules import RULES
 from stories.table import played_cells
 
@@ -16,10 +16,10 @@ pytestmark = pytest.mark.timeout(1_800)  # seconds; the first test waits for all
 
 @pytest.fixture(scope="module")
 async def result():
-    return await play(STORIES)
+    return await play(STORIES) + await play(HICCUPS, settings=FOR_HICCUPS)
 
 
-@pytest.mark.parametrize("title", [story.title for story in STORIES])
+@pytest.mark.parametrize("title", [story.title for story in [*STORIES, *HICCUPS]])
 def test_story(result, title):
     """Exactly the promised messages arrive, and the records agree with them."""
     if failure := result.failures.get(title):

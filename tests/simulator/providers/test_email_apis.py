@@ -171,6 +171,15 @@ async def test_malformed_response_keeps_email(simulator: Simulator, provider: st
 
 
 @pytest.mark.parametrize("provider", PROVIDERS)
+async def test_bad_gateway_keeps_email(simulator: Simulator, provider: str) -> None:
+    """With `bad_gateway`, the provider has the email, but the caller gets the error page of a proxy."""
+    await put(simulator, provider=provider, bad_gateway=True)
+    answer = await send(simulator, provider)
+    assert (answer.status_code, answer.text) == (502, "<h1>502 Bad Gateway</h1>")
+    assert await kept(simulator) == 1
+
+
+@pytest.mark.parametrize("provider", PROVIDERS)
 async def test_slow_response_is_complete(simulator: Simulator, provider: str) -> None:
     """With `slow_answer_s`, the usual response arrives byte by byte."""
     await put(simulator, provider=provider, slow_answer_s=0.2)
@@ -208,6 +217,7 @@ async def test_fault_only_affects_matching_recipients(simulator: Simulator, prov
         ({"provider": "ses", "error": "MessageRejected", "latency_s": 1}, "`error` needs `status`"),
         ({"provider": "ses", "status": 400, "error": "NoSuchException"}, "NoSuchException"),
         ({"provider": "resend", "status": 500, "malformed_answer": True}, "accepts the email"),
+        ({"provider": "resend", "status": 500, "bad_gateway": True}, "`bad_gateway` excludes"),
         ({"provider": "mailgun", "status": 200}, ">= 400"),
     ],
 )

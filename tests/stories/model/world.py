@@ -25,6 +25,8 @@ class World:
     """The outbox rows and schedules, which become messages later, by their names."""
     dedupe_keys: dict[tuple[str, int], float] = field(default_factory=dict)
     """Until when a user has had a key."""
+    sequences: list[list[str]] = field(default_factory=list)
+    """The names of messages that must reach each place in this order."""
     arrivals: list[Arrival] = field(default_factory=list)
     """The arrivals since the judge last looked."""
     doubts: Doubts = field(default_factory=Doubts, compare=False)

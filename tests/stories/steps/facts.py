@@ -244,6 +244,7 @@ class Trouble(Step):
     place: str
     kind: str | None
     channel: str = "email"
+    retry_after: int | None = None
 
     async def perform(self, app, _):
         place = Place(self.channel, self.place)
@@ -253,7 +254,9 @@ class Trouble(Step):
             fault = refusal(self.channel, app.address(place), permanent=self.kind != "defer")
             if self.kind == "bounce":
                 fault |= {"stage": "rcpt", "smtp_code": 550, "text": "5.1.1 User unknown"}
-            app.created["fault", place] = await app.stage.add_fault(fault)
+            app.created["fault", place] = await app.stage.add_fault(
+                fault | given(retry_after=self.retry_after)
+            )
 
     def apply(self, world):
         world.troubles[Place(self.channel, self.place)] = self.kind

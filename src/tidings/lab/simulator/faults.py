@@ -61,12 +61,15 @@ class BaseFault(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields
 class ApiFault(BaseFault, frozen=True, kw_only=True):
     """A fault of a provider's HTTP API.
 
-    `malformed_answer` and `slow_answer_s` take effect after the email was accepted. A slow response is sent
-    byte by byte, starting with its status line. So the client never waits long for the next data.
+    A slow response is sent byte by byte, starting with its status line. So the client never waits long for
+    the next data.
     """
 
     status: Status | None = None
     retry_after: Annotated[int, Meta(ge=0, description="seconds in the header Retry-After")] | None = None
+    bad_gateway: Annotated[bool, Meta(description="accept the email, then respond with a proxy's 502")] = (
+        False
+    )
     malformed_answer: Annotated[bool, Meta(description="accept the email, then respond with broken JSON")] = (
         False
     )
@@ -78,7 +81,7 @@ class ApiFault(BaseFault, frozen=True, kw_only=True):
     @property
     def has_other_effects(self) -> bool:
         """Whether there is an effect other than those of every server."""
-        return self.malformed_answer or bool(self.slow_answer_s)
+        return self.bad_gateway or self.malformed_answer or bool(self.slow_answer_s)
 
     @property
     def refusal(self) -> int | None:
@@ -90,6 +93,8 @@ class ApiFault(BaseFault, frozen=True, kw_only=True):
         if self.retry_after is not None and self.status is None:
             raise ValueError("`retry_after` needs `status`")
         lost = self.status is not None or self.drop_connection or self.drop_response
+        if self.bad_gateway and (lost or self.malformed_answer or self.slow_answer_s):
+            raise ValueError("`bad_gateway` excludes every other change to the response")
         if lost and (self.malformed_answer or self.slow_answer_s):
             raise ValueError("`malformed_answer` and `slow_answer_s` need a response that accepts the email")
 

@@ -151,6 +151,8 @@ async def respond(
     reply = take()
     if fault.drop_response:
         await hang_up(request)
+    if fault.bad_gateway:
+        return Response(b"<h1>502 Bad Gateway</h1>", status_code=502, media_type="text/html")
     reply = reply.broken() if fault.malformed_answer else reply
     if fault.slow_answer_s:
         await answer_slowly(request, reply.raw(), fault.slow_answer_s)
