@@ -41,6 +41,8 @@ class Application:
     requests: dict[str, tuple] = field(default_factory=dict)
     """The step, path and body of each request that sends something."""
     links: dict[Arrival, str] = field(default_factory=dict)
+    hiccups: set[str] = field(default_factory=set)
+    """The `match` of each fault that the story must meet."""
 
     async def call(self, method: str, path: str, body=None, *, allow: tuple[int, ...] = (), key=None):
         status, response = await self.stage.api(method, path, body, key=key)

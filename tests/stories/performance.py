@@ -94,6 +94,9 @@ class Performance:
         for name in self.judge.world.broadcasts:
             broadcast = await self.app.call("GET", f"/v1/broadcasts/{self.app.created[name]}")
             self.judge.check_progress(name, broadcast["progress"])
+        if self.app.hiccups:
+            unmet = self.app.hiccups & await self.app.stage.unmet_faults()
+            assert not unmet, f"The story has not met its faults for {unmet}"
 
     def _stored_people(self) -> list[str]:
         return [user.person for user in self.judge.world.users if not user.erased]

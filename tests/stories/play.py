@@ -19,7 +19,10 @@ SETTINGS = {
     "TIDINGS_MAX_ATTEMPTS": str(MAX_ATTEMPTS),
 }
 FOR_HICCUPS = SETTINGS | {"TIDINGS_RETRY_DELAYS": "5", "resend": True}
-"""Here, a retry comes within its act. So a `Trouble` that defers needs a long `retry_after`."""
+"""A retry comes within its act, so a `Trouble` that defers needs a long `retry_after`.
+
+`resend` replaces SMTP, so an email can meet a `Hiccup`, but no `Trouble` or outage.
+"""
 
 
 @dataclass

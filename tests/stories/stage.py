@@ -123,6 +123,12 @@ class Stage:
         async with self.http.delete(f"{self.simulator}/api/faults/{fault_id}") as response:
             assert response.ok, await response.text()
 
+    async def unmet_faults(self) -> set[str]:
+        """The `match` of each fault that has never occurred."""
+        async with self.http.get(f"{self.simulator}/api/faults", raise_for_status=True) as response:
+            faults = (await response.json())["faults"]
+        return {one["fault"].get("match") for one in faults if not one["fired"]}
+
     async def begin_outage(self, channel: str) -> None:
         """Let all providers of a channel fail, for all stories."""
         assert channel not in self._outages, f"{channel} is already down"

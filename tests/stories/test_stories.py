@@ -16,13 +16,25 @@ pytestmark = pytest.mark.timeout(1_800)  # seconds; the first test waits for all
 
 @pytest.fixture(scope="module")
 async def result():
-    return await play(STORIES) + await play(HICCUPS, settings=FOR_HICCUPS)
+    return await play(STORIES)
 
 
-@pytest.mark.parametrize("title", [story.title for story in [*STORIES, *HICCUPS]])
+@pytest.fixture(scope="module")
+async def result_of_hiccups():
+    return await play(HICCUPS, settings=FOR_HICCUPS)
+
+
+@pytest.mark.parametrize("title", [story.title for story in STORIES])
 def test_story(result, title):
     """Exactly the promised messages arrive, and the records agree with them."""
     if failure := result.failures.get(title):
+        pytest.fail(failure, pytrace=False)
+
+
+@pytest.mark.parametrize("title", [story.title for story in HICCUPS])
+def test_hiccup(result_of_hiccups, title):
+    """A request that fails for some seconds delays nothing else, and changes neither number nor order."""
+    if failure := result_of_hiccups.failures.get(title):
         pytest.fail(failure, pytrace=False)
 
 

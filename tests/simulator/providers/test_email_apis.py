@@ -218,6 +218,7 @@ async def test_fault_only_affects_matching_recipients(simulator: Simulator, prov
         ({"provider": "ses", "status": 400, "error": "NoSuchException"}, "NoSuchException"),
         ({"provider": "resend", "status": 500, "malformed_answer": True}, "accepts the email"),
         ({"provider": "resend", "status": 500, "bad_gateway": True}, "`bad_gateway` excludes"),
+        ({"provider": "twilio", "code": 21211, "bad_gateway": True}, "`bad_gateway` excludes"),
         ({"provider": "mailgun", "status": 200}, ">= 400"),
     ],
 )

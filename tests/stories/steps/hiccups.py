@@ -1,4 +1,4 @@
-"""Steps for troubles that end within seconds. They must change nothing about what arrives."""
+"""Steps for what happens within seconds: a request fails once, or messages follow each other closely."""
 
 from stories.model.people import Place
 from stories.steps.sending import Send
@@ -15,7 +15,7 @@ _PROVIDERS = {"email": "resend", "chat": "webhook"}
 
 
 class Hiccup(Step):
-    """The next requests for a place get these responses, one each. Later requests succeed."""
+    """The next requests for a place get these responses, one each. That must not change what arrives."""
 
     place: str
     responses: tuple[str, ...]
@@ -23,6 +23,7 @@ class Hiccup(Step):
 
     async def perform(self, app, _):
         match = app.address(Place(self.channel, self.place)).rpartition("/")[2]
+        app.hiccups.add(match)
         for response in self.responses:
             once = {"provider": _PROVIDERS[self.channel], "match": match, "times": 1}
             await app.stage.add_fault(once | _FAULTS[response])

@@ -67,15 +67,15 @@ class ApiFault(BaseFault, frozen=True, kw_only=True):
 
     status: Status | None = None
     retry_after: Annotated[int, Meta(ge=0, description="seconds in the header Retry-After")] | None = None
-    bad_gateway: Annotated[bool, Meta(description="accept the email, then respond with a proxy's 502")] = (
+    bad_gateway: Annotated[bool, Meta(description="accept the message, then respond with a proxy's 502")] = (
         False
     )
-    malformed_answer: Annotated[bool, Meta(description="accept the email, then respond with broken JSON")] = (
-        False
-    )
+    malformed_answer: Annotated[
+        bool, Meta(description="accept the message, then respond with broken JSON")
+    ] = False
     slow_answer_s: Annotated[
         float,
-        Meta(ge=0, le=600, description="accept the email, then respond byte by byte for this many seconds"),
+        Meta(ge=0, le=600, description="accept the message, then respond byte by byte for so many seconds"),
     ] = 0.0
 
     @property
@@ -92,7 +92,7 @@ class ApiFault(BaseFault, frozen=True, kw_only=True):
         self.check_effects("status", self.status, others=self.has_other_effects)
         if self.retry_after is not None and self.status is None:
             raise ValueError("`retry_after` needs `status`")
-        lost = self.status is not None or self.drop_connection or self.drop_response
+        lost = self.refusal is not None or self.drop_connection or self.drop_response
         if self.bad_gateway and (lost or self.malformed_answer or self.slow_answer_s):
             raise ValueError("`bad_gateway` excludes every other change to the response")
         if lost and (self.malformed_answer or self.slow_answer_s):
