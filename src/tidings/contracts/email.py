@@ -105,13 +105,17 @@ class StoredEmail(EmailContent, frozen=True, kw_only=True, forbid_unknown_fields
 class EmailForm(Outgoing, frozen=True, kw_only=True):
     """An email that is ready to render: MJML translated, CSS inlined, preheader and text in place.
 
-    `text_made`: the text was generated from the HTML, because none was given.
+    `text_made`: the text was generated from the HTML, because none was given. `text_late`: the text depends
+    on the values, so it is generated from each rendered HTML. Only earlier releases then use `text`.
+    `ignored`: messages about the parts of the source that could not be compiled.
     """
 
     subject: str
     html: str | None = None
     text: str | None = None
     text_made: bool = False
+    text_late: bool = False
+    ignored: list[str] = []
 
     may_be_empty: ClassVar[frozenset[str]] = frozenset()
     unsubscribes_by_link: ClassVar[bool] = True

@@ -18,6 +18,7 @@ from tidings.rendering.fitting import fitted
 from tidings.rendering.locales import format_locale, pick_locale
 from tidings.rendering.meaning import may_have_zeros
 from tidings.rendering.operators import with_meaning
+from tidings.rendering.plaintext import text_of_finished
 from tidings.rendering.readings import (
     has_local_numbers,
     views_of,
@@ -91,6 +92,8 @@ class Renderer:
             if template.schema is None or (fitting := fitted(template.schema, variables)) == variables:
                 raise
             filled = self._fill(form, fitting, locales, extra)
+        if form.text_late:
+            filled["text"] = text_of_finished(filled["html"])
         try:
             return cast("M", template.forms[locale].on(channel).filled(filled))
         except UnfitText as error:
@@ -173,6 +176,7 @@ class _Form:
     sources: Mapping[str, str]
     partials: Mapping[str, str]
     may_be_empty: frozenset[str]
+    text_late: bool
     like_methods: frozenset[str] = frozenset()
     asks_for_members: bool = False
     names: dict[tuple[str, _Variant], str] = field(default_factory=dict)
@@ -265,7 +269,9 @@ class _Filling(msgspec.Struct, frozen=True):
 
 def _compile(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _Form:
     chosen: Form = template.forms[locale].on(channel)
-    form = _Form(channel, locale, chosen.fields(), template.partials, chosen.may_be_empty)
+    text_late = getattr(chosen, "text_late", False)
+    sources = {name: source for name, source in chosen.fields().items() if not (text_late and name == "text")}
+    form = _Form(channel, locale, sources, template.partials, chosen.may_be_empty, text_late)
     for field_name in form.sources:
         try:
             form.compiled(engine, field_name, _UNCHANGED)
