@@ -1,7 +1,7 @@
 """The address for the delivery reports of one text message, and the token that proves it.
 
 The token is only valid for this notification. If a log contains it, it can neither report on another one, nor
-end the opt-out of another number.
+begin or end the suppression of another number.
 """
 
 import hmac
@@ -12,6 +12,9 @@ from uuid import UUID
 NOTIFICATION: Final = "notification"
 TOKEN: Final = "token"  # noqa: S105 - the name of a query parameter
 PHONE_PROOF: Final = "pp"
+ENDING_PROOF: Final = "pe"
+ENDING: Final = slice(-6, None)
+"""The digits that stay the same, however a carrier writes a number, as with Mexico's 1 and Brazil's 9."""
 
 
 def report_url(webhook_url: str, secret: str, notification_id: UUID, phone: str | None = None) -> str:
@@ -19,6 +22,7 @@ def report_url(webhook_url: str, secret: str, notification_id: UUID, phone: str 
     query = {NOTIFICATION: str(notification_id)}
     if phone:
         query[PHONE_PROOF] = proof_for(secret, notification_id, phone)
+        query[ENDING_PROOF] = proof_for(secret, notification_id, phone[ENDING])
     return f"{webhook_url}?{urlencode({**query, TOKEN: token_for(secret, notification_id)})}"
 
 
@@ -28,5 +32,5 @@ def token_for(secret: str, notification_id: UUID) -> str:
 
 
 def proof_for(secret: str, notification_id: UUID, phone: str) -> str:
-    """The proof that the notification went to this number. It does not reveal the number."""
+    """The proof that the notification went to this number or ending. It does not reveal the number."""
     return hmac.digest(secret.encode(), notification_id.bytes + phone.encode(), "sha256")[:8].hex()
