@@ -37,6 +37,9 @@ async def read_choices(
     store: NamedDependency[UserStore],
     locale: Language = "",
 ) -> Choices:
-    """Returns the preferences, and the channels and categories with names in the user's language."""
+    """Returns the preferences, and the channels and categories with names in the user's language.
+
+    If your API key is limited to some senders, the categories of other senders are left out.
+    """
     accepted = request.headers.get("accept-language", "")
-    return await preference_centre.choices(await store.id_of(user_id), locale, accepted)
+    return await preference_centre.choices(await store.id_of(user_id), locale, accepted, request.user.senders)

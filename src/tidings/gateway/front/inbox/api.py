@@ -137,9 +137,11 @@ def token_of(caller: Principal, tokens: ServiceTokens) -> str:
 
 
 def _to_users(request: AuthenticatedRequest, part: str, tokens: ServiceTokens) -> ForwardingPolicy:
-    scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
-    token = tokens.sign("users", scopes, on_behalf_of="recipient", sandbox=request.user.sandbox)
-    return _policy(request, "users", f"/users/{request.user.owner}/{part}", token)
+    caller, scopes = request.user, [Scope.USERS_READ, Scope.USERS_WRITE]
+    token = tokens.sign(
+        "users", scopes, on_behalf_of="recipient", sandbox=caller.sandbox, senders=caller.senders
+    )
+    return _policy(request, "users", f"/users/{caller.owner}/{part}", token)
 
 
 def _policy(request: AuthenticatedRequest, service: str, path: str, token: str) -> ForwardingPolicy:
