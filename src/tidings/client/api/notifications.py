@@ -10,7 +10,7 @@ from uuid import UUID
 from msgspec import structs
 
 from tidings.client.event_stream import PATIENCE, LiveStep, follow_all, follow_one
-from tidings.client.http import ServiceHttp
+from tidings.client.http import HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.base import given
 from tidings.contracts.batches import BatchAnswer, BatchDefaults, DryBatch, NewBatch
@@ -36,11 +36,8 @@ PAUSES = (0.05, 0.1, 0.2, 0.5)
 LONGEST_PAUSE = 1.0
 
 
-class NotificationsClient:
+class NotificationsClient(HttpClient):
     """Send notifications and follow them."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def send(self, notification: NewNotification) -> Accepted:
         """Send a notification. When this returns, the notification is committed.
