@@ -40,15 +40,3 @@ class ReceivedPush(msgspec.Struct, frozen=True, kw_only=True):
     token: str | None
     name: str
     message: dict[str, Any]
-
-
-def read_push(push_id: int, stored: ArrivedPush) -> ReceivedPush:
-    return ReceivedPush(
-        id=push_id,
-        received_at=stored.received_at,
-        provider=stored.provider,
-        project=stored.project,
-        token=stored.token,
-        name=stored.name,
-        message=stored.message,
-    )

@@ -9,7 +9,6 @@ from uuid import uuid4
 import msgspec
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from litestar.params import FromQuery
 from msgspec import Meta
 
@@ -74,7 +73,7 @@ class SentBefore:
 
 
 def onesignal_routes() -> Router:
-    return provider_api("/onesignal", [create, view], _refusal)
+    return provider_api("/onesignal", [create, view], _error)
 
 
 @post("/notifications", status_code=200, summary="OneSignal: send a push")
@@ -187,7 +186,3 @@ def _fault_error(fault: OneSignalFault, status: int) -> ApiError:
     headers = wait_header(fault.retry_after)
     message = "API rate limit exceeded" if status == 429 else phrase(status)  # noqa: PLR2004 - as in its documents
     return _error(status, message, headers)
-
-
-def _refusal(error: HTTPException) -> ApiError:
-    return _error(error.status_code, error.detail)

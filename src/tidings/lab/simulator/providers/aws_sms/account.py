@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from datetime import datetime
-from typing import Any, Final, Literal, cast
+from typing import Any, Final
 
 from tidings.kit.ids import now
 from tidings.lab.simulator.phones.messages import OWN_NUMBER
@@ -20,15 +20,6 @@ _ARN: Final = "arn:aws:sms-voice:us-east-1:000000000000"
 _LIST: Final = {"OptOutListArn": f"{_ARN}:opt-out-list/{OPT_OUT_LIST}", "OptOutListName": OPT_OUT_LIST}
 _CREATED_AT: Final = int(now().timestamp())
 
-Operation = Literal[
-    "DescribeAccountAttributes",
-    "DescribePhoneNumbers",
-    "DescribeOptOutLists",
-    "DescribeOptedOutNumbers",
-    "PutOptedOutNumber",
-    "DeleteOptedOutNumber",
-]
-
 
 def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
     """The result of an operation.
@@ -36,7 +27,7 @@ def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
     Raises:
         ApiError: the simulator does not know the operation, or a parameter is not valid.
     """
-    handler = _OPERATIONS.get(cast("Operation", operation))
+    handler = _OPERATIONS.get(operation)
     if handler is None:
         raise aws_sms_error("UnknownOperationException", f"The simulator does not imitate {operation}")
     return handler(body, opt_outs)
@@ -117,7 +108,7 @@ def _entry(blocked: Mapping[str, datetime], phone: str) -> dict[str, Any]:
     return {"OptedOutNumber": phone, "OptedOutTimestamp": since, "EndUserOptedOut": True}
 
 
-_OPERATIONS: Final[dict[Operation, Callable[[bytes, OptOuts], dict[str, Any]]]] = {
+_OPERATIONS: Final[dict[str, Callable[[bytes, OptOuts], dict[str, Any]]]] = {
     "DescribeAccountAttributes": _attributes,
     "DescribePhoneNumbers": _phone_numbers,
     "DescribeOptOutLists": _lists,

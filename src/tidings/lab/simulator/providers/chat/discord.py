@@ -107,7 +107,7 @@ _SERVICE = ChatService(provider="discord", fault=DiscordFault, refuse=_refuse, t
 
 
 def discord_routes() -> Router:
-    return chat_api("discord/api", [send], lambda error: _error(error.status_code))
+    return chat_api("discord/api", [send], lambda status, _: _error(status))
 
 
 @post(
