@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 from litestar.di import NamedDependency
 
+from tidings.kit.ids import now
 from tidings.lab.simulator.journal import Journal
 
 
@@ -16,7 +17,7 @@ class ArrivedPush(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     provider: str = "fcm"
-    received_at: datetime
+    received_at: datetime = msgspec.field(default_factory=now)
     project: str
     token: str | None
     name: str

@@ -12,7 +12,7 @@ from litestar.di import NamedDependency
 from litestar.params import FromQuery
 from msgspec import Meta
 
-from tidings.kit.ids import now, uuid_of
+from tidings.kit.ids import uuid_of
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.http import (
     API_KEY,
@@ -134,12 +134,7 @@ def _send(asked: _Request, message: dict[str, Any], keep: Any) -> Reply:  # noqa
     notification_id = str(uuid4())
     for token in reached:
         stored = ArrivedPush(
-            provider="onesignal",
-            received_at=now(),
-            project=APP_ID,
-            token=token,
-            name=notification_id,
-            message=message,
+            provider="onesignal", project=APP_ID, token=token, name=notification_id, message=message
         )
         keep(stored)
     body: dict[str, Any] = {"id": notification_id, "external_id": asked.idempotency_key}

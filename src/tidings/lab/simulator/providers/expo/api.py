@@ -12,7 +12,6 @@ from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
 from msgspec import Meta
 
-from tidings.kit.ids import now
 from tidings.lab.simulator.journal import Journal
 from tidings.lab.simulator.providers.expo.errors import (
     ExpoFault,
@@ -93,14 +92,7 @@ def _ticket(
     if message.payload_bytes() > MAX_PAYLOAD_BYTES:
         return refused("MessageTooBig", "The total notification payload is more than 4096 bytes")
     ticket_id = str(uuid4())
-    stored = ArrivedPush(
-        provider="expo",
-        received_at=now(),
-        project="expo",
-        token=message.to,
-        name=ticket_id,
-        message=raw,
-    )
+    stored = ArrivedPush(provider="expo", project="expo", token=message.to, name=ticket_id, message=raw)
     pushes.add(stored)
     tickets.keep(ticket_id, message.to)
     return {"status": "ok", "id": ticket_id}

@@ -91,14 +91,7 @@ async def push(
             "encrypted_bytes": len(body),
         }
         pushes.add(
-            ArrivedPush(
-                provider="webpush",
-                received_at=now(),
-                project=origin,
-                token=endpoint,
-                name=message_id,
-                message=message,
-            )
+            ArrivedPush(provider="webpush", project=origin, token=endpoint, name=message_id, message=message)
         )
         return Reply(201, b"", {"Location": f"{origin}/webpush/m/{message_id}", "TTL": str(ttl)})
 
