@@ -1,6 +1,5 @@
 """Checks API keys and access tokens."""
 
-from collections.abc import Sequence
 from datetime import datetime
 from uuid import UUID
 
@@ -37,8 +36,8 @@ class KeyChecks:
         self._store = store
         self._by_digest: TTLCache[bytes, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
         self._by_id: TTLCache[UUID, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
-        self._digests: Batcher[bytes, Holder | None] = Batcher(self._look_up)
-        self._ids: Batcher[UUID, Holder | None] = Batcher(self._look_up_ids)
+        self._digests: Batcher[bytes, Holder | None] = Batcher(store.holders)
+        self._ids: Batcher[UUID, Holder | None] = Batcher(store.holders_by_id)
         self._uses: dict[UUID, datetime] = {}
 
     async def check(self, key: str) -> Principal | None:
@@ -48,16 +47,7 @@ class KeyChecks:
             Unavailable: the database is not responding, and the key was not checked recently.
         """
         holder = await self.holder_of_secret(digest_of(key))
-        if holder is None:
-            return None
-        return Principal(
-            owner=str(holder.id),
-            kind="api_key",
-            scopes=holder.scopes,
-            sandbox=holder.sandbox,
-            ends_at=holder.ends_at,
-            senders=holder.senders,
-        )
+        return None if holder is None else holder.principal("api_key")
 
     async def holder_of_secret(self, digest: bytes) -> Holder | None:
         """The key with this secret; None if the secret is unknown or replaced, or the key has ended."""
@@ -105,14 +95,6 @@ class KeyChecks:
             return None
         self._uses[holder.id] = moment
         return holder
-
-    async def _look_up(self, digests: list[bytes]) -> Sequence[Holder | None]:
-        found = await self._store.holders(digests)
-        return [found.get(digest) for digest in digests]
-
-    async def _look_up_ids(self, ids: list[UUID]) -> Sequence[Holder | None]:
-        found = await self._store.holders_by_id(ids)
-        return [found.get(key_id) for key_id in ids]
 
 
 class KeyOrSessionChecks:

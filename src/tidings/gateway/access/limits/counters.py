@@ -3,7 +3,6 @@
 import asyncio
 from collections.abc import Awaitable, Sequence
 from operator import attrgetter
-from typing import Any
 
 import msgspec
 import structlog
@@ -115,13 +114,13 @@ class Counters:
         answers = msgspec.json.decode(reply, type=list[list[int]])
         return [_verdict(charges, answer) for charges, answer in zip(batch, answers, strict=True)]
 
-    async def _within_patience(self, call: Awaitable[Any]) -> bytes:
+    async def _within_patience(self, call: Awaitable[bytes]) -> bytes:
         """Wait for half of the patience, because a request may also have to wait for an earlier call.
 
         Raises:
             TimeoutError: no response in time.
         """
-        task = asyncio.ensure_future(_awaited(call))
+        task = asyncio.ensure_future(call)
         # In two steps: if this process was blocked, the first one may time out although the response has
         # arrived.
         for _ in range(2):
@@ -133,11 +132,7 @@ class Counters:
         raise TimeoutError(f"no answer within {self._patience / 2:g} s")
 
 
-async def _awaited(call: Awaitable[Any]) -> bytes:
-    return bytes(await call)
-
-
-def _forget(task: asyncio.Task[bytes]) -> None:
+def _forget(task: asyncio.Future[bytes]) -> None:
     if not task.cancelled():
         task.exception()
 

@@ -5,6 +5,7 @@ from datetime import timedelta
 from uuid import UUID
 
 from cachetools import TTLCache
+from msgspec.structs import asdict
 
 from tidings.contracts.scopes import ROLE_SCOPES
 from tidings.contracts.sessions import IssuedSession, Session
@@ -91,16 +92,7 @@ class SessionChecks:
             scopes = ROLE_SCOPES[signed_in.role] if signed_in.role else frozenset[str]()
             return Principal(owner=signed_in.owner, kind="session", scopes=frozenset(scopes))
         key = await self._api_keys.holder_of_secret(signed_in.secret)
-        if key is None:
-            return None
-        return Principal(
-            owner=str(key.id),
-            kind="session",
-            scopes=key.scopes,
-            sandbox=key.sandbox,
-            ends_at=key.ends_at,
-            senders=key.senders,
-        )
+        return None if key is None else key.principal("session")
 
     async def current(self, token: str) -> Session:
         """The session of a token.
@@ -132,9 +124,7 @@ class SessionChecks:
         token = f"{SESSION_PREFIX}{secrets.token_urlsafe(32)}"
         await self._store.add(signed_in, digest_of(token))
         session = SESSION.found(await self._store.session(signed_in.id), signed_in.id)
-        return IssuedSession(
-            token=token, **{name: getattr(session, name) for name in Session.__struct_fields__}
-        )
+        return IssuedSession(token=token, **asdict(session))
 
     async def _holder(self, token: str) -> SignedIn | None:
         if not token.startswith(SESSION_PREFIX):
