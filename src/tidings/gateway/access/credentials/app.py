@@ -22,12 +22,7 @@ from tidings.gateway.access.credentials.sessions.store import SessionStore
 from tidings.gateway.access.credentials.signing_keys import SigningKeys, SigningStore
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.credentials.token_api import TokenExchange
-from tidings.gateway.access.credentials.verification import (
-    KeyChecks,
-    KeyOrSessionChecks,
-    LivingTokens,
-    refuse_first_keys_in_use,
-)
+from tidings.gateway.access.credentials.verification import KeyChecks, LivingTokens
 from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.access_tokens import AccessTokens, KeyRing
@@ -56,18 +51,16 @@ async def build_credentials(connections: Connections) -> CredentialParts:
     session_store, lifetime = SessionStore(database), timedelta(hours=settings.session_hours)
     people = PeopleStore(database)
     sessions = SessionChecks(session_store, people, store, api_keys, lifetime=lifetime)
-    checks = KeyOrSessionChecks(api_keys, sessions.check)
     trusted = KeyRing(signing_keys.trusted)
     access_tokens = LivingTokens(AccessTokens(trusted), api_keys, secrets)
     users = UsersClient(ServiceHttp(connections.session, settings.users_url, partial(tokens.sign, "users")))
     store_uses = api_keys.store_uses
     return CredentialParts(
-        authenticator=Authenticator(tokens, checks.check, access_tokens.check),
-        check_first_keys=partial(refuse_first_keys_in_use, store),
+        authenticator=Authenticator(tokens, sessions.check, access_tokens.check),
+        check_first_keys=api_keys.refuse_first_keys_in_use,
         jobs=[Job("key_uses", store_uses, every=60, flush=store_uses, waits="key_uses_not_stored")],
         provides=[
             RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
-            checks,
             sessions,
             _id_tokens(settings, connections.session),
             session_store,

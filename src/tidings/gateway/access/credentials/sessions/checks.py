@@ -79,13 +79,17 @@ class SessionChecks:
             SignedIn(new_id(), person.name, person.owner, None, None, role=identity.role, ends_at=ends_at)
         )
 
-    async def check(self, token: str) -> Principal | None:
-        """The caller whose session this is; None if the session or the secret behind it has ended.
+    async def check(self, credential: str) -> Principal | None:
+        """The caller with this session or API key, which look alike; None if it is unknown or has ended.
+
+        A session also ends with the secret behind it.
 
         Raises:
-            Unavailable: the database is not responding, and the session was not checked recently.
+            Unavailable: the database is not responding, and the credential was not checked recently.
         """
-        signed_in = await self._holder(token)
+        if not credential.startswith(SESSION_PREFIX):
+            return await self._api_keys.check(credential)
+        signed_in = await self._holder(credential)
         if signed_in is None:
             return None
         if signed_in.secret is None:
