@@ -8,12 +8,11 @@ import msgspec
 import structlog
 from prometheus_client import Counter
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.gateway.access.limits.rules import Limit
 from tidings.kit.batching import Batcher
 from tidings.kit.breaker import CallBreaker
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 REST_SECONDS = 1.0
 """How long Redis is skipped after a timeout. It is also how often that is logged."""
@@ -105,7 +104,7 @@ class Counters:
             reply = await self._within_patience(
                 self._script(keys=[PREFIX + key for key in keys], args=[msgspec.json.encode(asked)])
             )
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             self._breaker.failed()
             UNCHECKED.inc(len(batch))
             log.warning("limits_unchecked", seconds_without=REST_SECONDS, error=redis_reason(error))
