@@ -32,7 +32,7 @@ PIECES = {
 
 def _fitting(piece: str, scale: int) -> Callable[[], object]:
     """Variables can make a body much longer than any service accepts."""
-    content = RenderedChat(title="Order 7", body=f"a\n{piece * (30_000 * scale // len(piece))}a")
+    content = RenderedChat(title="Order 7", body=f"a\n{piece * (15_000 * scale // len(piece))}a")
     outbound = SimpleNamespace(content=content, target=SimpleNamespace(address="https://chat.example/hook"))
     return lambda: [provider.fits(outbound) for provider in PROVIDERS]
 

@@ -2,11 +2,14 @@
 
 from collections.abc import Callable
 from contextlib import suppress
+from itertools import count
 
 from tidings.kit.errors import Unprocessable
 from tidings.users.audiences.filters.reading import read_filter
 from tidings.users.audiences.filters.references import check_references
 from tidings.users.audiences.filters.sql import selection_of
+
+_NUMBERS = count()
 
 
 def _reading(written: object) -> Callable[[], None]:
@@ -19,6 +22,12 @@ def _reading(written: object) -> Callable[[], None]:
 
 def _lists(field: str, values: list[object], conditions: int) -> Callable[[], None]:
     return _reading({"any": [{"field": field, "in": values}] * conditions})
+
+
+def _long_locales(scale: int) -> Callable[[], None]:
+    """Each call reads new tags, because known ones are cached."""
+    variants = "".join(f"-v{number:05}" for number in range(35 * scale))
+    return lambda: _lists("locale", [f"en-n{next(_NUMBERS):07}{variants}" for _ in range(100)], 1)()
 
 
 def _named_audiences(scale: int) -> Callable[[], None]:
@@ -38,9 +47,7 @@ def _named_audiences(scale: int) -> Callable[[], None]:
 SHAPES = {
     "numbers": lambda scale: _lists("attributes.n", [f"{n}e999" for n in range(250 * scale)], 20),
     "domains": lambda scale: _lists("domain", [f"bücher{n}.example" for n in range(250 * scale)], 1),
-    "long locales": lambda scale: _lists(
-        "locale", ["en" + "".join(f"-v{n:02}{k:03}" for k in range(35 * scale)) for n in range(100)], 2
-    ),
+    "long locales": _long_locales,
     "too many parts": lambda scale: _reading({"all": [{}] * 20_000 * scale}),
     "dots in a name": lambda scale: _reading(
         {"all": [{"field": "attributes." + "a." * 300 * scale, "in": [1, True, "2027-01-31"]}] * 99}

@@ -14,7 +14,7 @@ def _reading(**fields: object) -> Callable[[], None]:
     body = json.dumps({"user_id": "ada", "template_id": "welcome", **fields}).encode()
 
     def read() -> None:
-        for _ in range(5):
+        for _ in range(2):
             with suppress(ProblemError, ValueError):
                 fingerprint_of(read_notification(decode_json(body)), "key")
 

@@ -114,7 +114,7 @@ async def test_imitators_of_slack(title, body):
     shown = ""
     for block in MARKDOWN.parse(written):
         assert re.match(r"paragraph_|inline|ordered_list_|list_item_", block.type)
-        shown += block.info + block.markup if block.type == "list_item_open" else ""
+        shown += block.info + block.markup if block.type == "list_item_open" else "\n"
         for piece in block.children or ():
             assert piece.type in {"text", "softbreak", "hardbreak"}
             shown += piece.content or "\n"

@@ -52,7 +52,7 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
     """Turn any exception into a response with a stable code. Unexpected errors are logged, with a 500."""
     known = _as_problem(error, request)
     if known is None:
-        log.error("request_failed", path=request.url.path, exc_info=error)
+        log.error("request_failed", path=request.scope["path"], exc_info=error)
         known = ProblemError(
             "This is a bug in Tidings. The log has the details under this correlation id",
             code="internal_error",
@@ -62,7 +62,7 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
         status=known.status,
         code=known.code,
         detail=known.detail,
-        instance=request.url.path,
+        instance=request.scope["path"],
         correlation_id=log_ids().get("correlation_id"),
         errors=known.errors,
         limit=known.limit,
