@@ -27,7 +27,11 @@ def _lists(field: str, values: list[object], conditions: int) -> Callable[[], No
 def _long_locales(scale: int) -> Callable[[], None]:
     """Each call reads new tags, because known ones are cached."""
     variants = "".join(f"-v{number:05}" for number in range(35 * scale))
-    return lambda: _lists("locale", [f"en-n{next(_NUMBERS):07}{variants}" for _ in range(100)], 1)()
+
+    def read() -> None:
+        _lists("locale", [f"en-n{next(_NUMBERS):07}{variants}" for _ in range(100)], 1)()
+
+    return read
 
 
 def _named_audiences(scale: int) -> Callable[[], None]:
