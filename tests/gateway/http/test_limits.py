@@ -1,5 +1,6 @@
 """Limits of locales, metadata, attributes and bodies: each refusal names its field and its number."""
 
+import asyncio
 import json
 from uuid import UUID, uuid4
 
@@ -57,6 +58,13 @@ async def test_long_locale_fails_only_its_notification(gateway, new_body):
     batch = {"notifications": [new_body(user_id=None, to=to) for to in people]}
     items = (await gateway.post(f"{SENDING}/batch", json=batch)).json()["items"]
     assert [one.get("problem", {}).get("status") for one in items] == [None, 422, None]
+
+
+async def test_large_recipients_at_the_same_time(gateway, new_body):
+    """Recipients are found even if together they are larger than a request to the user service."""
+    people = [{"email": fresh_address(), "attributes": {"notes": "x" * MIB}} for _ in range(6)]
+    sending = (gateway.post(SENDING, json=new_body(user_id=None, to=to)) for to in people)
+    assert {answer.status_code for answer in await asyncio.gather(*sending)} == {202}
 
 
 async def test_metadata_limit(gateway, new_body):

@@ -12,6 +12,7 @@ from tidings.contracts.users import Contact
 from tidings.kit.auth import only_services, requires
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.routes import Routes
+from tidings.kit.http.service import MAX_BODY_BYTES
 from tidings.users.people.rules import TOO_MANY_ATTRIBUTES
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.recipients.destinations import Refused
@@ -21,7 +22,7 @@ from tidings.users.recipients.store import AttributesTooLarge, RecipientStore
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
 
 
-@routes.post(status_code=200)
+@routes.post(status_code=200, request_max_body_size=2 * MAX_BODY_BYTES)  # room for the largest `to`
 async def find_recipients(
     data: JSONBody[RecipientQuery],
     recipient_store: NamedDependency[RecipientStore],
