@@ -2,7 +2,7 @@
 
 import codecs
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from io import IncrementalNewlineDecoder
 from typing import NamedTuple
 
@@ -90,6 +90,14 @@ async def read_lines(chunks: Chunks, charset: str | None = None) -> AsyncIterato
         raise TooLargeImport(number, f"An import can have up to {MAX_BYTES // 1024**2} MiB") from None
     if size:
         yield _line(number, parts, size)
+
+
+async def chained(first: Sequence[Line], rest: AsyncIterator[Line]) -> AsyncIterator[Line]:
+    """Lines that have been read ahead, and then the others."""
+    for line in first:
+        yield line
+    async for line in rest:
+        yield line
 
 
 def _line(number: int, parts: list[str], size: int) -> Line:
