@@ -2,6 +2,7 @@
 
 import csv
 import re
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
@@ -215,7 +216,7 @@ def _hides_refused_texts(cell: str) -> bool:
 
 def with_one_phone(cells: Sequence[str], fields: list[str | None]) -> list[str | None]:
     """The same fields, but of several phone numbers only a mobile one, or the first."""
-    others = phone_places(cells)[1:]
+    others = set(phone_places(cells)[1:])
     return [None if place in others else field for place, field in enumerate(fields)]
 
 
@@ -282,13 +283,13 @@ def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) 
 
 def _kept(cells: Sequence[str], fields: Sequence[str | None]) -> list[str | None]:
     """The fields, with a different attribute for each unknown column."""
-    kept: list[str | None] = []
+    kept, numbers = list[str | None](), Counter[str]()
     taken = {one for field in fields if field for one in field.splitlines()}
     for cell, field in zip(cells, fields, strict=True):
         if field is None and cell:
-            name, number = attribute_named(cell), 1
-            while (unique := name if number == 1 else f"{name}_{number}") in taken:
-                number += 1
+            name = attribute_named(cell)
+            while (unique := f"{name}_{numbers[name] + 1}" if numbers[name] else name) in taken:
+                numbers[name] += 1
             taken.add(unique)
             kept.append(unique)
         else:

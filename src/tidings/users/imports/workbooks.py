@@ -35,6 +35,10 @@ LIMITS = ProcessLimits(seconds=8, memory=768 * 1024 * 1024)
 _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
 _TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
+_DAMAGED = (
+    "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel workbook, or "
+    "as “CSV UTF-8”"
+)
 _OTHER_FORMATS = {"mimetype": "an OpenDocument file (.ods)", "xl/workbook.bin": "a binary workbook (.xlsb)"}
 """Other formats that are archives too, by a file that they contain."""
 
@@ -132,11 +136,7 @@ def read_sheet(
     except (BadZipFile, CalamineError, KeyError, ParseError, zlib.error) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
-        message = (
-            "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel "
-            "workbook, or as “CSV UTF-8”"
-        )
-        raise RefusedWorkbook(message) from error
+        raise RefusedWorkbook(_DAMAGED) from error
     width = len(rows[0]) if rows else 0
     for row, column, text in errors:
         rows += ([] for _ in range(row + 1 - len(rows)))
@@ -158,11 +158,14 @@ def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], t
     for number, row in enumerate(rows):
         tops |= {column: number for column, cell in enumerate(row) if cell != "" and column not in tops}
     used = [any(cell != "" for cell in row) for row in rows]
+    free = len(rows) * max(map(len, rows), default=0)
     for (top, left), (bottom, right) in merged:
         if top >= len(rows) or left >= len(rows[top]):
             continue
         for number in range(top, min(bottom + 1, len(rows))):
             for column in range(left, min(right + 1, len(rows[number]))):
+                if (free := free - 1) < 0:  # only ranges that overlap cover more cells than the sheet has
+                    raise RefusedWorkbook(_DAMAGED)
                 if used[number] and rows[number][column] == "" and tops.get(column, number) < number:
                     rows[number][column] = rows[top][left]
 
