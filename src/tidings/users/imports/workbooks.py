@@ -39,6 +39,8 @@ _DAMAGED = (
     "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel workbook, or "
     "as “CSV UTF-8”"
 )
+_OF_DAMAGE = (BadZipFile, EOFError, KeyError, ParseError, RuntimeError, ValueError, zlib.error)
+"""The errors of a damaged archive. `zipfile` raises RuntimeError for unknown versions and for passwords."""
 _OTHER_FORMATS = {"mimetype": "an OpenDocument file (.ods)", "xl/workbook.bin": "a binary workbook (.xlsb)"}
 """Other formats that are archives too, by a file that they contain."""
 
@@ -133,7 +135,7 @@ def read_sheet(
             cells = workbook.get_sheet_by_name(name)
             rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
             merged = cells.merged_cell_ranges or []
-    except (BadZipFile, CalamineError, KeyError, ParseError, zlib.error) as error:
+    except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
         raise RefusedWorkbook(_DAMAGED) from error
