@@ -1,5 +1,6 @@
 """The body of `POST /v1/notifications`, which the shortcut and the framework read with the same functions."""
 
+import gc
 import json
 from collections.abc import Callable
 from contextlib import suppress
@@ -8,6 +9,9 @@ from tidings.gateway.sending.accept.fingerprints import fingerprint_of
 from tidings.gateway.sending.accept.reading import read_notification
 from tidings.kit.errors import ProblemError
 from tidings.kit.http.json_bodies import decode_json
+
+# As in the services. Otherwise, a large input pays for one collection of all imported modules.
+gc.freeze()
 
 
 def _reading(**fields: object) -> Callable[[], None]:
