@@ -24,6 +24,7 @@ END_BY_THEMSELVES = VOID | names(
 
 _MOST_PARTS = 8
 _PROBE = "--tidings-varies-"
+_BORDER = re.compile("border-(?:top|right|bottom|left|color|style|width)")
 _COMMENT = re.compile(r"/\*.*?(?:\*/|\Z)", re.DOTALL)
 _RULE = re.compile(r"(?<![^{};])([^{};@]++)\{([^{}]*+)\}")
 _SELECTOR = re.compile(r"(?:\([^()]*+\)|\[[^\[\]]*+\]|[^,])++")
@@ -76,11 +77,9 @@ def certain(style: str) -> str:
         return style
     declarations = [one.strip() for one in _DECLARATION.findall(style) if one.strip()]
     marked = {_name(one).removeprefix(_PROBE) for one in declarations if one.startswith(_PROBE)}
-    return ";".join(
-        one
-        for one in declarations
-        if not one.startswith(_PROBE) and not any(_overlap(_name(one), name) for name in marked)
-    )
+    shorthands = {short for name in marked for short in _set_by(name)}
+    kept = (one for one in declarations if not one.startswith(_PROBE) and _name(one) not in shorthands)
+    return ";".join(one for one in kept if marked.isdisjoint(_set_by(_name(one))))
 
 
 def _probe(rule: re.Match[str]) -> str:
@@ -108,11 +107,10 @@ def _varying(part: re.Match[str]) -> str:
 
 
 def _name(declaration: str) -> str:
-    return declaration.partition(":")[0].strip().lower()
+    name = declaration.partition(":")[0].strip().lower()
+    return "border" if _BORDER.match(name) else name  # `border-color` and `border-top` overlap
 
 
-def _overlap(one: str, other: str) -> bool:
-    """Whether two properties can set the same thing, as `border-color` and `border-top` do."""
-    short, long = sorted((one, other), key=len)
-    both_borders = short.startswith("border") and long.startswith("border")
-    return both_borders or f"{long}-".startswith(f"{short}-")
+def _set_by(name: str) -> list[str]:
+    """A property and the shorthands that set it too, such as `margin` for `margin-top`."""
+    return ["-".join(name.split("-")[:length]) for length in (1, 2, 3)] + [name]
