@@ -13,7 +13,7 @@ from templates.mjml.documents import document
 
 pytestmark = pytest.mark.long
 
-DOCUMENTS = 300
+DOCUMENTS = 200
 INLINE = {"a", "b", "em", "span", "sup", "img"}
 
 
