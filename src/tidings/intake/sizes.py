@@ -10,7 +10,7 @@ from tidings.intake.replies import Rejected
 MAX_EMAIL_BYTES = 20 * 1024 * 1024
 """The API takes 10 MiB of attachments. Base64 in lines makes that 13.7 MiB, and the text needs room too."""
 MAX_TOGETHER_BYTES = 128 * 1024 * 1024
-"""While an email is sent, it is in memory about four times."""
+"""An email is in memory about four times while it is sent, and takes up to 140 MiB while it is read."""
 _ENDS = b"\r\n.\r\n"
 _SINGLE_DOT_AFTER_LF = re.compile(rb"\n\.(?<!\r\n\.)(?!\.)")
 
