@@ -153,7 +153,7 @@ def _pieces(body: memoryview, boundary: bytes) -> Iterator[memoryview]:
     for found in chain([first] if first else [], re.finditer(b"\n" + delimiter, body)):
         if start >= 0:
             piece = body[start : found.start()]
-            yield piece[:-1] if piece[-1:] == b"\r" else piece
+            yield piece[:-1] if bytes(piece[-1:]) == b"\r" else piece
         # Parts can follow the closing delimiter, if a program has used one boundary on two levels.
         start = -1 if found[1] else found.end(2)
     if start >= 0:
