@@ -2,6 +2,7 @@
 
 import csv
 from contextlib import suppress
+from datetime import UTC, datetime
 from io import BytesIO
 from zipfile import ZIP_DEFLATED, ZipFile
 
@@ -27,6 +28,7 @@ def workbook(rows, *, merged=False):
     """A workbook whose first column has a format with five zeros. A row can be hidden."""
     content = BytesIO()
     with Workbook(content, {"in_memory": True}) as book:
+        book.set_properties({"created": datetime(2020, 1, 1, tzinfo=UTC)})  # the same bytes every time
         sheet = book.add_worksheet()
         formats = [book.add_format({"num_format": "00000"}), None, None]
         if merged:

@@ -162,6 +162,7 @@ async def test_lines_that_are_not_users(line: str, words: str) -> None:
         ("name,Attributes.firstName\n", 1, "Unknown column: 'Attributes.firstName'"),
         ("c-1,Ada\nc-2,Bea\n", 1, "The file has no header"),
         (CLEAN.encode("cp1252"), 2, "charset=windows-1252"),
+        (CLEAN.encode("utf-16")[:-1], 3, "cut off"),
         (b"PK\x03\x04\x14\x00", 1, "CSV UTF-8"),
     ],
 )
