@@ -95,7 +95,8 @@ class EmailContent(Incoming, frozen=True, kw_only=True):
 
     def compiled(self, sources: Mapping[str, str]) -> "EmailForm":
         """The form that is filled in for each recipient, from these translated sources."""
-        return EmailForm(**sources, text_made=self.text is None and "html" in sources)
+        html, text_made = sources.get("html"), self.text is None and "html" in sources
+        return EmailForm(subject=sources["subject"], html=html, text=sources.get("text"), text_made=text_made)
 
 
 class StoredEmail(EmailContent, frozen=True, kw_only=True, forbid_unknown_fields=False):
