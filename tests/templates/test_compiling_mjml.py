@@ -201,3 +201,16 @@ def test_links_of_a_navbar_stand_apart() -> None:
     """The labels of a navbar do not become one word."""
     links = "<mj-navbar-link>Terms</mj-navbar-link><mj-navbar-link>Privacy</mj-navbar-link>"
     assert form(mjml=page(in_column(f"<mj-navbar>{links}</mj-navbar>"))).text == "Terms Privacy\n"
+
+
+def test_names_of_classes_and_fonts_may_have_any_letters() -> None:
+    """An `mj-class` and an `mj-font` apply if their names are not ASCII."""
+    source = (
+        '<mjml><mj-head><mj-attributes><mj-class name="grün" color="green"/></mj-attributes>'
+        '<mj-font name="Söhne" href="https://fonts.example/a.css"/></mj-head><mj-body><mj-section><mj-column>'
+        '<mj-text mj-class="grün" font-family="Söhne, Arial">x</mj-text></mj-column></mj-section></mj-body>'
+        "</mjml>"
+    )
+    html = str(rendered(compiled(mjml=source)).html)
+    assert "color:green" in html
+    assert "https://fonts.example/a.css" in html

@@ -6,7 +6,8 @@ between its elements. Fonts are only fetched by the reader's mail client where t
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import cache
 from xml.parsers import expat
 
 import mrml
@@ -87,6 +88,7 @@ def _without_inline_styles(source: str) -> tuple[str, str]:
 def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
     """The source with tags and HTML as words, and elements that html need not close (`<br>`) closed."""
     inside, at, depth = "", 0, 0
+    same_word = cache(tokens.hide)  # mrml compares the names of classes and fonts
     for piece in pieces(source):
         between = source[at : piece.begin]
         # Between its own elements, mrml only accepts white space that begins with a line feed.
@@ -113,7 +115,7 @@ def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
         elif piece.kind == "start" and piece.name in VOID and not written.endswith("/>"):
             written = f"{written.removesuffix('>')}/>"
         written = TAGS.sub(lambda tag: _word(tag[0], tokens, bare=True), written)
-        yield _VALUE.sub(lambda value: _protected(value[0], tokens), written) if piece.head else written
+        yield _VALUE.sub(lambda value: _protected(value[0], same_word), written) if piece.head else written
     yield source[at:]
 
 
@@ -123,9 +125,9 @@ def _closed(piece: Piece, written: str) -> str:
     return f"{written[:-2]}></{piece.name}>" if is_empty else written
 
 
-def _protected(value: str, tokens: Tokens) -> str:
+def _protected(value: str, hide: Callable[[str], str]) -> str:
     """A value in quotes, with words for the characters that mrml would escape with a backslash."""
-    text = _ESCAPED.sub(lambda found: tokens.hide(found[0].replace('"', "&quot;")), value[1:-1])
+    text = _ESCAPED.sub(lambda found: hide(found[0].replace('"', "&quot;")), value[1:-1])
     return f'"{text}"'
 
 
