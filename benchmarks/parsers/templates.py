@@ -35,5 +35,5 @@ SHAPES: dict[str, Shape] = {
     "many names": _shape(uses_in, "{% set a = b.c %}{% if a %}{{ a }}{% endif %}", 1_000),
     "Handlebars blocks": _shape(_convert, "{{#each a}}{{#if b}}{{../c}}{{/if}}{{/each}}", 500),
     "open Handlebars blocks": _shape(_convert, "{{#if a}}", 2_000),
-    "open Handlebars tags": _shape(_convert, "{{! a ", 20_000),
+    "open Handlebars tags": _shape(_convert, "{{! a ", 40_000),
 }

@@ -78,7 +78,7 @@ GRAMMAR = {
         "{% for title, some in lines|groupby('title') %}{{ title }} {{ some|length }}{% endfor %}",
         "{% for row in (<words>)|batch(2, '-') %}{{ row|join }}{{ loop.cycle('a', 'b') }}{% endfor %}",
         "{% for key, value in {'b': <int>, 'a': <text>}|dictsort %}{{ key }}={{ value }}{% endfor %}",
-        *("{% set count = <int> %}<body>", "{% with name = <text> %}<body>{% endwith %}"),
+        *("{% set total = <int> %}{{ total + 1 }}<body>", "{% with name = <text> %}<body>{% endwith %}"),
         *("{% set part %}<body>{% endset %}{{ part }}", "{% filter trim %}<body>{% endfilter %}"),
         "{% macro show(a, b=2) %}{{ a }}{{ b + 1 }}{% endmacro %}{{ show(<text>, b=<int>) }}",
         "{% set n = namespace(a=0) %}{% for w in <words> %}{% set n.a = n.a + <int> %}{% endfor %}{{ n.a }}",

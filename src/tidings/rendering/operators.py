@@ -267,6 +267,11 @@ class _Parser:
         if level == len(_LEVELS):
             return self._filtered(self._value())
         node = self._math(level + 1)
+        if self._peek() == "~" and "~" in _LEVELS[level]:
+            parts = [node.code]
+            while self._peek() == "~":
+                parts += [self._take(), self._math(level + 1).code]
+            return _Node("".join(parts), "text", is_open=True)
         while self._peek() in _LEVELS[level]:
             node = self._operation(node, self._take(), self._math(level + 1))
         return node
@@ -290,7 +295,7 @@ class _Parser:
     def _operation(self, left: _Node, written: str, right: _Node) -> _Node:
         sign, kinds = written.rsplit(maxsplit=1)[-1], {left.kind, right.kind}
         unchanged = _Node(left.code + written + right.code, is_open=True, is_bare=True)
-        if sign == "~" or (sign == "*" and "digits" in kinds) or kinds <= {"digits", "text"}:
+        if (sign == "*" and "digits" in kinds) or kinds <= {"digits", "text"}:
             return unchanged._replace(kind="text")
         if not (inputs := self._inputs(left, sign, right)):
             return unchanged._replace(kind="number") if kinds == {"number"} else unchanged

@@ -13,8 +13,8 @@ NAME = r"[^\W\d](?:\w|[^\x00-\x7f\s])*+"
 TAG = (
     r"\{%[-+]?\s*raw\s*[-+]?%\}.*?\{%[-+]?\s*endraw\s*[-+]?%\}"
     r"|\{\#.*?\#\}"
-    rf"|\{{\{{(?:{STRING}|[^\"'])*?\}}\}}"
-    rf"|\{{%(?:{STRING}|[^\"'])*?%\}}"
+    rf"|\{{\{{(?:{STRING}|[^\"'}}]++|\}})*?\}}\}}"
+    rf"|\{{%(?:{STRING}|[^\"'%]++|%)*?%\}}"
 )
 """A whole raw block, comment, expression or statement."""
 
