@@ -125,6 +125,17 @@ async def test_address_of_one_text_only_speaks_for_its_number(sent_to, phone, te
     assert changes == [text == "START"] * counts
 
 
+@pytest.mark.parametrize("ending", ["&pe=", "&unused="])
+@pytest.mark.parametrize(
+    ("phone", "counts"), [("07400123456", True), ("07400 123 456", True), ("07400123457", False)]
+)
+async def test_stop_from_a_number_without_its_country(ending, phone, counts):
+    """The STOP reaches the user service, which may know the country. So it does at an earlier address."""
+    query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4(), "+447400123456")).query
+    events = await read("kannel", {"from": phone, "text": "STOP"}, query.replace("&pe=", ending))
+    assert [one.address for one in events if not isinstance(one, NewReply)] == [phone] * counts
+
+
 async def test_address_without_the_proof_of_the_ending():
     """The address that an earlier release gave a gateway still takes the STOP of its number."""
     query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4(), PHONE)).query

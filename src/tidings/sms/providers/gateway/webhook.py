@@ -28,15 +28,7 @@ from tidings.sms.answers import ReplyReader
 from tidings.sms.providers.gateway.conditions import as_text, listed, texts_at
 from tidings.sms.providers.gateway.config import FieldIs, GatewayConfig, Replies, Reports
 from tidings.sms.providers.gateway.references import References
-from tidings.sms.providers.gateway.reports import (
-    ENDING,
-    ENDING_PROOF,
-    NOTIFICATION,
-    PHONE_PROOF,
-    TOKEN,
-    proof_for,
-    token_for,
-)
+from tidings.sms.providers.gateway.reports import NOTIFICATION, TOKEN, proof_for, proofs_of, token_for
 from tidings.sms.providers.resources import SmsResources
 
 Report = Mapping[str, Any]
@@ -160,12 +152,11 @@ class GatewayWebhook:
 
     def _speaks_for(self, phone: str, report: Report, certain: UUID | None, *, exactly: bool = False) -> bool:
         """Whether the address of a request allows it to suppress a number, or with `exactly` to end that."""
-        proofs = {PHONE_PROOF: phone} if exactly else {PHONE_PROOF: phone, ENDING_PROOF: phone[ENDING]}
         return certain is None or any(
             hmac.compare_digest(
                 (_first(report, name) or "").encode(), proof_for(self._reports.secret, certain, text).encode()
             )
-            for name, text in proofs.items()
+            for name, text in proofs_of(phone, exactly=exactly)
         )
 
     def _kind(self, status: str) -> ReceiptKind:
