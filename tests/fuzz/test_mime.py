@@ -8,7 +8,7 @@ from email.policy import default
 from uuid import uuid4
 
 import msgspec
-from hypothesis import given
+from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from support.damaged_emails import CHARSETS, damaged
@@ -114,6 +114,7 @@ def as_sent(raw):
     return b"".join([head_of(entity.headers).encode(), *entity.body])
 
 
+@settings(max_examples=max(200, settings().max_examples))  # few trees have the rare shapes that lose a part
 @given(TREES)
 def test_any_tree_comes_out_whole_or_is_rejected(tree):
     """The content of each part is in the email that is sent. Only a limit is a reason to reject it."""
