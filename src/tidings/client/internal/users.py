@@ -210,15 +210,12 @@ class UsersClient:
             # Users that were stored by an attempt without a response are found by the next attempt.
             answer = await self._http.call("POST", "/recipients", body=query, attempts=3)
         except RemoteProblem as error:
-            is_too_large = error.problem.status in {
-                HTTPStatus.BAD_REQUEST,
-                HTTPStatus.REQUEST_ENTITY_TOO_LARGE,
-            }
+            status = error.problem.status
+            is_too_large = status in {HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
             if is_too_large and (half := len(wanted) // 2):  # together, they have too many bytes or values
                 first = await self.find_recipients(wanted[:half], dry_run=dry_run)
                 return [*first, *await self.find_recipients(wanted[half:], dry_run=dry_run)]
-            is_invalid = error.problem.status == HTTPStatus.UNPROCESSABLE_ENTITY
-            if not is_invalid or not any(one.written_at for one in wanted):
+            if status != HTTPStatus.UNPROCESSABLE_ENTITY or not any(one.written_at for one in wanted):
                 raise
             # A user service of an earlier release rejects the field.
             log.warning("accepted_unchecked", what="written_at", error=error.problem.code)

@@ -223,5 +223,5 @@ def _owner_of(caller: Principal) -> Person:
 
 def _tag(request: AuthenticatedRequest, version: Version) -> str:
     """The tag of a response. Two people who share a browser must never get the other one's messages."""
-    asked = (request.user.owner, request.user.sandbox, request.url.path, request.scope["query_string"])
+    asked = (request.user.owner, request.user.sandbox, request.scope["path"], request.scope["query_string"])
     return f'"{version.revision}-{version.expired}-{sha256(repr(asked).encode()).hexdigest()[:16]}"'

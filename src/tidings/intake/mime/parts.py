@@ -54,9 +54,8 @@ class Part:
     def filename(self) -> str | None:
         """The name of an attachment. Programs write it by RFC 2231, as an encoded word, or unencoded."""
         name = self.headers.get_param("filename", header="Content-Disposition")
-        return (
-            decoded(parameter_text(self.headers.get_param("name") if name is None else name)).strip() or None
-        )
+        written = parameter_text(self.headers.get_param("name") if name is None else name)
+        return decoded(written).strip() or None
 
     @property
     def content_id(self) -> str | None:
