@@ -1,6 +1,7 @@
 """The public SDK: the whole API of an installation behind one object."""
 
 from contextlib import AsyncExitStack
+from types import TracebackType
 from typing import Self
 
 import aiohttp
@@ -109,5 +110,10 @@ class Tidings:
         self.providers = ProvidersClient(http())
         return self
 
-    async def __aexit__(self, *_: object) -> None:
+    async def __aexit__(
+        self,
+        kind: type[BaseException] | None,
+        error: BaseException | None,
+        traceback: TracebackType | None,
+    ) -> None:
         await self._open.aclose()

@@ -108,8 +108,6 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "push_too_large",
         "several_parts",
         "unknown_category",
-        "not_compiled",
-        "partial_changed",
     ]
     field: str
     message: str

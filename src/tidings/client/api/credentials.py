@@ -2,7 +2,7 @@
 
 from uuid import UUID
 
-from tidings.client.http import REPEATS, HttpClient
+from tidings.client.http import ServiceHttp
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import (
@@ -23,10 +23,14 @@ TOKENS = "/v1/tokens"
 SESSIONS = "/v1/sessions"
 
 API_KEYS = "/v1/api-keys"
+REPEATS = 3
 
 
-class ApiKeysClient(HttpClient):
+class ApiKeysClient:
     """API keys. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
+
+    def __init__(self, http: ServiceHttp) -> None:
+        self._http = http
 
     async def create(self, key: NewApiKey) -> IssuedApiKey:
         """Create an API key. Only this response contains its secret."""
@@ -58,8 +62,11 @@ class ApiKeysClient(HttpClient):
         await self._http.call("DELETE", f"{API_KEYS}/{key_id}", params=params, attempts=REPEATS)
 
 
-class SessionsClient(HttpClient):
+class SessionsClient:
     """People's sessions. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
+
+    def __init__(self, http: ServiceHttp) -> None:
+        self._http = http
 
     async def start(self) -> IssuedSession:
         """Exchange the API key for a session. Only this response contains its token."""
@@ -88,19 +95,23 @@ class SessionsClient(HttpClient):
         await self._http.call("DELETE", f"{SESSIONS}/{session_id or 'current'}", attempts=REPEATS)
 
 
-class TokensClient(HttpClient):
+class TokensClient:
     """Access tokens. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
+
+    def __init__(self, http: ServiceHttp) -> None:
+        self._http = http
 
     async def exchange(self, token: NewAccessToken | None = None) -> AccessToken:
         """Create an access token, by default for 15 minutes and with all permissions of the API key.
 
         Use it in places where the API key should not be. For the inbox of a user, use `for_inbox`.
         """
-        return await self._http.repeatable(AccessToken, "POST", TOKENS, body=token or NewAccessToken())
+        answer = await self._http.call("POST", TOKENS, body=token or NewAccessToken(), attempts=3)
+        return answer.read(AccessToken)
 
     async def for_inbox(self, token: NewInboxToken) -> AccessToken:
         """Create a token that opens the inbox of one user and nothing else."""
-        return await self._http.repeatable(AccessToken, "POST", f"{TOKENS}/inbox", body=token)
+        return (await self._http.call("POST", f"{TOKENS}/inbox", body=token, attempts=3)).read(AccessToken)
 
     async def rotate_keys(self) -> VerificationKey:
         """Sign new tokens with a new key. Existing tokens stay valid."""

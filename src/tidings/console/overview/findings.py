@@ -1,7 +1,8 @@
 """Looks for problems that need attention and that the person can see. The page does not wait for it."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
+from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from datetime import timedelta
 from math import inf
@@ -154,7 +155,7 @@ class Findings:
             await asyncio.wait([answer.asking], timeout=PATIENCE)
         return answer
 
-    async def aclose(self) -> None:
+    async def close(self) -> None:
         """End all running requests."""
         asking = [answer.asking for answer in self._answers.values() if answer.asking]
         for task in asking:
@@ -172,3 +173,13 @@ async def _ask(answer: _Answer, look: Look, tidings: Tidings) -> None:
     finally:
         answer.answered_at = monotonic()
         answer.asking = None
+
+
+@asynccontextmanager
+async def open_findings() -> AsyncIterator[Findings]:
+    """The results, which are kept up to date until the block ends."""
+    findings = Findings()
+    try:
+        yield findings
+    finally:
+        await findings.close()

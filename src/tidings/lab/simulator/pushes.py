@@ -6,7 +6,6 @@ from typing import Any
 import msgspec
 from litestar.di import NamedDependency
 
-from tidings.kit.ids import now
 from tidings.lab.simulator.journal import Journal
 
 
@@ -17,7 +16,7 @@ class ArrivedPush(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     provider: str = "fcm"
-    received_at: datetime = msgspec.field(default_factory=now)
+    received_at: datetime
     project: str
     token: str | None
     name: str
@@ -41,3 +40,15 @@ class ReceivedPush(msgspec.Struct, frozen=True, kw_only=True):
     token: str | None
     name: str
     message: dict[str, Any]
+
+
+def read_push(push_id: int, stored: ArrivedPush) -> ReceivedPush:
+    return ReceivedPush(
+        id=push_id,
+        received_at=stored.received_at,
+        provider=stored.provider,
+        project=stored.project,
+        token=stored.token,
+        name=stored.name,
+        message=stored.message,
+    )

@@ -154,5 +154,4 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
         return BLAMELESS
     if bounce.sub_type in _KNOWN_AS_DEAD:
         return DEAD
-    address = event.data.to[0] if len(event.data.to) == 1 else None
-    return verdict_of(bounce.reply, _BOUNCES.get(bounce.type or "", BLAMELESS), address=address)
+    return verdict_of(bounce.reply, _BOUNCES.get(bounce.type or "", BLAMELESS))

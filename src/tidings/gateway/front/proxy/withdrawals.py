@@ -35,8 +35,9 @@ async def cancel_for_removed(
     Raises:
         Unavailable: PostgreSQL or Redis is not responding, so some may still be sent.
     """
-    is_removal = _REMOVAL.fullmatch(f"{request.method} {request.scope['path']}")
-    if response.status_code != HTTPStatus.OK or not is_removal:
+    if response.status_code != HTTPStatus.OK or not _REMOVAL.fullmatch(
+        f"{request.method} {request.url.path}"
+    ):
         return response
     changed = msgspec.json.decode(response.body, type=ChangedFollowers)
     if not changed.user_ids:

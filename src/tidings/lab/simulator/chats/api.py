@@ -4,13 +4,12 @@ from typing import Annotated
 from urllib.parse import unquote
 
 import msgspec
+from litestar import Router, delete, get
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
-from tidings.kit.http.routes import Routes
 from tidings.lab.simulator.chats.messages import ChatMessages, ChatProvider, ReceivedChat, read_chat
 from tidings.lab.simulator.chats.rates import ChatRates
-from tidings.lab.simulator.journal import Cursor, Limit
 from tidings.lab.simulator.phones.api import LONGEST_WAIT
 
 
@@ -27,16 +26,19 @@ class ChatPage(msgspec.Struct, frozen=True, kw_only=True):
     next_cursor: int | None
 
 
-routes = Routes("/api/chat", tags=["chat"], security=[{}])
+def chat_list_routes() -> Router:
+    return Router(path="/api/chat", route_handlers=[list_chats, clear_chats], tags=["chat"], security=[{}])
 
 
-@routes.get(summary="Chat messages, newest first")
+@get("/", summary="Chat messages, newest first")
 async def list_chats(
     *,
     chats: ChatMessages,
     rates: NamedDependency[ChatRates],
-    limit: Limit = 100,
-    cursor: Cursor = None,
+    limit: Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")] = 100,
+    cursor: Annotated[
+        int | None, QueryParameter(ge=1, description="`next_cursor` of the page before")
+    ] = None,
     address: Annotated[str | None, QueryParameter(description="Only to this URL or Telegram chat")] = None,
     match: Annotated[str, QueryParameter(description="Only if the path or chat id contains this")] = "",
     provider: Annotated[ChatProvider | None, QueryParameter(description="Only those of this service")] = None,
@@ -62,7 +64,7 @@ async def list_chats(
     )
 
 
-@routes.delete(summary="Delete all chat messages")
+@delete("/", summary="Delete all chat messages")
 async def clear_chats(chats: ChatMessages, rates: NamedDependency[ChatRates]) -> None:
     """Delete all chat messages, and reset the rate limits."""
     chats.clear()

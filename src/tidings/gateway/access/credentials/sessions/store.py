@@ -5,7 +5,6 @@ from datetime import datetime
 from uuid import UUID
 
 import asyncpg
-import msgspec
 
 from tidings.contracts.scopes import ROLE_SCOPES, Role
 from tidings.contracts.sessions import Session
@@ -58,7 +57,18 @@ class SessionStore:
     async def holder(self, digest: bytes) -> SignedIn | None:
         """The session with this digest; None if it has ended."""
         row = await self._database.fetchrow(_HOLDER, digest, now())
-        return None if row is None else msgspec.convert(dict(row), SignedIn)
+        if row is None:
+            return None
+        role = Role(row["role"]) if row["role"] else None
+        return SignedIn(
+            row["id"],
+            row["person"],
+            row["owner"],
+            row["api_key_id"],
+            row["secret_digest"],
+            role,
+            row["ends_at"],
+        )
 
     async def session(self, session_id: UUID) -> Session | None:
         """A session that has not ended."""
@@ -78,8 +88,17 @@ class SessionStore:
 
 
 def _session(row: asyncpg.Record) -> Session:
-    scopes = ROLE_SCOPES[Role(row["role"])] if row["role"] else row["scopes"]
-    return msgspec.convert({**row, "scopes": sorted(scopes), "sandbox": bool(row["sandbox"])}, Session)
+    role = Role(row["role"]) if row["role"] else None
+    return Session(
+        id=row["id"],
+        person=row["person"],
+        scopes=sorted(ROLE_SCOPES[role] if role else row["scopes"]),
+        role=role,
+        sandbox=bool(row["sandbox"]),
+        api_key_id=row["api_key_id"],
+        started_at=row["started_at"],
+        ends_at=row["ends_at"],
+    )
 
 
 _INSERT = """
@@ -88,8 +107,8 @@ values ($1, $2, $3, $4, $5, $6, $7, $8, $9)
 """
 # The previous release stored people's data under their names.
 _HOLDER = """
-select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_id,
-    secret_digest as secret, role, ends_at
+select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_id, secret_digest, role,
+    ends_at
 from sessions where digest = $1 and ends_at > $2
 """
 # A session of an API key has the key's current permissions.

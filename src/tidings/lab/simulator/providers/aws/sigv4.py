@@ -60,7 +60,7 @@ class SignedRequest:
 
 
 async def signed_body(request: Request[Any, Any, Any], *, service: str) -> bytes:
-    """The body of a request that was signed for `service`, in any region, with the simulator's key.
+    """The body of a request that was signed for `service`.
 
     Raises:
         NotSigned: the signature is invalid, with AWS's name and text.
@@ -76,11 +76,16 @@ async def signed_body(request: Request[Any, Any, Any], *, service: str) -> bytes
         ],
         body=body,
     )
-    _verify(signed, service)
+    verify(signed, service=service, key_id=ACCESS_KEY_ID, secret=SECRET_ACCESS_KEY)
     return body
 
 
-def _verify(request: SignedRequest, service: str) -> None:
+def verify(request: SignedRequest, *, service: str, key_id: str, secret: str) -> None:
+    """Check that a request was signed for `service`, in any region, with this key.
+
+    Raises:
+        NotSigned: the signature is invalid, with AWS's name and text.
+    """
     authorization = request.first("authorization")
     if not authorization:
         raise NotSigned("MissingAuthenticationTokenException", "Missing Authentication Token")
@@ -92,7 +97,7 @@ def _verify(request: SignedRequest, service: str) -> None:
         )
         raise NotSigned("IncompleteSignatureException", message)
     # A session token belongs to temporary credentials, and this key is not temporary.
-    if found["key"] != ACCESS_KEY_ID or request.first("x-amz-security-token"):
+    if found["key"] != key_id or request.first("x-amz-security-token"):
         message = "The security token included in the request is invalid."
         raise NotSigned("UnrecognizedClientException", message)
     if found["service"] != service:
@@ -102,7 +107,7 @@ def _verify(request: SignedRequest, service: str) -> None:
     signed = found["headers"].split(";")
     _check_signed_headers(request, signed)
     scope = f"{found['date']}/{found['region']}/{service}/aws4_request"
-    expected = _signature(request, signed, scope)
+    expected = _signature(request, signed, scope, secret)
     if not hmac.compare_digest(expected, found["signature"]):
         raise NotSigned("InvalidSignatureException", _MISMATCH)
 
@@ -135,7 +140,7 @@ def _check_signed_headers(request: SignedRequest, signed: Sequence[str]) -> None
         raise NotSigned("InvalidSignatureException", message)
 
 
-def _signature(request: SignedRequest, signed: Sequence[str], scope: str) -> str:
+def _signature(request: SignedRequest, signed: Sequence[str], scope: str, secret: str) -> str:
     canonical = "\n".join(
         [
             request.method,
@@ -150,7 +155,7 @@ def _signature(request: SignedRequest, signed: Sequence[str], scope: str) -> str
     )
     digest = hashlib.sha256(canonical.encode()).hexdigest()
     to_sign = "\n".join([ALGORITHM, request.first("x-amz-date"), scope, digest])
-    key = f"AWS4{SECRET_ACCESS_KEY}".encode()
+    key = f"AWS4{secret}".encode()
     for part in scope.split("/"):
         key = hmac.digest(key, part.encode(), "sha256")
     return hmac.digest(key, to_sign.encode(), "sha256").hex()

@@ -6,6 +6,7 @@ from typing import Any, Literal
 
 from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
+from litestar.exceptions import HTTPException
 from litestar.params import FromPath
 
 from tidings.kit.ids import now
@@ -15,15 +16,19 @@ from tidings.lab.simulator.providers.fcm.devices import Devices
 from tidings.lab.simulator.providers.fcm.errors import (
     OF_ONE_DEVICE,
     DeviceError,
+    FrontEndError,
+    GoogleError,
     device_error,
     fcm_error,
     quota_exceeded,
-    refusal,
+    render_front_end_error,
+    render_google_error,
+    render_refusal,
     unauthenticated,
 )
 from tidings.lab.simulator.providers.fcm.oauth import OAuthTokens
 from tidings.lab.simulator.providers.fcm.request import FcmRequest, read_request
-from tidings.lab.simulator.providers.http import ApiResponder, Reply, json_reply, provider_api
+from tidings.lab.simulator.providers.http import ApiResponder, Reply, json_reply
 from tidings.lab.simulator.pushes import ArrivedPush, Pushes
 
 
@@ -45,7 +50,17 @@ class FcmFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", tag="f
 
 def fcm_routes() -> Router:
     """FCM HTTP v1 below `/fcm`. Every error has Google's format."""
-    return provider_api("/fcm/v1", [send], refusal, bearer=True)
+    return Router(
+        path="/fcm/v1",
+        route_handlers=[send],
+        exception_handlers={
+            GoogleError: render_google_error,
+            FrontEndError: render_front_end_error,
+            HTTPException: render_refusal,
+        },
+        tags=["fcm"],
+        security=[{"bearer": []}],
+    )
 
 
 @post(
