@@ -158,6 +158,14 @@ FAULTS = [
         [Store("ada"), Trouble("ada", "bounce"), Broadcast("b"), Move("ada", ("new",)), Steer("b", "retry")],
     ),
     Story(
+        "a shared chat room gets both messages while another room fails",
+        [
+            *[Store("ada"), Store("bo"), Move("ada", ("bo", "failing"), "chat")],
+            *[Trouble("failing", "defer", "chat"), Send("m", ("bo", "ada"), "chat")],
+            Trouble("failing", None, "chat"),
+        ],
+    ),
+    Story(
         "a variable that is named sender does not split a digest",
         [Store("ada"), *(Send(name, category="comments", sender=name) for name in ("m", "n"))],
     ),

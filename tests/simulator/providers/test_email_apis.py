@@ -227,3 +227,9 @@ async def test_invalid_fault_is_rejected(simulator: Simulator, fault: dict[str, 
     answer = await simulator.http.put("/api/faults", json=[fault])
     assert answer.status_code == 422
     assert words in answer.json()["detail"]
+
+
+async def test_error_code_beside_slow_response_is_accepted(simulator: Simulator) -> None:
+    """Callers may rely on this combination, although only the code has an effect."""
+    fault = {"provider": "twilio", "code": 21211, "slow_answer_s": 1}
+    assert (await simulator.http.put("/api/faults", json=[fault])).is_success

@@ -92,8 +92,8 @@ class ApiFault(BaseFault, frozen=True, kw_only=True):
         self.check_effects("status", self.status, others=self.has_other_effects)
         if self.retry_after is not None and self.status is None:
             raise ValueError("`retry_after` needs `status`")
-        lost = self.refusal is not None or self.drop_connection or self.drop_response
-        if self.bad_gateway and (lost or self.malformed_answer or self.slow_answer_s):
+        lost = self.status is not None or self.drop_connection or self.drop_response
+        if self.bad_gateway and (lost or self.refusal or self.malformed_answer or self.slow_answer_s):
             raise ValueError("`bad_gateway` excludes every other change to the response")
         if lost and (self.malformed_answer or self.slow_answer_s):
             raise ValueError("`malformed_answer` and `slow_answer_s` need a response that accepts the email")
