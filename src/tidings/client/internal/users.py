@@ -401,7 +401,8 @@ class UsersClient:
         asked_at = monotonic()
         query = ContactQuery(user_ids=user_ids)
         answer = (await self._http.call("POST", "/contacts", body=query, attempts=3)).read(Contacts)
-        self.categories, self._senders = {**self._new_categories, **answer.categories}, answer.senders
+        with self._new_categories.timer:  # stops its clock, so that no entry expires while it is copied
+            self.categories, self._senders = {**self._new_categories, **answer.categories}, answer.senders
         self._shared_until = asked_at + SHARED_SECONDS
         return answer.contacts
 
