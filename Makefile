@@ -38,7 +38,7 @@ SHARING_NAMES := src/tidings/console/layout/inplace.js,src/tidings/console/layou
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help up test test-quick test-system test-long stories packages check format docs reference dist
+.PHONY: help up test test-quick test-system test-long stories fuzz packages check format docs reference dist
 
 help:
 	@echo "make up          run everything on this machine (ARGS=\"--help\" shows the options)"
@@ -47,6 +47,7 @@ help:
 	@echo "make test-system run the tests with a browser, RabbitMQ, a whole installation or another program"
 	@echo "make test-long   run the long tests, such as outages at full size"
 	@echo "make stories     play random stories against the model (ARGS=\"<count> <first seed>\")"
+	@echo "make fuzz        give our parsers generated input (ARGS=\"<seconds for each> <parser>\")"
 	@echo "make check       check style, format, types, imports and shell scripts"
 	@echo "make format      format the code and fix what the linter can fix"
 	@echo "make docs        build the manual as a website into site"
@@ -73,6 +74,9 @@ test-long: packages
 stories: $(READY_TO_TEST)
 	@scripts/install-packages.sh gcc libc6-dev
 	@PYTHONPATH=tests exec $(BIN)/python -m stories $(ARGS)
+
+fuzz: $(READY_TO_TEST)
+	@PYTHONPATH=tests exec $(BIN)/python -m fuzz $(ARGS)
 
 # Everything that any test needs.
 packages: $(READY_TO_TEST) $(TYPESCRIPT_BUILT)

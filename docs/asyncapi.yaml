@@ -1059,6 +1059,8 @@ components:
           default: false
         of_events:
           $ref: '#/components/schemas/EventFacts'
+        key_order:
+          type: string
       required:
       - notification_id
       - request_id

@@ -40,6 +40,7 @@ settings.register_profile(
     database=None,
     suppress_health_check=[HealthCheck.too_slow],
 )
+settings.register_profile("fuzz", settings.get_profile("unhurried"), max_examples=1_000)
 settings.load_profile("unhurried")
 
 

@@ -49,3 +49,5 @@ async def test_file_without_header(stack: Stack, tmp_path: Path) -> None:
     file.write_text("email,phone\nada@example.com,0171 2345678\n")
     code, shown = await run("--other-columns", "ignore")
     assert (code, "Line 2, warning" in shown, "1 phone number left out" in shown) == (0, True, True)
+    file.write_text("Guests\nemail\nada@example.com\nADA@example.com\n")
+    assert "1 line above the header, 1 line merged" in (await run())[1]

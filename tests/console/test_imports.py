@@ -96,3 +96,12 @@ async def test_choosing_a_sheet_without_scripts(plain_page):
     await page.get_by_role("button", name="Import 1 user").click()
     await page.get_by_role("heading", name="Import finished").wait_for()
     await expect(page.get_by_role("link", name="Send a broadcast to these users")).to_have_count(0)
+
+
+async def test_adjustments_are_shown_before_the_import(page):
+    """Two contacts with one id are counted, and the warning names its line."""
+    tag = uuid4().hex
+    await page.goto("/import-people")
+    await choose(page, "two.csv", f"Customer ID,Email\n{tag},a@{tag}.example\n{tag},b@{tag}.example".encode())
+    await page.get_by_text("Lines with a second address for one id").wait_for()
+    await expect(page.get_by_role("row", name="Line 2 has the same external_id")).to_contain_text("3")

@@ -101,6 +101,18 @@ async def test_editing_publishing_and_rolling_back_a_template(page, stack, autho
     ]
 
 
+async def test_rolling_back_warns_about_a_changed_partial(page, authoring):
+    """The page names a partial that the rollback has not restored."""
+    name = f"footer-{next(numbers)}"
+    await authoring.put_partial(name, "right")
+    await authoring.create(NewTemplate(id=name, **words(f"{{% include '{name}' %}}")))
+    await authoring.put_partial(name, "wrong")
+    await authoring.publish(name, TemplateContent(**words(f"{{% include '{name}' %}}")))
+    await page.goto(f"/templates/{name}")
+    await page.get_by_role("button", name="Restore version 1").click()
+    await page.get_by_role("alert").get_by_text(f"The partial {name} has changed since version 1").wait_for()
+
+
 MAILCHIMP = """<!doctype html><html><head><title>*|MC:SUBJECT|*</title>
 <link rel="stylesheet" href="https://fonts.example.com/css?family=Lora">
 <style>@media (prefers-color-scheme: dark) { body { background: #101318 } }</style></head>

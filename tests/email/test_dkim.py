@@ -32,7 +32,7 @@ from support.mailings import SCRIPTS, mailing
 from support.senders import email_sender
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.email.composed_email import AttachedFile, OutboundEmail
-from tidings.email.mime import write_email, write_emails
+from tidings.email.mime.builder import write_email, write_emails
 from tidings.email.senders.dkim import SIGNED, DkimSigner
 from tidings.kit.settings import SettingsError
 

@@ -13,11 +13,11 @@ from hypothesis import strategies as st
 from support.letters import letter_parcel, parsed, written
 from support.senders import email_sender
 from tidings.contracts.email import EmailParts
-from tidings.email.mime import addresses, ascii_address
+from tidings.email.mime.builder import addresses
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.senders.sender import EmailSenders
 from tidings.kit.ids import now
-from tidings.kit.mail.addresses import NamedAddress, ascii_domain, check_address
+from tidings.kit.mail.addresses import NamedAddress, ascii_address, ascii_domain, check_address
 from tidings.kit.mail.headers import CONTROLS, allowed_header, check_headers
 
 URL = "https://notify.example.com/u/" + "t" * 200

@@ -4,8 +4,8 @@ import pytest
 
 from support.documented_refusals import GOOGLE, MICROSOFT, REGISTRY
 from tidings.contracts.codes import ErrorOwner
-from tidings.email.providers.smtp.replies import names_dead_mailbox
-from tidings.email.providers.verdicts import AILING, BLAMELESS, DEAD, verdict_of
+from tidings.email.providers.smtp.replies import Stage, blame_for, names_dead_mailbox
+from tidings.email.providers.verdicts import AILING, BLAMELESS, DEAD, eased, verdict_of
 from tidings.email.refusals.causes import Affected, Blame, Cause
 from tidings.email.refusals.reading import cause_of
 
@@ -56,6 +56,19 @@ def test_rejected_sender_is_not_rejected_account() -> None:
         "550 5.7.1 This server does not accept mail from example.org",
         "550 5.1.1 <bounces@shop.example>: User unknown",
         "550 mailbox unavailable (in reply to MAIL FROM command)",
+        "550 5.6.0 Invalid address in the Cc header",
+        "554 5.7.1 Invalid name in From header",
+        "550 5.1.1 Unknown user in the Reply-To header",
+        "550 5.6.0 User unknown",
+        "554 5.7.1 Invalid name",
+        "554 5.7.1 Quota exceeded",
+        "554 5.7.1 <ada@example.com>: Recipient address rejected: your server is listed at dnsbl.example",
+        "554 5.7.1 <ada@example.com>: Recipient address rejected: Access denied",
+        "554 5.3.0 <ada@example.com>: Recipient address rejected: Internal error",
+        "550 5.1.0 <ada@example.com>: Recipient address rejected: Internal error",
+        "554 <ada@example.com>: Recipient address rejected: Internal error",
+        "550 5.2.0 Message rejected",
+        "550 Go away (in reply to end of DATA command)",
     ],
 )
 def test_words_about_others_do_not_blame_the_recipient(text: str) -> None:
@@ -78,3 +91,36 @@ def test_words_about_the_recipient_blame_the_recipient(text: str) -> None:
     """Other addresses and the word "sender" elsewhere in the text do not raise a doubt."""
     assert verdict_of(text, BLAMELESS, address="ada+shop@example.com") is DEAD
     assert names_dead_mailbox(550, text[4:], "ada+shop@example.com")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "553 5.3.0 <ada@example.com>... No such user here",
+        "554 5.7.1 <ada@example.com>: Recipient address rejected: User unknown",
+        "550 5.5.0 Invalid recipient",
+        "550 Administrative prohibition",
+    ],
+)
+def test_doubtful_hard_bounce_is_soft(text: str) -> None:
+    """One rejection does not suppress an address, even if the provider calls it a hard bounce."""
+    assert verdict_of(text, DEAD) is eased(DEAD, text) is AILING
+    assert not names_dead_mailbox(550, text[4:], "ada@example.com")
+
+
+@pytest.mark.parametrize(
+    ("text", "owner"),
+    [
+        ("5.6.0 Invalid address in the Cc header", ErrorOwner.CONTENT),
+        ("5.1.1 Invalid address in the Cc header", ErrorOwner.CONTENT),
+        ("5.1.3 Bad address syntax", ErrorOwner.CONTENT),
+        ("5.2.0 Message rejected", ErrorOwner.CONTENT),
+        ("Invalid address", ErrorOwner.CONTENT),
+        ("5.1.3 User unknown", ErrorOwner.RECIPIENT),
+        ("5.7.1 Quota exceeded", ErrorOwner.THROTTLE),
+    ],
+)
+def test_reply_to_the_body_leaves_the_address(text: str, owner: ErrorOwner) -> None:
+    """The server has accepted the recipient, so an address that it calls invalid is in a header."""
+    assert blame_for(550, text, Stage.BODY).owner is owner
+    assert not names_dead_mailbox(550, text, "ada@example.com", Stage.BODY)

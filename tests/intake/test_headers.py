@@ -3,7 +3,7 @@
 import pytest
 
 from tidings.intake.mime.addresses import mailboxes
-from tidings.intake.mime.parts import UnreadableEmail
+from tidings.intake.mime.parts import EmailTooLarge, UnreadableEmail
 from tidings.intake.requests import read_email
 
 A, B = "a@example.com", "b@example.com"
@@ -76,6 +76,59 @@ def test_long_headers():
     assert (len(email.shown_to), email.attachments[0].content) == (150, b"s" * 2001)
     with pytest.raises(UnreadableEmail, match="Reply-To can have up to 20"):
         read(f"Reply-To: {many}\n\nHi")
+
+
+@pytest.mark.parametrize("name", ["To", "Cc"])
+def test_too_many_addresses_without_commas(name):
+    """The limit is the same, however the addresses are written."""
+    people = [f"Ann Lee a{number}@example.com" for number in range(4_000)]
+    with pytest.raises(UnreadableEmail, match=f"{name} can have up to 1,000"):
+        read(f"{name}: {' '.join(people)}\n\nHi")
+
+
+def test_size_of_headers_is_limited():
+    """One long header is not mistaken for the text, and the headers of all parts count together."""
+    with pytest.raises(EmailTooLarge, match="256 KiB"):
+        read(f"Subject: {'s ' * 140_000}\n\nHi")
+    part = f"--b\nX-Note: {'s ' * 100_000}\n\nHi\n"
+    assert read(f"Content-Type: multipart/mixed; boundary=b\n\n{part * 2}").content.email.text == "Hi\nHi\n"
+    with pytest.raises(EmailTooLarge, match="512 KiB together"):
+        read(f"Content-Type: multipart/mixed; boundary=b\n\n{part * 3}")
+
+
+@pytest.mark.parametrize(
+    ("name", "written", "kept"),
+    [
+        ("List-Id", "=?utf-8?q?Caf=C3=A9?= <cafe.example.com>", "=?utf-8?b?Q2Fmw6k=?= <cafe.example.com>"),
+        ("List-Id", '"Café" <cafe.example.com>', "=?utf-8?b?Q2Fmw6k=?= <cafe.example.com>"),
+        ("In-Reply-To", "<1@example.com> (Café)", "<1@example.com> ( =?utf-8?b?Q2Fmw6k=?= )"),
+    ],
+)
+def test_accent_in_header_for_programs(name, written, kept):
+    """The header is kept in ASCII, and a retry is the same email for an intake that dropped the header."""
+    with_it, without = (
+        f"Message-ID: <2@example.com>\r\n{one}\r\nHi" for one in (f"{name}: {written}\r\n", "")
+    )
+    assert read_email(with_it.encode()).defaults.email.headers[name] == kept
+    assert read_email(with_it.encode()).digest == read_email(without.encode()).digest
+
+
+@pytest.mark.parametrize("charset", ["utf-7", "UTF7", "unicode-1-1-utf-7"])
+def test_half_an_emoji_in_utf_7(charset):
+    """It is replaced like any bytes that a charset does not have, wherever it stands."""
+    sent = read(
+        f"Subject: =?{charset}?q?a+2D0-?=\nMessage-ID: <1@a>\nContent-Type: multipart/mixed; boundary=b\n\n"
+        f"--b\nContent-Type: text/plain; charset={charset}\n\na+2D0-\n"
+        f"--b\nContent-Type: image/png; name*={charset}''a+2D0-\n\nPNG\n--b--"
+    )
+    texts = sent.content.email.subject, sent.content.email.text, sent.email.attachments[0].filename
+    assert texts == ("a\ufffd",) * 3
+
+
+@pytest.mark.parametrize("charset", ["punycode-", "IDNA", "unicode-escape", "hex", "undefined", "aliases"])
+def test_codecs_of_python_are_not_charsets(charset):
+    """The text is read as if it named no charset."""
+    assert read(f"Content-Type: text/plain; charset={charset}\n\na\\n-b").content.email.text == "a\\n-b"
 
 
 @pytest.mark.parametrize(

@@ -41,6 +41,11 @@ def test_costly_characters():
         ("10\u00a0000\u202f€", "10 000 €"),
         ("Θέλω\u2019 φως", "Θέλω\u2019 φως"),  # Greek gains nothing
         ("https://example.com/a\u2013b", "https://example.com/a\u2013b"),  # another address
+        ("www.example.com/a\u2013b", "www.example.com/a\u2013b"),
+        ("WWW.example.com?q=a\u2013b", "WWW.example.com?q=a\u2013b"),
+        ("shop://orders/a\u2013b", "shop://orders/a\u2013b"),
+        ("\u201cexample.com/a\u2013b\u201d", "\u201cexample.com/a\u2013b\u201d"),
+        ("\u201cexample.com/a\u201d \u2013 9.50/day\u20137 days", '"example.com/a" - 9.50/day-7 days'),
     ],
 )
 def test_cheap_characters(text, sent):

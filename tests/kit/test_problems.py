@@ -124,3 +124,9 @@ def assert_problem(answer: httpx.Response, status: int, code: str) -> None:
     assert problem["title"]
     assert problem["detail"]
     assert problem["correlation_id"] == answer.headers["x-correlation-id"]
+
+
+@pytest.mark.parametrize("host", ["a:b", "["])
+async def test_error_with_an_invalid_host(client: httpx.AsyncClient, host: str) -> None:
+    """A header `Host` that fits into no URL does not change the response."""
+    assert_problem(await client.get("/refused", headers={"Host": host}), 409, "taken")

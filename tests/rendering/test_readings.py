@@ -4,7 +4,7 @@ import pytest
 
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.readings import READINGS
-from tidings.rendering import Renderer, RenderError
+from tidings.rendering import Renderer, TemplateReader
 from tidings.rendering.variables import check_variables
 
 CELLS = {
@@ -60,6 +60,13 @@ def text_of(template, person=PERSON):
             "if person.vip {% if person.vip %}",
         ),
         ("{{ person.vip }}{% for person in [{'vip': 1}] %}{{ 'a' if person.vip }}{% endfor %}", "FALSEa"),
+        ("{{ 'a' if person.city <= 3 or person.city > 3 or person.city is lt 1 else 'b' }}", "b"),
+        ("{{ person.tags[0] }} {{ person.tags[1:]|join }} {{ person.total[:5] }}", "vips beta 1.250"),
+        ("{{ [person.total, person.paid]|sum }} {{ [person.total, 20]|max }}", "1251.5 1.250,50"),
+        ("{{ [person.total, person.paid]|map('int')|join('+') }} {{ -person.total }}", "1250+1 -1250.5"),
+        ("{{ {'1': 'one'}[person.paid] }} {{ 'a-'|replace('-', person.paid) }}", "one a1"),
+        ("{{ {'t': [person.total]}|tojson }} {{ '/'.join([person.vip]) }}", '{"t": ["1.250,50"]} FALSE'),
+        ("{{ 'a' if person.vip is string and 'FALSE' in [person.vip] and person.vip is false }}", "a"),
     ],
 )
 def test_imported_cells_in_templates(make_email, source, shown):
@@ -67,14 +74,43 @@ def test_imported_cells_in_templates(make_email, source, shown):
     assert text_of(make_email(text=source)) == shown
 
 
-def test_missing_detail_is_named_as_the_template_names_it(make_email):
-    """The error for a missing detail contains the name in the template."""
-    with pytest.raises(RenderError) as raised:
-        text_of(make_email(text="{{ person.plan * 2 }}{% if person.plan %}a{% endif %}"))
-    assert "person__" not in str(raised.value.faults)
-    with pytest.raises(RenderError) as raised:
-        text_of(make_email(text="{% if person.plan %}a{% endif %}"))
-    assert "person__" not in str(raised.value.faults)
+@pytest.mark.parametrize(
+    "way",
+    [
+        "{% set p = person %}{% set c = p.NAME %}USE",
+        "{% set c = person.get('NAME') %}USE",
+        "{% with c = person['NAME' ~ ''] %}USE{% endwith %}",
+        "{% for key, c in person.items() if key == 'NAME' %}USE{% endfor %}",
+        "{% for c in [person]|map(attribute='NAME') %}USE{% endfor %}",
+        "{% macro show(c) %}USE{% endmacro %}{{ show(person.NAME) }}",
+        "{% for person in [] %}{% endfor %}{% set c = [person.NAME]|first %}USE",
+    ],
+)
+def test_cell_keeps_its_meaning_on_every_way(make_email, way):
+    """`set`, `get`, `with`, loops, filters and macros pass a cell on with its meaning."""
+    uses = {
+        "vip": "{{ c }} {{ 'a' if c else 'b' }}",
+        "total": "{{ c is gt 1000 }} {{ c < 1251 }} {{ c|currency('EUR') }}",
+        "tags": "{{ c|length }} {{ 'vip' in c }}",
+        "city": "{{ c|default('x') }} {{ c < 1 }}",
+    }
+    source = " ".join(way.replace("NAME", name).replace("USE", use) for name, use in uses.items())
+    assert text_of(make_email(text=source)) == "FALSE b True True €1,250.50 2 False x False"
+
+
+def test_cell_is_escaped_in_html(make_email):
+    """A cell is escaped like any text."""
+    person = {"tags": "<b>, R&D", READINGS: {"tags": {"tags": ["<b>", "R&D"]}}}
+    template = make_email(html="{{ person.tags }} {{ person.tags|last }}")
+    assert Renderer().render(RenderedEmail, template, {"person": person}).html == "&lt;b&gt;, R&amp;D R&amp;D"
+
+
+def test_tag_that_cannot_keep_meanings_gets_a_warning(make_email):
+    """The warning names the line. Plain values still render there."""
+    template = make_email(text="\n{{ n" + "|abs" * 12 + " }}")
+    (warning,) = TemplateReader(template.forms).warnings()
+    assert "line 2 of the text (en) is too complex" in warning.message
+    assert Renderer().render(RenderedEmail, template, {"n": -1}).text == "\n1"
 
 
 def test_invalid_readings_are_ignored(make_email):

@@ -45,6 +45,7 @@ class Cell:
         self.secret = self.own_content = self.by_address = self.has_topic = False
         self.variables: dict[str, Any] = {"word": self.word, "code": self.code, "parts": 1}
         self.options: dict[str, Any] = {}
+        self.rows: list[dict[str, int]] = []  # a further variable
 
     def new_address(self) -> str | None:
         """An address on the channel that no one has."""
@@ -67,6 +68,8 @@ class Cell:
         self.user_id = user_id
         if self.secret:
             self.variables["code"] += "`x"  # in other text, SMS replaces this character
+        if self.rows:
+            self.variables["rows"] = self.rows
         if self.traits.registration:
             await self._register(self.address)
         await self.way.prepare(self)

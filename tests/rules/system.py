@@ -25,13 +25,17 @@ from support.stack import Stack
 from tidings.contracts.codes import Channel
 
 BRANDS = {"bakery": "Bakery", "bank": "Bank"}
-CATEGORIES = {"news": None, "bank-news": "bank", "offers": None}
+CATEGORIES = {"invoices": None, "news": None, "bank-news": "bank", "offers": None}
 """Categories that people can turn off, with their senders."""
 SOURCE = "{{ code }} for {{ word }}, part {{ 1 // parts }}"
 """The text of every template. With 0 `parts`, it is accepted, but cannot be rendered."""
-SOURCES = {"offers": SOURCE + " {{ unsubscribe_url }}"}
+TABLE = "{% for row in rows %}{% for name in row %} {{ name }}={{ row[name] }}{% endfor %}{% endfor %}"
+SOURCES = {"offers": SOURCE + " {{ unsubscribe_url }}", "invoices": SOURCE + TABLE}
 """The categories whose templates say more."""
-DIGEST_SOURCE = "{% set word, code = events[0].variables.word, events[1].variables.code %}{% set parts = 1 %}"
+DIGEST_SOURCE = (
+    "{% set word, code = events[0].variables.word, events[1].variables.code %}{% set parts = 1 %}"
+    "{% set rows = events[1].variables.get('rows') %}"
+)
 """Written before a source, it takes the variables from both events of a digest."""
 COLLEAGUE = "colleague"
 """The external id of the actor of events."""

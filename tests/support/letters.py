@@ -12,7 +12,7 @@ from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.contracts.users import Contact, Preferences
 from tidings.delivery.channel import OutboundMessage
 from tidings.email.composed_email import AttachedFile, OutboundEmail
-from tidings.email.mime import write_email
+from tidings.email.mime.builder import write_email
 from tidings.email.senders.sender import EmailSender
 
 PLAIN_LETTER = RenderedEmail(subject="Subject", text="Text", html="<p>Html</p>")

@@ -147,3 +147,36 @@ def test_comments_in_style_sheets_stay_comments() -> None:
     html = rendered(compiled(html="<style>a{ {#x#}b:c}{#note {{ d }} #}</style><p>x</p>")).html
     assert "a{ b:c}" in str(html)
     assert "note" not in str(html)
+
+
+ROWS = "<table>{% for r in rows %}<tr><td>x</td></tr>{% endfor %}</table>"
+CELL = "td { background-color: white; top: 0 }"
+
+
+@pytest.mark.parametrize(
+    ("rule", "source"),
+    [
+        ("tr:last-child td", ROWS),
+        ("tr:nth-child(2n + 1) > td", ROWS),
+        ("tr:not(:first-child) td", ROWS),
+        ("b, tr + tr td", ROWS),
+        ("tr:last-child td", ROWS.replace("</td></tr>", "")),
+        ("tr:first-child td", "<table>{% if a %}<tr></tr>{% endif %}<tr><td>x</td></tr></table>"),
+        (".late td", "<table><tr class='{{ state }}'><td>x</td></tr></table>"),
+        (".late td", "<table><tr {% if a %}class='late'{% endif %}><td>x</td></tr></table>"),
+        (".late td", "<table>{% if a %}<tr class='late'>{% else %}<tr>{% endif %}<td>x</td></tr></table>"),
+        (".a.late:last-child td", ROWS.replace("<tr>", "<tr class='a {{ r }}'>")),
+        ("[dir=rtl] td", "<table dir='{{ direction }}'><tr><td>x</td></tr></table>"),
+    ],
+)
+def test_rules_that_depend_on_values_stay_in_the_sheet(rule: str, source: str) -> None:
+    """Neither such a rule nor a property that it overrides is inlined. Other properties are."""
+    sheet = f"<style>{CELL} /* a, b */ {rule} {{ background: url('a;b'); color: red }}</style>"
+    assert form(html=sheet + source).html == sheet + source.replace("<td>", '<td style="top: 0">')
+
+
+def test_positions_that_never_change_are_inlined() -> None:
+    """A loop over rows does not move the cells of a row, and rules for some media do not count."""
+    sheet = "<style>td:last-child { top: 0 } @media print { tr:last-child td { top: 1px } }</style>"
+    source = ROWS.replace("<td>", "<td>a</td><td>")
+    assert form(html=sheet + source).html == sheet + source.replace("<td>x", '<td style="top: 0">x')

@@ -2,7 +2,8 @@ import re
 
 import pytest
 
-from templates.compiling import compiled, faults, form, rendered
+from templates.compiling import compiled, content, faults, form, rendered
+from tidings.templates.compiling.content import compile_content
 
 TEXT = "<mj-section><mj-column><mj-text>{}</mj-text></mj-column></mj-section>"
 
@@ -17,7 +18,7 @@ def test_mjml_becomes_responsive_html() -> None:
     html = email.html or ""
     assert html.startswith("<!doctype html>")
     assert "@media only screen and (min-width:480px)" in html
-    assert "Hi {{ name }}<br />&nbsp;&amp; you" in html
+    assert "Hi {{ name }}<br>&nbsp;&amp; you" in html
     assert email.text == "Hi {{ name }}\n& you\n"
     assert html.index("P&#847;") < html.index("Hi")
 
@@ -105,7 +106,7 @@ def test_no_font_is_fetched_unasked() -> None:
         ),
         (page(TEXT.format("\n\na < b")), "line 3: not well-formed (invalid token); MJML is XML"),
         (page("<mj-section>\n<mj-column></mj-section>"), "line 2: mismatched tag; MJML is XML"),
-        (page("{{ '\n' }}\n" + TEXT.format("<p>x")), "line 3: mismatched tag; MJML is XML"),
+        (page("{{ '\n' }}\n" + TEXT.format("<mj-text>x")), "line 3: mismatched tag; MJML is XML"),
         (
             page("", "\n{% if a %}{% endif %}"),
             "line 2: MJML ignores {% if a %} in this place. Put it in an mj-raw or a text element",
@@ -124,3 +125,92 @@ def test_elements_nested_too_deep_are_refused() -> None:
     assert faults(mjml=f"<mjml><mj-body>{deep}</mj-body></mjml>") == {
         "$.content.en.email.mjml": "email.mjml (en), line 100: elements are nested more than 100 levels deep"
     }
+
+
+def in_column(inside: str) -> str:
+    return f"<mj-section><mj-column>{inside}</mj-column></mj-section>"
+
+
+@pytest.mark.parametrize(
+    "element",
+    [
+        "<mj-text>@</mj-text>",
+        "<mj-button>@</mj-button>",
+        "<mj-raw>@</mj-raw>",
+        "<mj-table><tr><td>@</td></tr></mj-table>",
+        "<mj-text><pre>@</pre></mj-text>",
+    ],
+)
+def test_white_space_between_elements_is_kept(element: str) -> None:
+    """Two elements on two lines do not become one word, in the HTML or in the text."""
+    mjml = page(in_column(element.replace("@", "<b>{{ count }}</b>\n  <i>{{ price }}</i>")))
+    email = rendered(compiled(mjml=mjml), {"count": 2, "price": 15})
+    assert "<b>2</b>\n  <i>15</i>" in str(email.html)
+    assert str(email.text).split() == ["2", "15"]
+
+
+@pytest.mark.parametrize(
+    ("inside", "is_kept"),
+    [("<p class='{{ kind }}'>x</p>", True), ("{{ note|safe }}", True), ("<p class='a'>{{ x }}</p>", False)],
+)
+def test_inline_styles_stay_for_elements_that_vary(inside: str, is_kept: bool) -> None:
+    """The rules of `inline="inline"` also stay a style sheet, if they cannot be copied into each element."""
+    mjml = page(TEXT.format(inside), "<mj-style inline='inline'>.a { color: red }</mj-style>")
+    assert ("<style>.a { color: red }</style></head>" in str(form(mjml=mjml).html)) == is_kept
+
+
+@pytest.mark.parametrize(
+    ("inside", "words"),
+    [
+        ("<mj-image src='a.png' width='{{ w }}px' />", "has {{ w }} where MJML ignores it"),
+        ("{% from 'parts' import button %}{{ button(url) }}", "sends <mj-button> as it is"),
+        ("<!-- <mj-button>Old</mj-button> --><mj-image src='{{ a }}' />{% include 'line' %}", None),
+    ],
+)
+def test_warnings_about_mjml_that_is_not_compiled(inside: str, words: str | None) -> None:
+    """Publishing warns if MJML drops an expression, or if an MJML element would reach the reader."""
+    partials = {
+        "parts": "{% macro button(url) %}<mj-button href='{{ url }}'>Go</mj-button>{% endmacro %}",
+        "line": "<mj-divider />",
+    }
+    warnings = compile_content(content(mjml=page(in_column(inside))), partials).warnings
+    assert [(one.code, words in one.message) for one in warnings] == [("not_compiled", True)] * bool(words)
+
+
+@pytest.mark.parametrize(
+    ("inside", "html"),
+    [
+        ("<mj-text><p style='top:0;\n font:\"A\"'>x</mj-text>", "<p style='top:0;\n font:\"A\"'>x"),
+        ("<mj-table><tr><td/></tr></mj-table>", "<tr><td></td></tr>"),
+        ("<mj-image src='a.png' alt='\"5\xa0€\"\nनमस्ते' />", 'alt="&quot;5\xa0€&quot;\nनमस्ते"'),
+        ("<mj-text>{% if a %}<b>{% else %}<i>{% endif %}x</mj-text>", "<b>{% else %}<i>"),
+    ],
+)
+def test_html_and_attributes_stay_as_written(inside: str, html: str) -> None:
+    """Line breaks, quotes and combining marks get no backslash, and HTML need not be XML."""
+    assert html in str(form(mjml=page(in_column(inside))).html)
+
+
+@pytest.mark.parametrize("gap", [" ", "\t", " \n", "\r\n  "])
+def test_any_white_space_may_stand_between_mjml_elements(gap: str) -> None:
+    """Spaces at the end of a line, and the line ends of Windows, are not an error."""
+    assert form(mjml=page(TEXT.format("x"), "<mj-title>t</mj-title>").replace("><", f">{gap}<")).text == "x\n"
+
+
+def test_links_of_a_navbar_stand_apart() -> None:
+    """The labels of a navbar do not become one word."""
+    links = "<mj-navbar-link>Terms</mj-navbar-link><mj-navbar-link>Privacy</mj-navbar-link>"
+    assert form(mjml=page(in_column(f"<mj-navbar>{links}</mj-navbar>"))).text == "Terms Privacy\n"
+
+
+def test_names_of_classes_and_fonts_may_have_any_letters() -> None:
+    """An `mj-class` and an `mj-font` apply if their names are not ASCII."""
+    source = (
+        '<mjml><mj-head><mj-attributes><mj-class name="grün" color="green"/></mj-attributes>'
+        '<mj-font name="Söhne" href="https://fonts.example/a.css"/></mj-head><mj-body><mj-section><mj-column>'
+        '<mj-text mj-class="grün" font-family="Söhne, Arial">x</mj-text></mj-column></mj-section></mj-body>'
+        "</mjml>"
+    )
+    html = str(rendered(compiled(mjml=source)).html)
+    assert "color:green" in html
+    assert "https://fonts.example/a.css" in html

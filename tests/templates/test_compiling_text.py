@@ -1,8 +1,10 @@
+import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
 from templates.compiling import compiled, form, rendered
+from tidings.rendering.plaintext import text_of_finished
 
 
 @pytest.mark.parametrize(
@@ -68,15 +70,15 @@ def test_text_reads_as_the_page_does(html: str, text: str) -> None:
         ("<ol style='list-style:none'><li>x</li></ol>", "-"),
         ("<ol><li>x<ol type='A'><li>x</li></ol></li><li>x</li></ol>", "1. A. 2."),
         ("<ol start='3'><li>x</li>{% for i in items %}<li>x</li>{% endfor %}</ol>", "3. 4. 5."),
-        ("<ol>{% for i in items %}<li>x</li>{% endfor %}<li>x</li></ol>", "- - -"),
-        ("<ol>{% for i in items %}{% if i %}<li>x</li>{% endif %}{% endfor %}</ol>", "- -"),
-        ("<ol>{% if items %}<li>x</li>{% endif %}<li>x</li></ol>", "- -"),
+        ("<ol>{% for i in items %}<li>x</li>{% endfor %}<li>x</li></ol>", "1. 2. 3."),
+        ("<ol>{% for i in items %}{% if i %}<li>x</li>{% endif %}{% endfor %}</ol>", "1. 2."),
+        ("<ol>{% if items %}<li>x</li>{% endif %}<li>x</li></ol>", "1. 2."),
         ("<ol>{% for i in items %}<li value='{{ i }}'>x</li>{% endfor %}</ol>", "7. 8."),
-        ("<ol start='{{ items[0] }}'><li>x</li></ol>", "-"),
+        ("<ol start='{{ items[0] }}'><li>x</li></ol>", "7."),
     ],
 )
 def test_numbers_of_lists(html: str, marks: str) -> None:
-    """Items have the numbers that browsers show, and dashes where a number would be a guess."""
+    """Items have the numbers that browsers show, also if the values decide them."""
     text = rendered(compiled(html=html), {"items": [7, 8]}).text or ""
     assert [line.removesuffix(" x") for line in text.strip().splitlines()] == marks.split()
 
@@ -113,3 +115,80 @@ def test_no_word_of_the_page_is_lost(words: list[str]) -> None:
     text = rendered(compiled(html=html)).text or ""
     kept = [word for word in text.split() if word != "-"]
     assert kept == [part for word in words for part in word.split()]
+
+
+BUTTON = '{% macro button(url, label) %}<a class="button" href="{{ url }}">{{ label }}</a>{% endmacro %}'
+VALUES = {"yes": True, "no": False, "url": "https://a.example", "note": "<p>Bo's</p>", "cells": [2, 15]}
+ONLY_AFTER_RENDERING = {
+    '{% if yes %}<a href="{{ url }}">{% else %}<a href="/in">{% endif %}Go</a>': "Go (https://a.example)",
+    '<a {% if yes %}href="/a"{% else %}href="/b"{% endif %}>Go</a>': "Go (/a)",
+    '<p style="{% if no %}display:none{% endif %}">x</p>': "x",
+    "<p {% if yes %}hidden{% endif %}>x</p>y": "y",
+    "<p style=\"display:{{ 'none' if yes else 'block' }}\">x</p>y": "y",
+    "{% if no %}<div hidden>{% else %}<div>{% endif %}x</div>": "x",
+    '{% from "parts" import button %}<p>{{ button(url, "Pay") }}</p>': "Pay (https://a.example)",
+    "{% macro line(x) %}<p>{{ x }}</p>{% endmacro %}{{ line(1) }}{{ line(2) }}": "1\n\n2",
+    "{{ note|safe }}": "Bo's",
+    "{{ note|escape }}": "<p>Bo's</p>",
+    "{% autoescape false %}{{ note }}{% endautoescape %}": "Bo's",
+    "{% raw %}<b>{{ x }}</b>{% endraw %}": "{{ x }}",
+    "<table><tr><th>a</th></tr><tr>{% for c in cells %}<td>{{ c }}</td>{% endfor %}</tr></table>": "a\n2 15",
+    "2{% if no %}<p>x</p>{% endif %}<p>15</p>": "2\n\n15",
+}
+
+
+@pytest.mark.parametrize(("html", "text"), ONLY_AFTER_RENDERING.items())
+def test_text_follows_the_values(html: str, text: str) -> None:
+    """If the values decide which elements there are, the text says what the rendered HTML says."""
+    assert rendered(compiled({"parts": BUTTON}, html=html, preheader="Hi"), VALUES).text == f"{text}\n"
+
+
+@pytest.mark.parametrize("html", ONLY_AFTER_RENDERING)
+def test_workers_of_earlier_releases_still_have_a_text(html: str) -> None:
+    """A version renders with a text if its reader does not know `text_late`."""
+    template = compiled({"parts": BUTTON}, html=html)
+    stored = msgspec.json.encode(template).replace(b'"text_late"', b'"unknown"')
+    assert rendered(msgspec.json.decode(stored, type=type(template)), VALUES).text is not None
+
+
+@pytest.mark.parametrize(
+    "html",
+    [
+        '<p style="color:{{ brand }}">Hi {{ name|default("e-mail") }}</p><a href="{{ url }}">Go</a>',
+        "<table>{% for r in rows %}<tr class='{{ r.kind }}'><td>{{ r.a }}</td></tr>{% endfor %}</table>",
+        "<p>a</p>{% if b %}<p>b</p>{% elif c %}<p><a href='{{ c }}'>c</a></p>{% endif %}<p>d</p>",
+        "<ol>{% for i in items %}<li>{{ i }}</li>{% endfor %}</ol>{% set n = 1 %}",
+    ],
+)
+def test_ordinary_text_is_made_only_once(html: str) -> None:
+    """Loops and conditions around whole elements cost nothing when the email is sent."""
+    assert not form(html=html).text_late
+
+
+MARKUP = st.sampled_from(
+    ["a", " ", "{{ url }}", "<br>", "<p>b</p>", "<td>c</td>", "<div>", "</div>", "<li>d", "<b>e</b>"]
+)
+BLOCKS = [
+    "{% if yes %}@{% endif %}",
+    "{% if no %}@{% endif %}",
+    "{% if yes %}@{% else %}@{% endif %}",
+    "{% if no %}@{% else %}@{% endif %}",
+    "{% for c in cells %}@{% endfor %}",
+    "{% for c in [] %}@{% else %}@{% endfor %}",
+    "<p hidden>@</p>@",
+    "@@",
+]
+PAGES = st.recursive(
+    MARKUP,
+    lambda inside: st.tuples(st.sampled_from(BLOCKS), inside, inside).map(
+        lambda parts: parts[0].replace("@", parts[1], 1).replace("@", parts[2])
+    ),
+    max_leaves=12,
+)
+
+
+@given(html=st.lists(PAGES, min_size=1, max_size=3).map("".join))
+def test_text_has_the_words_of_the_rendered_html(html: str) -> None:
+    """On every way through its loops and conditions, the text joins, adds and loses no words."""
+    email = rendered(compiled(html=html), VALUES)
+    assert (email.text or "").split() == text_of_finished(email.html or "").split()

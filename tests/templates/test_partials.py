@@ -69,10 +69,16 @@ async def test_changed_partial_needs_a_new_version(
 async def test_rolling_back_uses_current_partials(
     templates: httpx.AsyncClient, footer: str, user: str, email: Body
 ) -> None:
-    """The content is the old one, with the current partials."""
+    """The content is the old one, with the current partials. A warning names those that have changed."""
     await templates.put(f"/templates/{user}", json=email("other"))
+    unchanged = await templates.post(f"/templates/{user}/rollback", json={"version": 1})
+    assert unchanged.json()["warnings"] == []
     await templates.put(f"/partials/{footer}", json={"source": "<p>new</p>"})
-    await templates.post(f"/templates/{user}/rollback", json={"version": 1})
+    for _ in range(2):  # the second time, there is nothing to publish
+        back = await templates.post(f"/templates/{user}/rollback", json={"version": 1})
+        (warning,) = back.json()["warnings"]
+        assert warning["code"] == "partial_changed"
+        assert warning["message"].startswith(f"The partial {footer} has changed since version 1")
     assert "new" in await html_of(templates, user)
 
 

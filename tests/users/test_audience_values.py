@@ -117,3 +117,19 @@ async def test_too_deep_chain_of_audiences_is_rejected_when_stored(users):
         answer = await put(number, {"field": "audience", "is": named})
         assert answer.status_code == 422
         assert "more than 160 levels" in answer.text
+
+
+async def test_locales_with_and_without_a_script(users, add_user):
+    """Phones name the script, and browsers leave it out. A filter finds both, but no other script."""
+    for locale in ("zh", "zh-CN", "zh-Hans-CN", "zh-TW", "zh-Hant-TW", "zh-Hans-TW", "zh-HK", "zh-Hant"):
+        await add_user(locale=locale)
+    for locale, expected in {
+        "zh-TW": "zh-Hans-TW zh-Hant-TW zh-TW",
+        "zh-Hant-TW": "zh-Hant-TW zh-TW",
+        "zh-Hans-TW": "zh-Hans-TW",
+        "zh-Hans-CN": "zh-CN zh-Hans-CN",
+        "zh-Hant": "zh-HK zh-Hant zh-Hant-TW zh-TW",
+        "zh-Hans": "zh zh-CN zh-Hans-CN zh-Hans-TW",
+    }.items():
+        found = await users.post("/audiences/preview", json={"filter": {"field": "locale", "is": locale}})
+        assert sorted(one["locale"] for one in found.json()["sample"]) == expected.split(), locale

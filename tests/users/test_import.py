@@ -61,9 +61,11 @@ async def test_importing_new_and_known_users(users: httpx.AsyncClient, add_user:
     )
     ada, grace = await find(users, "i-1"), await find(users, "i-2")
 
-    assert events == [
-        {"progress": {"lines": 3, "created": 2, "updated": 1, "failed": 0}},
-        {"summary": {"lines": 3, "created": 2, "updated": 1, "failed": 0}},
+    counts = {"lines": 3, "created": 2, "updated": 1, "failed": 0}
+    assert events[0]["warning"]["kind"] == "changed_addresses"
+    assert events[1:] == [
+        {"progress": counts},
+        {"summary": counts | {"adjustments": {"changed_addresses": 1}}},
     ]
     assert (ada["id"], ada["name"], ada["email"]) == (user_id, "Ada", "ada@example.org")
     assert ada["attributes"] == {"plan": "gold", "seats": 1}
@@ -203,6 +205,8 @@ async def test_user_on_two_lines(users: httpx.AsyncClient) -> None:
     ]
     events = await send(users, lines(*people))
     assert [event["progress"]["lines"] for event in events if "progress" in event] == [500, 900]
+    assert events[-1]["summary"].pop("adjustments") == {"merged_lines": 600}
+    assert sum("warning" in event for event in events) == 100
     assert events[-1]["summary"] == {"lines": 900, "created": 300, "updated": 600, "failed": 0}
     last = await find(users, "twice-299")
     assert (last["name"], last["locale"]) == ("899", "en")

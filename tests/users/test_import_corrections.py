@@ -94,6 +94,13 @@ def test_rejected_rows_with_semicolons():
     assert unmarked("a,'=1") == "a,=1"
 
 
+@pytest.mark.parametrize("text", ["004447", "66E5", "123456789012345678"])
+def test_ids_in_files_for_spreadsheets(text):
+    """An id that a spreadsheet would change is marked as text, and an import removes the mark."""
+    assert table_text([[text, "4447", 0]]) == f"\ufeff'{text},4447,0\r\n"
+    assert unmarked(f"'{text}") == text
+
+
 async def test_trying_the_first_rows(users):
     """With `max_rows`, later rows neither count nor decide the kind of a column."""
     content = "email,attributes.n\n" + "a@example.com,5\n" * 5 + "b@example.com,many\n"

@@ -162,6 +162,7 @@ async def test_lines_that_are_not_users(line: str, words: str) -> None:
         ("name,Attributes.firstName\n", 1, "Unknown column: 'Attributes.firstName'"),
         ("c-1,Ada\nc-2,Bea\n", 1, "The file has no header"),
         (CLEAN.encode("cp1252"), 2, "charset=windows-1252"),
+        (CLEAN.encode("utf-16")[:-1], 3, "cut off"),
         (b"PK\x03\x04\x14\x00", 1, "CSV UTF-8"),
     ],
 )
@@ -179,7 +180,14 @@ async def test_unreadable_file(content: str | bytes, line: int, words: str) -> N
         ("Deutsch", "de"),
         ("français", "fr"),
         ("Alemán", "de"),
-        ("English (United States)", "en"),
+        ("English (United States)", "en-US"),
+        ("English (UK)", "en-GB"),
+        ("Chinese (Traditional)", "zh-Hant"),
+        ("Chinese (Traditional, Hong Kong)", "zh-Hant-HK"),
+        ("Chinese - Taiwan", "zh-TW"),
+        ("Portuguese - Brazil", "pt-BR"),
+        ("Português (Brasil)", "pt-BR"),
+        ("Spanish (Latin America)", "es-419"),
         ("Brazilian Portuguese", "pt-BR"),
         ("日本語", "ja"),
         ("pt_BR", "pt-BR"),
@@ -187,7 +195,7 @@ async def test_unreadable_file(content: str | bytes, line: int, words: str) -> N
 )
 async def test_language_names(written: str, tag: str) -> None:
     """Exports can contain the name of a language instead of its tag."""
-    assert people(await read(f"email,Language\nada@example.com,{written}\n"))[0]["locale"] == tag
+    assert people(await read(f"email;Language\nada@example.com;{written}\n"))[0]["locale"] == tag
 
 
 @pytest.mark.parametrize(

@@ -217,6 +217,7 @@ def cell_in_the_last_corner() -> bytes:
         (cell_in_the_last_corner, XLSX, 413, "far outside its table"),
         (lambda: bytes(17 * 1024**2), XLSX, 413, "16 MiB"),
         (lambda: as_xlsx(People=[["email"]])[:-99], XLSX, 422, "damaged"),
+        (lambda: as_xlsx(People=[["email"]]).replace(b"\x03\x14\x00", b"\x03\x63\x00"), XLSX, 422, "damaged"),
         (lambda: as_xlsx(People=[["email"]]), "text/csv", 422, XLSX),
         (lambda: b"x", "application/vnd.ms-excel", 415, ".xlsx"),
     ],

@@ -282,3 +282,10 @@ async def test_only_services_can_look_up_recipients(
         "/recipients", json={"recipients": []}, headers={"Authorization": f"Bearer {token}"}, auth=None
     )
     assert answer.status_code == 403
+
+
+async def test_long_locale_fails_only_its_recipient(users: httpx.AsyncClient) -> None:
+    """A gateway of an earlier release passes on a locale of any length, together with other recipients."""
+    long, other = await ask(users, {"email": fresh(), "locale": "en" + "-variant" * 500}, fresh())
+    assert long["errors"] == [{"field": "$.locale", "message": "A locale can have up to 1,000 characters"}]
+    assert other["user_id"]

@@ -2,16 +2,13 @@
 
 import asyncio
 import random
-from collections.abc import AsyncGenerator, AsyncIterable, Collection
+from collections.abc import AsyncGenerator, AsyncIterable
 from contextlib import aclosing
 from dataclasses import dataclass
-from uuid import UUID
 
 import msgspec
 
 from tidings.client.http import Params, RemoteUnavailable, ServiceHttp
-from tidings.client.paging import query
-from tidings.contracts.codes import Channel, Status
 from tidings.contracts.decoding import convert
 from tidings.contracts.events import NotificationStep
 
@@ -41,32 +38,10 @@ class _ServerEvent:
     id: str | None
 
 
-def follow_one(
-    http: ServiceHttp, notification_id: UUID, *, beyond: bool, after: str | None, patience: float
+async def live_steps(
+    http: ServiceHttp, path: str, params: Params, *, after: str | None, patience: float
 ) -> AsyncGenerator[LiveStep, None]:
-    """The steps of one notification until it is finished, or with `beyond`, without an end."""
-    path = f"/v1/notifications/{notification_id}/events"
-    return _steps(http, path, query(follow=beyond), after, patience)
-
-
-def follow_all(
-    http: ServiceHttp,
-    *,
-    status: Collection[Status],
-    channel: Channel | None,
-    user_id: str | None,
-    template_id: str | None,
-    after: str | None,
-    patience: float,
-) -> AsyncGenerator[LiveStep, None]:
-    """The matching steps of all notifications, from now on or after the event `after`."""
-    params = query(status=status, channel=channel, user_id=user_id, template_id=template_id)
-    return _steps(http, "/v1/events", params, after, patience)
-
-
-async def _steps(
-    http: ServiceHttp, path: str, params: Params, after: str | None, patience: float
-) -> AsyncGenerator[LiveStep, None]:
+    """The steps in the stream at `path`, from its start or after the event `after`."""
     async with aclosing(_server_events(http, path, params=params, after=after, patience=patience)) as events:
         async for event in events:
             for step in _steps_in(event):

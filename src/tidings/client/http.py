@@ -26,6 +26,8 @@ T = TypeVar("T")
 Params = Mapping[str, str | Sequence[str]]
 """Query parameters. A parameter with several values is repeated."""
 
+REPEATS = 3
+"""Attempts for calls that can safely be repeated."""
 BREAKER_FAILURES = 5
 BREAKER_SECONDS = 5.0
 STILL_RUNNING = "idempotency_in_progress"
@@ -166,12 +168,18 @@ class ServiceHttp:
         response came too late.
         """
         headers = {"Idempotency-Key": key or str(new_id())}
-        return await self.call(method, path, body=body, params=params, headers=headers, attempts=3)
+        return await self.call(method, path, body=body, params=params, headers=headers, attempts=REPEATS)
+
+    async def repeatable(
+        self, kind: type[T], method: str, path: str, *, body: object = None, params: Params | None = None
+    ) -> T:
+        """Make a call that changes nothing if it is repeated, in up to three attempts, and decode it."""
+        answer = await self.call(method, path, body=body, params=params, attempts=REPEATS)
+        return answer.read(kind)
 
     async def read(self, kind: type[T], path: str, *, params: Params | None = None) -> T:
         """GET and decode, in up to three attempts."""
-        answer = await self.call("GET", path, params=params, attempts=3)
-        return answer.read(kind)
+        return await self.repeatable(kind, "GET", path, params=params)
 
     @asynccontextmanager
     async def stream(
@@ -269,6 +277,13 @@ class ServiceHttp:
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             raise RemoteUnavailable(f"{self._base_url} is not responding: {_reason(error)}") from error
         return _checked(answer, self._base_url)
+
+
+class HttpClient:
+    """The base of clients that need nothing but their connection."""
+
+    def __init__(self, http: ServiceHttp) -> None:
+        self._http = http
 
 
 def sendable(body: object) -> object:

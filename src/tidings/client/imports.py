@@ -1,5 +1,6 @@
 """Imports of any size through the public API."""
 
+from collections import Counter
 from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping
 from itertools import islice
 from typing import Any, Literal, TypedDict
@@ -10,7 +11,7 @@ from tidings.client.http import Params, RemoteUnavailable, ServiceHttp, sendable
 from tidings.client.paging import query
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportOutline
-from tidings.contracts.users.imports import NOT_IMPORTED
+from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment
 
 REPEATS = 3
 XLSX = "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet"
@@ -21,6 +22,18 @@ SILENCE = 60.0
 """Seconds without progress after which an import counts as interrupted."""
 
 _EVENTS = msgspec.json.Decoder(ImportEvent)
+_ADJUSTED: Mapping[str, tuple[str, str]] = {
+    Adjustment.MERGED_LINES: ("line", "merged"),
+    Adjustment.CONFLICTING_LINES: ("line", "with a second address for one id"),
+    Adjustment.CHANGED_ADDRESSES: ("contact detail", "replaced"),
+    Adjustment.SKIPPED_LINES: ("line", "above the header"),
+    Adjustment.HIDDEN_ROWS: ("hidden row", "included"),
+    Adjustment.SHORTENED_CELLS: ("cell", "shortened"),
+    Adjustment.DROPPED_CELLS: ("cell", "left out"),
+    Adjustment.DROPPED_PHONES: ("phone number", "left out"),
+    Adjustment.EMPTY_CHOICES: ("consent cell", "without a value"),
+    Adjustment.KEPT_OPT_OUTS: ("opt-out", "kept from rejected lines"),
+}
 
 
 class Imported(ImportCounts, frozen=True, kw_only=True):
@@ -33,6 +46,7 @@ class Imported(ImportCounts, frozen=True, kw_only=True):
     suppressed: int = 0
     guessed_phones: int = 0
     dropped_phones: int = 0
+    adjustments: dict[str, int] = {}
     errors: list[ImportFault] = []
     warnings: list[ImportFault] = []
     columns: list[ImportColumn] = []
@@ -43,6 +57,14 @@ class Imported(ImportCounts, frozen=True, kw_only=True):
     def ended_by(self) -> ImportFault | None:
         """The error that ended the import before the end of the file."""
         return next((one for one in self.errors[-1:] if one.message.endswith(NOT_IMPORTED)), None)
+
+    @property
+    def adjusted(self) -> list[tuple[int, str, str]]:
+        """The `adjustments` for people: each count with its noun in the singular, and the words after it."""
+        return [
+            (count, *_ADJUSTED.get(kind, ("line", f"counted as {kind}")))
+            for kind, count in self.adjustments.items()
+        ]
 
 
 class TableOptions(TypedDict, total=False):
@@ -154,6 +176,7 @@ def _added(total: Imported, events: list[ImportEvent]) -> Imported:
         suppressed=total.suppressed + (done.suppressed or 0),
         guessed_phones=total.guessed_phones + (done.guessed_phones or 0),
         dropped_phones=total.dropped_phones + (done.dropped_phones or 0),
+        adjustments=dict(Counter(total.adjustments) + Counter(done.adjustments or {})),
         errors=total.errors + numbered(event.error for event in events),
         warnings=total.warnings + numbered(event.warning for event in events),
         columns=[column for event in events for column in event.columns or ()],

@@ -1,7 +1,6 @@
 """The public SDK: the whole API of an installation behind one object."""
 
 from contextlib import AsyncExitStack
-from types import TracebackType
 from typing import Self
 
 import aiohttp
@@ -110,10 +109,5 @@ class Tidings:
         self.providers = ProvidersClient(http())
         return self
 
-    async def __aexit__(
-        self,
-        kind: type[BaseException] | None,
-        error: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    async def __aexit__(self, *_: object) -> None:
         await self._open.aclose()

@@ -1,7 +1,7 @@
 """The console, put together."""
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import aclosing, asynccontextmanager
 from typing import Any
 
 from litestar import Litestar, Request, Router
@@ -32,7 +32,7 @@ from tidings.console.layout.request_context import RequestContexts, context_of
 from tidings.console.notifications import api as notifications
 from tidings.console.notifications import stopping
 from tidings.console.overview import api as overview
-from tidings.console.overview.findings import open_findings
+from tidings.console.overview.findings import Findings
 from tidings.console.people import api as people
 from tidings.console.people import changes as person_changes
 from tidings.console.people import destinations as person_destinations
@@ -109,7 +109,7 @@ MAX_BODY_BYTES = 16 * 1024 * 1024
 
 @asynccontextmanager
 async def open_app(settings: ConsoleSettings) -> AsyncIterator[Litestar]:
-    async with open_session() as session, open_findings() as findings:
+    async with open_session() as session, aclosing(Findings()) as findings:
         openid = SignInProvider(session, settings) if settings.openid_issuer else None
         pages = Pages(inbox_url=settings.inbox_url, openid=openid is not None)
         contexts = RequestContexts(session, settings, pages, findings.alerts)

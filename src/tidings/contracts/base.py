@@ -13,6 +13,8 @@ from msgspec import UNSET, Meta, structs
 
 from tidings.contracts.codes import Channel
 
+LONGEST_TAG = 1_000
+"""A language tag with all usual parts has 35 characters. An index of PostgreSQL has room for about 2,700."""
 # Python's `$` lets a line end pass, hence the look-ahead.
 Locale = Annotated[
     str,
@@ -23,7 +25,7 @@ Locale = Annotated[
         ),
         description="Language, as a BCP 47 tag. Extensions such as `-u-fw-mon` are ignored",
         examples=["pt-BR"],
-        extra={"spelling": "language tag"},
+        extra={"spelling": "language tag", "longest": LONGEST_TAG},
     ),
 ]
 Slug = Annotated[

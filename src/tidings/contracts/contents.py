@@ -108,6 +108,8 @@ class RenderWarning(Outgoing, frozen=True, kw_only=True):
         "push_too_large",
         "several_parts",
         "unknown_category",
+        "not_compiled",
+        "partial_changed",
     ]
     field: str
     message: str

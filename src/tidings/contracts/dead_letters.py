@@ -2,15 +2,16 @@
 
 from datetime import datetime
 from enum import StrEnum
-from typing import Annotated, Any, ClassVar
+from typing import Annotated, Any, ClassVar, Self
 from uuid import UUID
 
 import msgspec
-from msgspec import UNSET, Meta, UnsetType
+from msgspec import UNSET, Meta, UnsetType, convert
 
 from tidings.contracts.base import Incoming, Locale, Outgoing, Slug
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.contents import InlineContent, MessageContent
+from tidings.contracts.key_order import KEY_ORDER, in_order
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.notifications import TimelineEvent, ToCurrentAddress
 from tidings.contracts.users.fields import OR_NUMBER
@@ -124,6 +125,13 @@ class DeadLetterEdits(Outgoing, frozen=True, kw_only=True):
     expires_at: datetime | UnsetType | None = UNSET
     content: MessageContent | UnsetType = UNSET
     secrets: list[list[str]] | UnsetType = UNSET
+
+    @classmethod
+    def from_stored(cls, stored: dict[str, Any]) -> Self:
+        """The edits that `with_key_order` has stored."""
+        if KEY_ORDER in stored:
+            stored = stored | {"variables": in_order(stored["variables"], stored[KEY_ORDER])}
+        return convert(stored, cls)
 
 
 class DeadLetterPatch(Incoming, frozen=True, kw_only=True):

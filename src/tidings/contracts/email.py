@@ -95,7 +95,8 @@ class EmailContent(Incoming, frozen=True, kw_only=True):
 
     def compiled(self, sources: Mapping[str, str]) -> "EmailForm":
         """The form that is filled in for each recipient, from these translated sources."""
-        return EmailForm(**sources, text_made=self.text is None and "html" in sources)
+        html, text_made = sources.get("html"), self.text is None and "html" in sources
+        return EmailForm(subject=sources["subject"], html=html, text=sources.get("text"), text_made=text_made)
 
 
 class StoredEmail(EmailContent, frozen=True, kw_only=True, forbid_unknown_fields=False):
@@ -105,13 +106,17 @@ class StoredEmail(EmailContent, frozen=True, kw_only=True, forbid_unknown_fields
 class EmailForm(Outgoing, frozen=True, kw_only=True):
     """An email that is ready to render: MJML translated, CSS inlined, preheader and text in place.
 
-    `text_made`: the text was generated from the HTML, because none was given.
+    `text_made`: the text was generated from the HTML, because none was given. `text_late`: the text depends
+    on the values, so it is generated from each rendered HTML. Only earlier releases then use `text`.
+    `ignored`: messages about the parts of the source that could not be compiled.
     """
 
     subject: str
     html: str | None = None
     text: str | None = None
     text_made: bool = False
+    text_late: bool = False
+    ignored: list[str] = []
 
     may_be_empty: ClassVar[frozenset[str]] = frozenset()
     unsubscribes_by_link: ClassVar[bool] = True

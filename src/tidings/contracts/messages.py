@@ -6,10 +6,12 @@ from typing import Any, Literal, Self
 from uuid import UUID
 
 import msgspec
+from msgspec.structs import force_setattr
 
 from tidings.contracts.codes import Channel, Priority, Reason, Status
 from tidings.contracts.contents import MessageContent
 from tidings.contracts.email import EmailParts
+from tidings.contracts.key_order import in_order
 from tidings.contracts.replies import NewReply
 
 QUEUED_AT = "x-queued-at"
@@ -63,6 +65,14 @@ class DeliveryMessage(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=F
     """Its `variables` are `DigestVariables`."""
     of_events: EventFacts | msgspec.UnsetType = msgspec.UNSET
     """Set by gateways that can replace a digest: in digests, and in single events that left a closed one."""
+    key_order: str | msgspec.UnsetType = msgspec.UNSET
+    """Only in the JSON of a stored message: the order of the keys in `variables` (contracts/key_order.py)."""
+
+    def __post_init__(self) -> None:
+        # The record is used up, so that it cannot outlive a change of the variables.
+        if self.key_order and isinstance(self.variables, dict):
+            force_setattr(self, "variables", in_order(self.variables, self.key_order))
+            force_setattr(self, "key_order", msgspec.UNSET)
 
     @property
     def has_events(self) -> bool:

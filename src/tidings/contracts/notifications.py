@@ -40,7 +40,10 @@ ExpiresAt = Annotated[
 ]
 Metadata = Annotated[
     dict[str, str],
-    Meta(description="Your own texts, such as an order number, for responses and callbacks"),
+    Meta(
+        description="Your own texts, such as an order number, for responses and callbacks. Up to 256 KiB",
+        extra={"longest": 256 * 1024},  # a page of a list contains 200 of them
+    ),
 ]
 EmailOnly = Annotated[
     EmailOptions, Meta(description="Attachments, copies and other options, only for the channel `email`")

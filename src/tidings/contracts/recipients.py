@@ -75,7 +75,8 @@ class WantedRecipient(Incoming, frozen=True, kw_only=True, omit_defaults=True):
     `written_at`: when the caller wrote `to`. The stored user keeps the details that were set later.
     """
 
-    to: To
+    # An error in the whole query would also fail the recipients of other callers.
+    to: Annotated[To, Meta(extra={"spelling": "as the gateway read it"})]
     actor: str
     id_is_enough: bool = False
     written_at: Annotated[datetime, Meta(tz=True)] | None = None

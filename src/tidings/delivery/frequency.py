@@ -7,13 +7,12 @@ from uuid import UUID
 
 import structlog
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.contracts.codes import Channel, Verdict
 from tidings.contracts.ledger import CANCELLED, ledger_key
 from tidings.contracts.users import FrequencyCap
 from tidings.kit.ids import now
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 WINDOWS = {"hour": timedelta(hours=1), "day": timedelta(days=1), "week": timedelta(days=7)}
 
@@ -87,7 +86,7 @@ class FrequencyCaps:
                 keys=[*keys, ledger_key(notification_id)],
                 args=[(at or now()).timestamp(), str(notification_id), longest, int(counts), *limits],
             )
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             log.warning("frequency_unchecked", error=redis_reason(error))
             return Verdict.UNKNOWN
         return Verdict.PASSED if cast("int", answer) == 1 else Verdict.STOPPED
@@ -98,7 +97,7 @@ class FrequencyCaps:
         """Forget a permitted notification that was not sent."""
         try:
             await self._redis.zrem(_key_of(user_id, channel, sandbox=sandbox), str(notification_id))
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             log.warning("frequency_unchecked", error=redis_reason(error))
 
 

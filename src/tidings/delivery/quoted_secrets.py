@@ -13,11 +13,10 @@ from uuid import UUID
 import structlog
 from msgspec import structs
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.contracts.messages import DeliveryMessage, Receipt, StatusEvent
 from tidings.contracts.secrets import HIDDEN, secret_texts
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 KEPT_SECONDS: Final = 7 * 24 * 3600
 """Mail servers give up after five days, and phone networks after three."""
@@ -35,7 +34,6 @@ _KEPT_CHARACTER: Final = re.compile(r"[^\s-]")
 _WORD: Final = re.compile(r"""[^\s"'<>]{4,}""")
 _LIKE_A_SECRET: Final = re.compile(r"\d|://")
 _STATUS: Final = re.compile(r"\W*+(?:[245]\d\d-?)?(?:[245]\.\d{1,3}\.\d{1,3})?\W*")
-_UNREACHABLE: Final = (RedisError, OSError, TimeoutError)
 
 Report = TypeVar("Report", Receipt, StatusEvent)
 
@@ -59,7 +57,7 @@ class QuotedSecrets:
         prints = _UNKNOWN if is_many else b"".join(sorted(_print(key, about, one) for one in pieces))
         try:
             await self._redis.set(_name(about), prints, ex=KEPT_SECONDS)
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             log.warning("quoted_secrets_unavailable", error=redis_reason(error))
 
     async def hidden(self, reports: Sequence[Report]) -> list[Report]:
@@ -67,7 +65,7 @@ class QuotedSecrets:
         ids = list({one.notification_id for one in reports if one.detail})
         try:
             found = await self._redis.mget([_name(one) for one in ids]) if ids else []
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             log.warning("quoted_secrets_unavailable", error=redis_reason(error))
             found = [_UNKNOWN] * len(ids)
         known = dict(zip(ids, cast("list[bytes | None]", found), strict=True))

@@ -73,7 +73,9 @@ class Attachments:
 
     async def _download(self, attachment: Attachment, url: str) -> AttachedFile | Failed | Retry:
         try:
-            fetched = await self._outbound.get(url, limit_bytes=self._limit_bytes, seconds=FETCH_SECONDS)
+            fetched = await self._outbound.request(
+                "GET", url, limit_bytes=self._limit_bytes, seconds=FETCH_SECONDS
+            )
         except (ForbiddenAddress, TooLarge) as error:
             return _failed(attachment, str(error))
         except Unreachable as error:
@@ -84,13 +86,12 @@ class Attachments:
 def _judged(attachment: Attachment, fetched: Fetched) -> AttachedFile | Failed | Retry:
     if HTTPStatus.OK <= fetched.status < HTTPStatus.MULTIPLE_CHOICES:
         return _file(attachment, fetched.body)
+    why = f"its server responded with {fetched.status}"
     if fetched.status >= HTTPStatus.INTERNAL_SERVER_ERROR or fetched.status in _PASSING:
-        return _later(attachment, f"its server responded with {fetched.status}")
+        return _later(attachment, why)
     if fetched.status < HTTPStatus.BAD_REQUEST:
-        return _failed(
-            attachment, f"its server responded with {fetched.status}, and redirects are not followed"
-        )
-    return _failed(attachment, f"its server responded with {fetched.status}")
+        return _failed(attachment, f"{why}, and redirects are not followed")
+    return _failed(attachment, why)
 
 
 def _file(attachment: Attachment, content: bytes) -> AttachedFile:

@@ -22,7 +22,8 @@ from tidings.delivery.outcome import Failed, Refused, Retry
 from tidings.email.attachments import Attachments
 from tidings.email.composed_email import ComposedEmail, EmailProvider, OutboundEmail, reader_of
 from tidings.email.mailbox_providers import mailbox_provider_of
-from tidings.email.mime import as_read, headers_of
+from tidings.email.mime.builder import headers_of
+from tidings.email.mime.entities import as_read
 from tidings.email.providers.sandbox import is_magic
 from tidings.email.senders.choice import SenderLookup
 from tidings.email.senders.sender import EmailSender, EmailSenders

@@ -773,6 +773,7 @@ CREATE TABLE schedules (
     created_at timestamptz NOT NULL,
     updated_at timestamptz NOT NULL,
     began_at timestamptz,
+    key_order text,
     CONSTRAINT schedules_pkey PRIMARY KEY (id)
 );
 CREATE INDEX schedules_by_odd_user ON schedules ("right"(regexp_replace(lower((notification ->> 'user_id')),

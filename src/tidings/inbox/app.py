@@ -7,16 +7,13 @@ from functools import partial
 from litestar import Litestar
 
 from tidings.client.http import RemoteProblem
-from tidings.client.internal.users import UsersClient
 from tidings.contracts.codes import Channel
 from tidings.delivery.providers_file import in_order
-from tidings.delivery.reporter import Reporter
-from tidings.delivery.worker import open_channel_app, open_collaborators, open_runtime
+from tidings.delivery.worker import Collaborators, open_channel_app, open_collaborators, open_runtime
 from tidings.inbox.arrivals.channel import InboxChannel
 from tidings.inbox.arrivals.provider import InboxConfig, InboxProvider
 from tidings.inbox.arrivals.store import ArrivalStore
-from tidings.inbox.engagement.store import NEXT_REPORT, EngagementStore
-from tidings.inbox.engagement.worker import ReportsDue, publish_reports
+from tidings.inbox.engagement.store import NEXT_REPORT, EngagementStore, ReportsDue
 from tidings.inbox.items.store import ItemStore
 from tidings.inbox.people import NEWS
 from tidings.inbox.retention.store import NEXT_EXPIRY, NEXT_STRAGGLERS, RetentionStore
@@ -51,9 +48,7 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
         changes, due = InboxChanges(), ReportsDue()
         provider = InboxProvider(ArrivalStore(database), trimmer.note)
         providers = in_order({provider.name: InboxConfig()})
-        jobs = _jobs(
-            settings, database, given.users, given.reporter, trimmer=trimmer, changes=changes, due=due
-        )
+        jobs = _jobs(settings, database, given, trimmer=trimmer, changes=changes, due=due)
         async with (
             open_runtime(InboxChannel(given.renderer, provider), providers, given) as runtime,
             jobs.running(),
@@ -78,17 +73,16 @@ async def open_inbox(settings: InboxSettings) -> AsyncIterator[Litestar]:
 def _jobs(
     settings: InboxSettings,
     database: Database,
-    users: UsersClient,
-    reporter: Reporter,
+    given: Collaborators,
     *,
     trimmer: Trimmer,
     changes: InboxChanges,
     due: ReportsDue,
 ) -> Jobs:
     store, url = RetentionStore(database), settings.database_direct_url or settings.database_url
-    reports = partial(publish_reports, EngagementStore(database), reporter)
+    reports = partial(EngagementStore(database).hand_over, given.reporter)
     old = partial(delete_old, store, days=settings.retention_days)
-    erasures = partial(follow_erasures, store, users)
+    erasures = partial(follow_erasures, store, given.users)
     jobs = [
         listening(url, NEWS, changes.receive, name="tidings-inbox-changes"),
         Job("reports", reports, due=NEXT_REPORT, wakeup=due, retry=2, waits="reports_wait"),

@@ -27,6 +27,7 @@ EMAIL_SECONDS = 600.0
 _COMMAND_BYTES = 4_096
 _AUTH_BYTES = 12_288
 """RFC 4954, section 4."""
+_MOST_COMMENTS = 20
 
 _AUTH_PARAMETER = re.compile(r"\sAUTH=\S*", re.IGNORECASE)
 _WITHOUT_STATUS = re.compile(r"([245]\d\d) (?![245]\.\d+\.\d+ )(.*)", re.DOTALL)
@@ -200,6 +201,10 @@ class IntakeSmtp(BoundedSmtp):
             await self.push(rejected.reply)
         finally:
             self.envelope = Envelope()
+
+    def _getaddr(self, arg: str) -> tuple[str | None, str | None]:
+        """Many comments count as invalid syntax: Python's time for them grows with their square."""
+        return ("", "") if arg.count("(") > _MOST_COMMENTS else super()._getaddr(arg)
 
     def _reset_timeout(self, duration: float | None = None) -> None:
         """Start the time again, but before the login only once, so that silence and chatter end alike."""

@@ -1,6 +1,9 @@
 """The headers of an email, as options of the API."""
 
+import re
 from collections.abc import Sequence
+from email.header import Header
+from itertools import islice
 
 from tidings.contracts.base import is_slug
 from tidings.contracts.codes import Priority
@@ -19,11 +22,14 @@ FROM_HEADER = "X-Submitted-From"
 SUBJECTS_HEADER = "X-Other-Subjects"
 DEFAULT_CATEGORY = "transactional"
 _OWN_HEADERS = {CATEGORY_HEADER.lower(), PRIORITY_HEADER.lower(), CONFIDENTIAL_HEADER.lower()}
+_PHRASE = re.compile(r'<[^<>]*>|"?([^<>()"]+)"?')
+"""A name or a comment, outside the angle brackets that programs read."""
 
 
-def addresses_in(email: Part, name: str) -> list[Mailbox]:
-    """The addresses of all headers with this name."""
-    return [one for header in email.headers.get_all(name, []) for one in mailboxes(header)]
+def addresses_in(email: Part, name: str, most: int = MAX_SHOWN) -> list[Mailbox]:
+    """The addresses of all headers with this name, up to the first one that exceeds `most`."""
+    found = (one for header in email.headers.get_all(name, []) for one in mailboxes(header))
+    return list(islice(found, most + 1))
 
 
 def options_of(email: Part) -> EmailOptions:
@@ -35,9 +41,9 @@ def options_of(email: Part) -> EmailOptions:
     kept: dict[str, list[Mailbox]] = {}
     unusable = []
     for name, most in (("To", MAX_SHOWN), ("Cc", MAX_SHOWN), ("Reply-To", MAX_REPLY_TO)):
-        found, kept[name] = addresses_in(email, name), []
+        found, kept[name] = addresses_in(email, name, most), []
         if len(found) > most:
-            raise UnreadableEmail(f"{name} can have up to {most:,} addresses, and has {len(found):,}")
+            raise UnreadableEmail(f"{name} can have up to {most:,} addresses")
         for one in found:
             if one.public or (name != "Reply-To" and one.is_writable):
                 kept[name].append(one)
@@ -111,6 +117,8 @@ def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
                 f"{CONFIDENTIAL_HEADER}"
             )
         name, value = spellings.setdefault(known, written_name), on_one_line(decoded(written))
+        if is_structured(name) and not value.isascii():
+            value = " ".join(_PHRASE.sub(_in_ascii, value).split())
         if known == "references":
             value = shortened(value.split())
         if name in headers:
@@ -122,6 +130,14 @@ def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
         if has_room and _is_accepted(name, value):
             headers[name] = value
     return headers
+
+
+def _in_ascii(found: re.Match[str]) -> str:
+    """A phrase as encoded words (RFC 2047), because the API accepts only ASCII in headers for programs."""
+    phrase = found[1] or ""
+    if phrase.isascii() or len(phrase) > MAX_VALUE_CHARS:
+        return found[0]
+    return f" {Header(phrase.strip(), 'utf-8').encode()} "
 
 
 def _is_accepted(name: str, value: str) -> bool:

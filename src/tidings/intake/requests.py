@@ -73,7 +73,7 @@ class ReadEmail:
             )
         if sender is not None:
             headers = dict(email.headers)
-            if mailboxes(headers.get(FROM_HEADER, "")) == [self.sender]:  # From itself says the same
+            if list(mailboxes(headers.get(FROM_HEADER, ""))) == [self.sender]:  # From itself says the same
                 del headers[FROM_HEADER]
             email = msgspec.structs.replace(email, sender=sender, headers=headers)
         elif not email.reply_to and self.sender is not None and self.sender.public:

@@ -10,7 +10,7 @@ from tidings.intake.replies import Rejected
 MAX_EMAIL_BYTES = 20 * 1024 * 1024
 """The API takes 10 MiB of attachments. Base64 in lines makes that 13.7 MiB, and the text needs room too."""
 MAX_TOGETHER_BYTES = 128 * 1024 * 1024
-"""While an email is sent, it is in memory about four times."""
+"""An email is in memory about four times while it is sent, and takes up to 140 MiB while it is read."""
 _ENDS = b"\r\n.\r\n"
 _SINGLE_DOT_AFTER_LF = re.compile(rb"\n\.(?<!\r\n\.)(?!\.)")
 
@@ -104,37 +104,18 @@ class EmailReader:
         return _without_added_dots(content)
 
     async def _read_pieces(self) -> None:
-        if await self._ends_at_once():
-            return
+        # The line end of DATA is the start of `_ENDS` if the email is empty, so it is read once more.
+        self._reader._buffer[:0] = b"\r\n"  # type: ignore[attr-defined]  # noqa: SLF001 - streams cannot unread
+        start = 2
         while True:
             try:
                 piece = await self._reader.readuntil(_ENDS)
             except asyncio.LimitOverrunError as error:
-                self._keep(await self._reader.readexactly(error.consumed))
+                self._keep((await self._reader.readexactly(error.consumed))[start:])
+                start = 0
                 continue
-            self._keep(piece[: 2 - len(_ENDS)])
+            self._keep(piece[start : 2 - len(_ENDS)])
             return
-
-    async def _ends_at_once(self) -> bool:
-        """Read empty lines and lines with a dot at the start, where no line end precedes the end."""
-        previous = b"\n"
-        while True:
-            byte = await self._reader.readexactly(1)
-            if byte == b"." and previous == b"\n":
-                try:
-                    line = await self._reader.readuntil(b"\r\n")
-                except asyncio.LimitOverrunError:
-                    line = b""
-                if line == b"\r\n":
-                    return True
-                self._keep(byte + line)
-                if not line:
-                    return False
-                continue
-            self._keep(byte)
-            if byte != b"\r" and previous + byte != b"\r\n":
-                return False
-            previous = byte
 
     def _keep(self, piece: bytes) -> None:
         if self._reservation.admit(len(piece)):

@@ -11,7 +11,7 @@ from tidings.contracts.batches import BatchAnswer, NewBatch
 from tidings.contracts.email import EmailOptions, ShownAddress
 from tidings.intake.headers import FROM_HEADER, SUBJECTS_HEADER, UNUSABLE_HEADER
 from tidings.kit.mail.addresses import normal_email
-from tidings.kit.mail.headers import UNSUBSCRIBE_HEADERS
+from tidings.kit.mail.headers import UNSUBSCRIBE_HEADERS, is_structured
 
 REUSED = "idempotency_key_reused"
 _MAX_SHOWN = 100
@@ -48,7 +48,11 @@ def earlier_form(email: EmailOptions, with_crlf: Mapping[int, bytes]) -> EmailOp
         email,
         from_name=UNSET,
         from_name_for=UNSET,
-        headers={name: value for name, value in email.headers.items() if name.lower() not in unknown},
+        headers={
+            name: value
+            for name, value in email.headers.items()
+            if name.lower() not in unknown and not (is_structured(name) and "=?utf-8?" in value)
+        },
         shown_to=list(filter(_is_public, email.shown_to))[:_MAX_SHOWN],
         shown_cc=list(filter(_is_public, email.shown_cc))[:_MAX_SHOWN],
         attachments=[

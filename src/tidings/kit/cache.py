@@ -15,7 +15,7 @@ from redis.driver_info import DriverInfo
 from redis.exceptions import RedisError
 from redis.exceptions import TimeoutError as RedisTimeoutError
 
-from tidings.kit.redis_servers import OnceMoreAfterFailover, redis_reason, refuse_cluster
+from tidings.kit.redis_servers import UNREACHABLE, OnceMoreAfterFailover, redis_reason, refuse_cluster
 
 CACHE_ERRORS = Counter(
     "tidings_cache_errors_total",
@@ -65,7 +65,7 @@ class Cache:
             return []
         try:
             found = await self._redis.mget([self._prefix + key for key in keys])
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             _count("get", error)
             return [None] * len(keys)
         return [value if isinstance(value, bytes) else None for value in found]
@@ -78,7 +78,7 @@ class Cache:
                 for key, value in values.items():
                     pipe.set(self._prefix + key, value, ex=seconds)
                 await pipe.execute()
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             _count("set", error)
 
     async def keep(self, key: str, value: bytes, *, seconds: int, limit_bytes: int) -> None:
@@ -89,13 +89,13 @@ class Cache:
         keys = [self._prefix + key, f"{self._prefix}:ages", f"{self._prefix}:bytes"]
         try:
             await self._redis.eval(_KEEP, len(keys), *keys, value, seconds, time.time(), limit_bytes)
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             _count("set", error)
 
     async def delete(self, *keys: str) -> None:
         try:
             await self._redis.delete(*(self._prefix + key for key in keys))
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             _count("delete", error)
 
     async def ping(self) -> None:
@@ -128,7 +128,7 @@ async def open_redis(url: str, *, seconds: float = 0.5) -> AsyncIterator[Redis]:
         await refuse_cluster(redis, seconds=seconds)
         yield redis
     finally:
-        with suppress(RedisError, OSError, TimeoutError):  # as in `refuse_cluster`
+        with suppress(*UNREACHABLE):  # as in `refuse_cluster`
             await redis.aclose()
 
 

@@ -10,8 +10,6 @@ DARK_PAPER: Final = "#1a2027"
 """The lightest background of the dark ones."""
 _STEPS: Final = 100
 
-_Rgb = tuple[int, int, int]
-
 
 class Accents(NamedTuple):
     """A colour for buttons and links, as light and as dark pages show it."""
@@ -30,33 +28,27 @@ def readable(color: str, *, on: str) -> str:
 
     Colours are written as `#rrggbb`. A colour that is readable already stays as it is.
     """
-    start, background = _parsed(color), _parsed(on)
-    target = 0 if _contrast((0, 0, 0), background) > _contrast((255, 255, 255), background) else 255
+    target = 0 if contrast("#000000", on) > contrast("#ffffff", on) else 255
     for step in range(_STEPS):
-        red, green, blue = ((one * (_STEPS - step) + target * step) // _STEPS for one in start)
-        if _contrast((red, green, blue), background) >= MIN_CONTRAST:
-            return f"#{red:02x}{green:02x}{blue:02x}"
+        red, green, blue = ((one * (_STEPS - step) + target * step) // _STEPS for one in _parsed(color))
+        if contrast(mixed := f"#{red:02x}{green:02x}{blue:02x}", on) >= MIN_CONTRAST:
+            return mixed
     return f"#{target:02x}{target:02x}{target:02x}"
 
 
 def contrast(one: str, other: str) -> float:
     """The contrast of two colours: 1 if they are the same, 21 for black and white."""
-    return _contrast(_parsed(one), _parsed(other))
-
-
-def _parsed(color: str) -> _Rgb:
-    red, green, blue = bytes.fromhex(color.removeprefix("#"))
-    return red, green, blue
-
-
-def _contrast(one: _Rgb, other: _Rgb) -> float:
     darker, lighter = sorted((_luminance(one), _luminance(other)))
     return (lighter + 0.05) / (darker + 0.05)
 
 
-def _luminance(color: _Rgb) -> float:
+def _parsed(color: str) -> bytes:
+    return bytes.fromhex(color.removeprefix("#"))
+
+
+def _luminance(color: str) -> float:
     red, green, blue = (
         part / 255 / 12.92 if part / 255 <= 0.04045 else ((part / 255 + 0.055) / 1.055) ** 2.4  # noqa: PLR2004 - sRGB
-        for part in color
+        for part in _parsed(color)
     )
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue

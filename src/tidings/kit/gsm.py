@@ -36,9 +36,11 @@ _REPLACED: Final = str.maketrans(
 )
 """Typographic characters, and plain ones with the same meaning. Letters keep their accents."""
 _LINK: Final = re.compile(
-    r"(https?://\S+?)(?=[\u2018\u2019\u201c\u201d«»…][^\w\s]{0,5}(?:\s|$)|\s|$)", re.IGNORECASE
+    r"((?:://|\bwww\.|(?<=\w)\.[a-z]{2,24}/)\S+?)"
+    r"(?=[\u2018\u2019\u201c\u201d«»…][^\w\s]{0,5}(?:\s|$)|\s|$)",
+    re.IGNORECASE,
 )
-"""A link, without a quotation mark or an ellipsis at its end."""
+"""A link from its `://`, `www.` or `.com/` on, without a quotation mark or an ellipsis at its end."""
 _LONGEST_UTF16: Final = 0xFFFF
 
 

@@ -14,6 +14,7 @@ UNDETERMINED = "und"
 SAME_LANGUAGE = {"nb": "no"}
 """Pairs of codes for the same language that CLDR lists as separate languages, not as aliases."""
 
+_MOST_SUBTAGS = 10
 _PLAIN = re.compile(r"[A-Za-z]{2,3}(?:-[A-Za-z0-9]{2,8})*")
 _JAVA = re.compile(r"([A-Za-z]{2,3})_([A-Za-z0-9]*)_(?:\w*_)?#([A-Za-z]{4}(?![A-Za-z0-9]))?.*")
 """`Locale.toString()`: `zh_TW_#Hant`, `th_TH_TH_#u-nu-thai`."""
@@ -26,10 +27,16 @@ _REPLACED = frozenset({"grandfathered", "extlang"})
 
 
 def with_parents(tag: str) -> Iterator[str]:
-    """A tag and its shorter forms: `zh-Hant-TW`, `zh-Hant` and `zh`."""
-    while tag:
+    """A tag and its shorter forms: `zh-Hant-TW`, `zh-Hant` and `zh`.
+
+    The shorter forms have at most ten subtags, so that their total length does not grow with the square.
+    """
+    if tag:
         yield tag
-        tag = tag.rpartition("-")[0]
+    subtags = tag.split("-", _MOST_SUBTAGS)[:-1]
+    while parent := "-".join(subtags):
+        yield parent
+        subtags.pop()
 
 
 def spelled_tag(text: str) -> str:

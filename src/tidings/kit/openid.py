@@ -95,14 +95,10 @@ class OpenIdProvider:
 
     def __init__(self, http: aiohttp.ClientSession, issuer: str) -> None:
         self._http = http
-        self._issuer = issuer
+        self.issuer = issuer
+        """The provider's name, which its tokens contain."""
         self._metadata: ProviderMetadata | None = None
         self._fresh_until = monotonic()
-
-    @property
-    def issuer(self) -> str:
-        """The provider's name, which its tokens contain."""
-        return self._issuer
 
     async def metadata(self) -> ProviderMetadata:
         """The provider's metadata.
@@ -111,9 +107,9 @@ class OpenIdProvider:
             Unavailable: the provider is not responding, or the response comes from another one.
         """
         if self._metadata is None or monotonic() >= self._fresh_until:
-            url = f"{self._issuer.rstrip('/')}/.well-known/openid-configuration"
+            url = f"{self.issuer.rstrip('/')}/.well-known/openid-configuration"
             found = await self.ask("GET", url, ProviderMetadata)
-            if found.issuer != self._issuer:
+            if found.issuer != self.issuer:
                 raise _away(f"{url} is that of another issuer", found.issuer)
             self._metadata, self._fresh_until = found, monotonic() + METADATA_SECONDS
         return self._metadata

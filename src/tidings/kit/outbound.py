@@ -60,14 +60,6 @@ class Outbound:
         self._session = session
         self._allow = allow
 
-    async def get(self, url: str, *, limit_bytes: int, seconds: float) -> Fetched:
-        """GET, with at most `limit_bytes` of body (after decompression), within `seconds` in total.
-
-        Raises:
-            ForbiddenAddress, TooLarge, Unreachable: the message names the host and the reason.
-        """
-        return await self.request("GET", url, limit_bytes=limit_bytes, seconds=seconds)
-
     async def request(
         self,
         method: str,
@@ -78,7 +70,9 @@ class Outbound:
         headers: Mapping[str, str] | None = None,
         body: bytes | None = None,
     ) -> Fetched:
-        """Send one request, with the same limits as `get`. Connecting may take half of the time.
+        """Send one request, and read at most `limit_bytes` of body (after decompression).
+
+        It may take `seconds` in total, and connecting half of that.
 
         Raises:
             ForbiddenAddress, TooLarge, Unreachable: the message names the host and the reason.

@@ -14,6 +14,9 @@ from tidings.kit.settings import SettingsError
 
 T = TypeVar("T")
 
+UNREACHABLE = (RedisError, OSError, TimeoutError)
+"""The errors of a call to Redis that has failed."""
+
 
 def redis_reason(error: Exception) -> str:
     """The reason that Redis or the connection gave, without the values of the command.
@@ -68,11 +71,11 @@ async def refuse_cluster(redis: Redis, *, seconds: float) -> None:
     try:
         async with asyncio.timeout(seconds):
             hello = await redis.execute_command("HELLO")  # type: ignore[no-untyped-call] # not in the stubs
-    except (RedisError, OSError, TimeoutError):
+    except UNREACHABLE:
         return
     finally:
         # A slow server may not confirm the end of a TLS connection in time. It is closed anyway.
-        with suppress(RedisError, OSError, TimeoutError):
+        with suppress(*UNREACHABLE):
             await redis.connection_pool.disconnect()  # the server may restart before the next use
     fields = hello if isinstance(hello, dict) else dict(zip(hello[::2], hello[1::2], strict=False))
     if fields.get(b"mode") == b"cluster":

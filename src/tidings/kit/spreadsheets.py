@@ -19,6 +19,8 @@ quotation marks."""
 _AFTER_COMMA: Final = re.compile(rf"""(,"*)(?=[{re.escape("".join(FORMULA_SIGNS))}])""")
 """The same for a file with another separator, in a spreadsheet that splits cells at commas."""
 _MARK: Final = re.compile(rf"""(\A|[,;|\t\r\n]"*)'(?=[{re.escape("".join(FORMULA_SIGNS))}])""")
+_CHANGED_NUMBER: Final = re.compile(r"0[0-9]+|[0-9]{16,}|[0-9]+[eE][0-9]+")
+"""Ids and postcodes that a spreadsheet would read as another number."""
 BYTE_ORDER_MARK: Final = "\ufeff"
 """Without it, Excel reads a file in the code page of its computer."""
 ROWS_AT_ONCE: Final = 200
@@ -37,14 +39,21 @@ def cell(value: object) -> str:
     return f"'{text}" if text.startswith(FORMULA_SIGNS) else text
 
 
+def with_digits_kept(value: object) -> object:
+    """The value, marked as text if a spreadsheet would change its digits. Programs do not expect the mark."""
+    return f"'{value}" if isinstance(value, str) and _CHANGED_NUMBER.fullmatch(value) else value
+
+
 def unmarked(text: str) -> str:
-    """The text of a cell that `cell` has written."""
+    """The text of a cell that `table_text` has written."""
+    if text.startswith("'") and _CHANGED_NUMBER.fullmatch(text, 1):
+        return text[1:]
     return _MARK.sub(r"\1", text)
 
 
 def table_text(rows: Sequence[Sequence[object]], separator: str = ",") -> str:
     """The text of a file with these rows, which can have different lengths."""
-    cells = [[cell(value) for value in row] for row in rows]
+    cells = [[cell(with_digits_kept(value)) for value in row] for row in rows]
     if separator != ",":
         cells = [[_AFTER_COMMA.sub(r"\1'", one) for one in row] for row in cells]
     return BYTE_ORDER_MARK + _lines(cells, separator)

@@ -17,12 +17,12 @@ from tidings.kit.ids import now
 from tidings.kit.outbound import open_outbound
 from tidings.push.browser.api import routes
 from tidings.push.channel import PushChannel
+from tidings.push.providers.expo.provider import ExpoProvider
 from tidings.push.providers.fcm.provider import FcmProvider
 from tidings.push.providers.registry import PUSH_KINDS
 from tidings.push.providers.resources import PushResources, ReportUrl
 from tidings.push.providers.webpush.keys import base64url, public_point
 from tidings.push.providers.webpush.provider import WebPushConfig, private_key
-from tidings.push.receipts.client import GivesReceipts
 from tidings.push.receipts.tickets import Tickets
 from tidings.push.receipts.worker import consuming_tickets
 from tidings.push.settings import PushSettings
@@ -41,7 +41,7 @@ async def open_app(settings: PushSettings) -> AsyncIterator[Litestar]:
         for provider in made:
             if isinstance(provider, FcmProvider):
                 provider.look_for_key()
-        with_receipts = [provider for provider in made if isinstance(provider, GivesReceipts)]
+        with_receipts = [provider for provider in made if isinstance(provider, ExpoProvider)]
         tickets = Tickets(given.broker, {one.name for one in with_receipts}, settings.receipt_seconds)
         channel = PushChannel(given.renderer, made, given.users, tickets, settings.remedy)
         async with (

@@ -4,6 +4,7 @@ import base64
 import hashlib
 import re
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any, Literal
 
 import msgspec
@@ -115,7 +116,4 @@ def fitted(
 
 
 def _with_body(outbound: OutboundPush, body: str) -> OutboundPush:
-    content = msgspec.structs.replace(outbound.content, body=body)
-    return OutboundMessage(
-        outbound.message, outbound.contact, outbound.target, content, outbound.unsubscribe_url
-    )
+    return replace(outbound, content=msgspec.structs.replace(outbound.content, body=body))

@@ -18,7 +18,7 @@ from tidings.rendering.faults import Fault, RenderError
 from tidings.rendering.plaintext import text_of_finished
 from tidings.rendering.renderer import M, Renderer
 from tidings.rendering.source import PROVIDED
-from tidings.rendering.weight import light_values
+from tidings.rendering.weight import NEVER, light_values
 
 LIMITS = ProcessLimits(seconds=2, memory=256 * 1024 * 1024)
 KEPT_TEMPLATES = 10_000
@@ -116,8 +116,9 @@ def _traits(template: CompiledTemplate, channel: Channel) -> _Traits:
     forms = [form for local in template.forms.values() if (form := local.on(channel))]
     sources = [source for form in forms for source in form.fields().values()]
     pieces = [*sources, *template.partials.values()]
+    text_late = any(getattr(form, "text_late", False) for form in forms)  # long HTML takes long to read
     return _Traits(
-        light_values=min(map(light_values, sources), default=0),
+        light_values=NEVER if text_late else min(map(light_values, sources), default=0),
         is_personal=any(name in piece for name in PROVIDED for piece in pieces),
     )
 

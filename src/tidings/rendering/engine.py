@@ -10,13 +10,16 @@ from minijinja import Environment, TemplateError
 from tidings.rendering.filters import FilterError, LocalFilters, text
 from tidings.rendering.meaning import ENGINE_TESTS, FILTERS, PREFIX, OperatorError
 from tidings.rendering.tags import NAME
-from tidings.rendering.values import DEFAULT, default_for_null
+from tidings.rendering.values import NullError
 
 MAX_STEPS = 100_000
 """Engine instructions for one field: about 2 ms of simple ones.
 
 This also limits nesting, so that the stack is never exhausted.
 """
+
+STEPS_WITH_MEANING = 3
+"""The factor for a source that `operators` has changed. The added steps do not count against the author."""
 
 MAX_OUTPUT = 1024 * 1024
 """Maximum length of a rendered field in characters."""
@@ -80,7 +83,7 @@ class Engine:
             undefined_behavior=undefined,
             keep_trailing_newline=True,
             finalizer=self._budget.spend,
-            filters={**self._filters.by_name(), DEFAULT: default_for_null, "text": text, **FILTERS},
+            filters={**self._filters.by_name(), "text": text, **FILTERS},
             tests=ENGINE_TESTS,
             path_join_callback=_own_partial,
         )
@@ -124,8 +127,7 @@ class Engine:
         """
         self._budget.left = MAX_OUTPUT
         self._filters.use(locale)
-        # The steps that `operators` adds do not count against the author.
-        if (fuel := MAX_STEPS * (2 if name in self._with_meaning else 1)) != self._fuel:
+        if (fuel := MAX_STEPS * (STEPS_WITH_MEANING if name in self._with_meaning else 1)) != self._fuel:
             self._environment.fuel = self._fuel = fuel
         try:
             shown = self._environment.render_template(name, **variables)
@@ -133,6 +135,8 @@ class Engine:
             raise EngineError(str(error), kind="TooLong") from error
         except OperatorError as error:
             raise EngineError(str(error), kind="BadValue", line=error.line) from error
+        except NullError as error:
+            raise null_error(error) from error
         except FilterError as error:
             raise EngineError(str(error), kind="BadValue") from error
         except TemplateError as error:
@@ -149,6 +153,11 @@ class Engine:
     def mentioned(self, source: str) -> set[str]:
         """The names of the variables that a source reads."""
         return self._environment.undeclared_variables_in_str(source) - self._environment.globals.keys()
+
+
+def null_error(error: NullError) -> EngineError:
+    """The error for a null that a source cannot use."""
+    return EngineError(str(error), kind="Null", undefined=error.path)
 
 
 class _TooLong(Exception):

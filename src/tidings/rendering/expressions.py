@@ -55,13 +55,16 @@ class VariableUse:
 
     `example` is a value of the type that the source expects: True if the source only tests the value, None if
     nothing tells the type. `optional`: the source works without the variable. `always_printed`: the source
-    prints the variable in any case, whatever its value is.
+    prints the variable in any case, whatever its value is. At this place, the value may be missing if it
+    `has_fallback`, and null if it `is_tested`.
     """
 
     path: Path
     example: Any = None
     optional: bool = False
     always_printed: bool = False
+    has_fallback: bool = False
+    is_tested: bool = False
 
 
 class Operand(NamedTuple):
@@ -145,8 +148,11 @@ class ExpressionReader:
                 right = self._operand()
                 if operator:
                     _learn(left, operator, right)
-                elif is_test and right.use and right.use.example is None:
-                    right.use.example = True
+                elif right.use:
+                    is_alone = self.peek() not in _OPERATORS
+                    right.use.is_tested = is_alone and (is_test or self.peek() in {"and", "or"})
+                    if is_test and right.use.example is None:
+                        right.use.example = True
                 left, operator = right, ""
                 continue
             self._at += 1
@@ -209,8 +215,9 @@ class ExpressionReader:
         name = self.next()
         if sign == "is" and name == "not":
             name = self.next()
-        if use and use.path == (before,) and name in _FOR_MISSING.get(sign, ()):
-            use.optional = True
+        if use and name in _FOR_MISSING.get(sign, ()):
+            use.optional |= use.path == (before,)
+            use.has_fallback = True
         if sign == "is":
             return _UNKNOWN
         is_called = self.peek() == "("
@@ -222,7 +229,10 @@ class ExpressionReader:
             return _member(use, VALUE)
         if sign == "|" and use:
             return self._filtered(use, name, arguments)
-        return _member(use, _first(arguments) if name == "get" else None)
+        member = _member(use, _first(arguments) if name == "get" else None)
+        if member.use:
+            member.use.has_fallback = True
+        return member
 
     def _filtered(self, use: VariableUse, name: str, arguments: Mapping[str | int, Operand]) -> Operand:
         use.always_printed &= name in _PRINTING
@@ -243,6 +253,7 @@ def _member(use: VariableUse | None, key: object) -> Operand:
     if use is None or len(use.path) == MAX_DEPTH or not isinstance(key, str | int):
         return _UNKNOWN
     use.path, use.always_printed = (*use.path, key if isinstance(key, str) else ITEM), False
+    use.has_fallback = use.is_tested = False
     return Operand(use)
 
 

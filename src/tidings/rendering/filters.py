@@ -7,8 +7,8 @@ values as JavaScript does, for templates that come from Handlebars.
 import re
 from collections.abc import Callable, Iterable, Iterator
 from datetime import UTC, date, datetime, time
-from decimal import Decimal, InvalidOperation
-from functools import lru_cache
+from decimal import ROUND_HALF_UP, Decimal, InvalidOperation, localcontext
+from functools import lru_cache, partial
 from typing import Any, TypeVar
 from zoneinfo import ZoneInfo
 
@@ -17,6 +17,7 @@ from babel.dates import format_date, format_datetime, format_time
 from babel.numbers import format_currency, format_decimal, format_percent
 
 from tidings.contracts.secrets import HIDDEN
+from tidings.rendering.meaning import for_use
 from tidings.rendering.values import Null
 
 LARGEST = Decimal(10) ** 16
@@ -40,7 +41,9 @@ USAGE = {
 
 _T = TypeVar("_T")
 _ONES = re.compile(r"0(?:\.[0#]+)?")
-_CURRENCY = re.compile(r"[A-Z]{3}\Z")
+_CURRENCY = re.compile(r"[A-Za-z]{3}\Z")
+_SECONDS = re.compile(r"-?[0-9]{9,10}(?:\.[0-9]+)?")
+"""Seconds since 1970 as text, from 1973 to 2286. Eight digits are a date."""
 
 # Beyond these numbers, JavaScript uses an exponent:
 # https://tc39.es/ecma262/#sec-numeric-types-number-tostring
@@ -87,7 +90,7 @@ class LocalFilters:
 
     def _guarded(self, name: str, show: Callable[..., str]) -> Callable[..., str]:
         def guarded(value: Any = None, *args: Any, **named: Any) -> str:  # noqa: ANN401 - templates pass anything
-            if value is None:
+            if (value := for_use(value, name)) is None:
                 # The engine passes missing values and null in the same way, so null is rejected too.
                 if self._lenient:
                     return ""
@@ -117,16 +120,16 @@ class LocalFilters:
 
     def _number(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
         pattern = _with_decimals(self._locale.decimal_formats[None].pattern, decimals)
-        return format_decimal(_decimal(value), pattern, locale=self._locale)
+        return _rounded(value, partial(format_decimal, format=pattern, locale=self._locale))
 
     def _percent(self, value: Any, decimals: int | None = None) -> str:  # noqa: ANN401 - the same
         pattern = _with_decimals(self._locale.percent_formats[None].pattern, decimals)
-        return format_percent(_decimal(value), pattern, locale=self._locale)
+        return _rounded(value, partial(format_percent, format=pattern, locale=self._locale))
 
     def _currency(self, value: Any, code: str) -> str:  # noqa: ANN401 - the same
         if not _CURRENCY.match(code):
             raise ValueError(f"{code!r} is not an ISO 4217 code such as EUR")
-        return format_currency(_decimal(value), code, locale=self._locale)
+        return _rounded(value, partial(format_currency, currency=code.upper(), locale=self._locale))
 
 
 @lru_cache(maxsize=512)
@@ -145,13 +148,15 @@ def _moment(value: object, zone: str | None) -> datetime:
     wanted = _zone(zone) if zone is not None else None
     if isinstance(value, bool) or not isinstance(value, int | float | str):
         raise ValueError(f"{_shown(value)} is neither an ISO 8601 string nor seconds since 1970")  # noqa: TRY004 - a value that does not fit; TypeError is a filter used wrongly
-    if isinstance(value, str):
-        if len(value) == len("2026-01-31"):
+    if isinstance(value, str) and not _SECONDS.fullmatch(value):
+        if value.isdecimal() and len(value) > len("20260131"):  # Python would read a date from its start
+            raise ValueError(f"{_shown(value)} is too large for seconds since 1970")
+        if len(value) <= len("2026-01-31"):
             return datetime.combine(_parsed(date.fromisoformat, value), time(), tzinfo=UTC)
         moment = _parsed(datetime.fromisoformat, value)
         moment = moment if moment.tzinfo else moment.replace(tzinfo=UTC)
     else:
-        moment = datetime.fromtimestamp(value, UTC)
+        moment = datetime.fromtimestamp(float(value), UTC)
     return moment.astimezone(wanted) if wanted else moment
 
 
@@ -175,6 +180,14 @@ def _zone(name: str) -> ZoneInfo:
         return ZoneInfo(name)
     except (ValueError, LookupError, OSError):
         raise ValueError(f"the time zone {_shown(name)} does not exist") from None
+
+
+def _rounded(value: object, show: Callable[[Decimal], str]) -> str:
+    """A number as on an invoice: halves are rounded away from zero, and zero has no minus."""
+    number = _decimal(value)
+    with localcontext(rounding=ROUND_HALF_UP):
+        is_zero = number.is_signed() and show(-number) == show(Decimal(0))
+        return show(Decimal(0) if is_zero else number)
 
 
 def _decimal(value: object) -> Decimal:

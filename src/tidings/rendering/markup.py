@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Literal
 
-from tidings.rendering.tags import TAG
+from tidings.rendering.tags import TAG, TAGS
 
 
 def names(words: str) -> frozenset[str]:
@@ -29,6 +29,10 @@ _PIECE = re.compile(
 )
 _ATTRIBUTE = re.compile(
     rf"(?P<tag>{TAG})|(?P<name>[^\s\"'>/={{]+)(?:\s*=\s*(?P<value>{_VALUE}|(?:{TAG}|[^\s\"'>])+))?", re.DOTALL
+)
+_UNESCAPED = re.compile(
+    r"\A\{%[-+]?\s*+(?:macro|import|from|filter|autoescape|raw|set\s[^=]*+\Z)"
+    r"|\|\s*+(?:safe|escape|e)\b|[\"'](?:safe|escape)[\"']|\srecursive\b"
 )
 
 Kind = Literal["tag", "comment", "raw", "start", "end"]
@@ -90,3 +94,8 @@ def pieces(source: str) -> Iterator[Piece]:
             yield Piece("end", begin, end, found["endname"].lower())
         else:
             yield Piece("tag" if found["tag"] is not None else "comment", begin, end)
+
+
+def prints_markup(source: str) -> bool:
+    """Whether a template tag can print elements or entities, as a macro or `safe` does."""
+    return any(_UNESCAPED.search(tag) for tag in TAGS.findall(source))

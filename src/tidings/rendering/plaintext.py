@@ -2,10 +2,11 @@
 
 import re
 from collections.abc import Mapping
+from dataclasses import dataclass
 from html import unescape
 
 from tidings.rendering.list_marks import Item, ItemList
-from tidings.rendering.markup import VOID, Piece, names, pieces
+from tidings.rendering.markup import VOID, Piece, names, pieces, prints_markup
 from tidings.rendering.tags import TAGS, Statement, is_statement
 
 _APART = names("blockquote dl figure h1 h2 h3 h4 h5 h6 ol p pre table ul")
@@ -30,10 +31,15 @@ _SCRIPTS = {
 _INVISIBLE = str.maketrans("", "", "\u00ad\u034f\u200b\u2060\ufeff")
 """Characters that allow a line break inside a word, or that fill up the preview text."""
 _SPACES_GO = re.compile(r"white-space\s*:\s*pre-line", re.IGNORECASE)
+_STYLE_VARIES = re.compile(r"(?:^|;|%\})\s*+\{\{|(?:display|visibility)\s*+:[^;:{]*+\{", re.IGNORECASE)
+_READ = names("alt hidden href style")
+"""The attributes that change the text, apart from the numbers of lists."""
+_JOINED, _SPACE, _LINE = range(3)
+"""How far the next word is from the one before."""
 
 
-def text_from_html(html: str) -> str:
-    """The text that a reader of the HTML would see, as a template for plain text.
+def text_from_html(html: str) -> tuple[str, bool]:
+    """The text that a reader of the HTML would see, as a template, and whether it is right for all values.
 
     Paragraphs are separated, list items have a dash or their number, links become `label (url)`, and images
     become their `alt`. Expressions and statements do not change. They must not contain signs that trim white
@@ -54,24 +60,43 @@ def text_from_html(html: str) -> str:
             reader.statements(html[piece.begin : piece.end])
         at = piece.end
     reader.text(html[at:])
-    return reader.written()
+    return reader.written(), reader.is_exact() and not prints_markup(html)
 
 
 def text_of_finished(html: str) -> str:
     """The text that a reader of finished HTML would see. Braces in it are text."""
-    return text_from_html(html.replace("{", "&#123;")).replace(_BRACE, "{")
+    return text_from_html(html.replace("{", "&#123;"))[0].replace(_BRACE, "{")
+
+
+@dataclass(slots=True)
+class _Block:
+    """An open `if` or `for`, with the number of `texts` before it, and the elements that are open around it.
+
+    The gaps are those before it, after its branches, and that its first word needs.
+    """
+
+    texts: int
+    elements: object
+    gap_before: int
+    gap_after: int = _LINE
+    gap_needed: int = _JOINED
+    has_else: bool = False
 
 
 class _Writer:
     """Writes text. White space is only written once text or a statement follows it.
 
     Line breaks before a statement are not repeated after it. So the break between list items ends up inside
-    the loop that creates them, and the blank line before the list stays outside.
+    the loop that creates them, and the blank line before the list stays outside. The text is not `exact` if
+    that joins words or lines on some way through the statements.
     """
 
     def __init__(self) -> None:
         self.parts: list[str] = []
-        self._begun = False
+        self.exact = True
+        self._texts = 0
+        self._blocks: list[_Block] = []
+        self._gap = _LINE  # the least that any way has written since the last text
         self._breaks = 0  # requested
         self._broken = 0  # written since the last text
         self._space = False
@@ -87,16 +112,40 @@ class _Writer:
 
     def text(self, text: str) -> None:
         self.statement(text)
-        self._begun, self._broken = True, 0
+        self._texts, self._broken, self._gap = self._texts + 1, 0, _JOINED
 
     def statement(self, tag: str) -> None:
-        if self._begun and self._breaks > self._broken:
+        if self._texts and self._breaks > self._broken:
             self.parts.append("\n" * (self._breaks - self._broken))
-            self._broken = self._breaks
-        elif self._begun and self._space and not self._broken:
+            self._broken, self._gap = self._breaks, _LINE
+        elif self._texts and self._space and not self._broken:
             self.parts.append(" ")
+            self._gap = max(self._gap, _SPACE)
+        elif self._breaks or self._space:
+            self._rely_on(_LINE if self._breaks else _SPACE)
         self._breaks, self._space = 0, False
         self.parts.append(tag)
+
+    def branch(self, word: str, elements: object) -> None:
+        """Follow the statement that begins with `word`. Each branch must leave the same `elements` open."""
+        if word in {"if", "for"}:
+            self._blocks.append(_Block(self._texts, elements, self._gap))
+        elif word in {"elif", "else", "endif", "endfor"} and self._blocks:
+            block = self._blocks[-1]
+            block.gap_after = min(block.gap_after, self._gap)
+            block.has_else |= word == "else"
+            self.exact &= elements == block.elements
+            self.exact &= word != "endfor" or block.gap_needed <= block.gap_after
+            self._gap = block.gap_before
+            if word.startswith("end"):
+                self._blocks.pop()
+                self._gap = block.gap_after if block.has_else else min(block.gap_after, block.gap_before)
+
+    def _rely_on(self, gap: int) -> None:
+        self.exact &= gap <= self._gap
+        for block in self._blocks:
+            if block.texts == self._texts:
+                block.gap_needed = max(block.gap_needed, gap)
 
 
 class _Reader:
@@ -117,6 +166,9 @@ class _Reader:
         while self._lists:
             self._end_list()
         return "".join(self._out.parts).strip() + "\n"
+
+    def is_exact(self) -> bool:
+        return self._out.exact
 
     def text(self, source: str) -> None:
         text = unescape(source).translate(_INVISIBLE)
@@ -153,6 +205,8 @@ class _Reader:
             word = Statement(tag).word
             self._loops += {"for": 1, "endfor": -1}.get(word, 0)
             self._branches += {"if": 1, "endif": -1}.get(word, 0)
+            modes = bool(self._unseen), bool(self._as_written), len(self._lists), len(self._scripts)
+            self._out.branch(word, (modes, self._links[-1:]))
         elif tag.startswith("{{") and not self._unseen:
             if self._scripts:  # 19<sup>{{ cents }}</sup> is not 1999
                 self._out.text("^" if self._scripts[-1] == "sup" else "_")
@@ -167,6 +221,8 @@ class _Reader:
         given = {attribute.name: attribute.text for attribute in piece.attributes()}
         if piece.name == "body":
             self._unseen.clear()  # it ends a head that was never closed
+        if "{" in piece.head and not self._unseen and _text_varies(piece.head, given):
+            self._out.exact = False
         hidden = "hidden" in given or _HIDDEN.search(given.get("style", ""))
         if not (self._unseen or hidden or piece.name in _UNSEEN):
             self._seen(piece, given)
@@ -243,8 +299,10 @@ class _Reader:
             open_list.items.append(Item(place, value, loops, branched=branches > 0))
 
     def _end_list(self) -> None:
-        for place, mark in self._lists.pop().marks():
+        ended = self._lists.pop()
+        for place, mark in ended.marks():
             self._out.parts[place] = mark
+            self._out.exact &= not (ended.ordered and mark == "- ")
 
     def _address(self, href: str, begin: int) -> None:
         url = _template(href)
@@ -255,6 +313,14 @@ class _Reader:
         elif url and not url.startswith("#") and label not in {url, shown}:
             self._out.space()
             self._out.text(f"({shown})")
+
+
+def _text_varies(head: str, given: Mapping[str, str]) -> bool:
+    """Whether the template tags in a start tag can hide the element, or choose between its attributes."""
+    if "" in given and ("{{" in head or not _READ.isdisjoint(given)):
+        return True
+    style = given.get("style", "")
+    return bool(_STYLE_VARIES.search(style) or ("{%" in style and _HIDDEN.search(style)))
 
 
 def _template(source: str) -> str:

@@ -1,7 +1,6 @@
 import re
 from collections import OrderedDict
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from types import MappingProxyType
 from typing import Any, NamedTuple, TypeVar, cast
@@ -9,25 +8,22 @@ from typing import Any, NamedTuple, TypeVar, cast
 import msgspec
 
 from tidings.contracts.base import RenderedMessage, UnfitText
+from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import Form
 from tidings.contracts.templates import CompiledTemplate
-from tidings.rendering.engine import Engine, EngineError
+from tidings.rendering.engine import Engine, EngineError, null_error
 from tidings.rendering.faults import Fault, RenderError, UnfitResult
 from tidings.rendering.fitting import fitted
 from tidings.rendering.locales import format_locale, pick_locale
 from tidings.rendering.meaning import may_have_zeros
-from tidings.rendering.operators import with_meaning
-from tidings.rendering.readings import (
-    has_local_numbers,
-    views_of,
-    with_views,
-    without_readings,
-    without_views,
-)
+from tidings.rendering.operators import Present, with_meaning
+from tidings.rendering.plaintext import text_of_finished
+from tidings.rendering.readings import cells_in, without_readings
 from tidings.rendering.source import PROVIDED, escaped, path_to, uses_partials
 from tidings.rendering.values import (
     METHODS,
+    NullError,
     Nulls,
     Watched,
     asks_for_members,
@@ -91,6 +87,8 @@ class Renderer:
             if template.schema is None or (fitting := fitted(template.schema, variables)) == variables:
                 raise
             filled = self._fill(form, fitting, locales, extra)
+        if form.text_late:
+            filled["text"] = text_of_finished(filled["html"])
         try:
             return cast("M", template.forms[locale].on(channel).filled(filled))
         except UnfitText as error:
@@ -106,21 +104,18 @@ class Renderer:
     ) -> dict[str, str]:
         # For these names, the engine would find a method if the variable is missing. With null, it is
         # missing.
-        views = views_of(variables)
         own = {**dict.fromkeys(form.like_methods), **without_readings(variables)}
-        if form.asks_for_members:
-            own, views = with_members(own), with_members(views)
         provided = {**_NOT_PROVIDED, **extra}
         for name in provided:
             own.pop(name, None)
         encoded = msgspec.json.encode(own)
-        nulls = (
-            Nulls(own) if views else nulls_in(own, encoded)
-        )  # views have nulls for cells that mean nothing
-        variant = _Variant(
-            nulls is not None, bool(views), not (views and has_local_numbers(views)), may_have_zeros(encoded)
-        )
-        values = {**own, **views, **provided}
+        if cells := cells_in(variables):
+            own[PERSON] = {**own[PERSON], **cells}
+        if form.asks_for_members:
+            own = with_members(own)
+        nulls = Nulls(own) if cells else nulls_in(own, encoded)  # a cell can mean nothing
+        variant = _Variant(nulls is not None, Present(may_have_zeros(encoded), bool(cells)))
+        values = {**own, **provided}
         filling = _Filling(self._engine, values, format_locale(form.locale, locales), nulls, variant)
         filled: dict[str, str] = {}
         errors: dict[str, EngineError] = {}
@@ -151,17 +146,17 @@ class _Variant(NamedTuple):
     """The changes that a source needs for a set of variables."""
 
     nulls: bool
-    views: bool
-    numbers: bool
-    zeros: bool
+    present: Present | None
 
     def of(self, source: str) -> str:
-        source = with_views(source) if self.views else source
         source = with_null_defaults(source) if self.nulls else source
-        return with_meaning(source, zeros=self.zeros) if self.numbers else source
+        return source if self.present is None else with_meaning(source, self.present)
+
+    def with_marks(self) -> "_Variant":
+        return _Variant(self.nulls, (self.present or Present())._replace(marks=True))
 
 
-_UNCHANGED = _Variant(nulls=False, views=False, numbers=False, zeros=False)
+_UNCHANGED = _Variant(nulls=False, present=None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -173,6 +168,7 @@ class _Form:
     sources: Mapping[str, str]
     partials: Mapping[str, str]
     may_be_empty: frozenset[str]
+    text_late: bool
     like_methods: frozenset[str] = frozenset()
     asks_for_members: bool = False
     names: dict[tuple[str, _Variant], str] = field(default_factory=dict)
@@ -186,7 +182,7 @@ class _Form:
         return self.names[key]
 
     def watched_in(self, field_name: str) -> Watched:
-        """The variables in which a field expects no nulls."""
+        """The variables that a field can read."""
         if field_name not in self.watched:
             self.watched[field_name] = watched_for_nulls([*self.partials.values(), self.sources[field_name]])
         return self.watched[field_name]
@@ -202,10 +198,10 @@ class _Form:
         try:
             return engine.compile(source, html=escaped(field_name), partials=pieces)
         except EngineError:
-            if not variant.numbers:
+            if variant.present is None:
                 raise
         # The added brackets can exceed the engine's limit on nesting.
-        return self._compile(engine, field_name, variant._replace(numbers=False))
+        return self._compile(engine, field_name, variant._replace(present=None))
 
     def forget(self, engine: Engine) -> None:
         for name in set(self.names.values()):
@@ -225,8 +221,8 @@ class _Form:
         )
 
     def fault(self, field_name: str, error: EngineError, engine: Engine) -> Fault:
-        message = without_views(f"{self.channel}.{field_name} ({self.locale}), {error}")
-        lacking = error.undefined and without_views(error.undefined)
+        message = f"{self.channel}.{field_name} ({self.locale}), {error}"
+        lacking = error.undefined
         # The name of a loop's item is not a variable that the caller can send.
         pieces = (self.sources[field_name], *self.partials.values())
         if lacking and any(_PATH_ENDS.split(lacking)[0] in engine.mentioned(piece) for piece in pieces):
@@ -250,22 +246,39 @@ class _Filling(msgspec.Struct, frozen=True):
             EngineError: a value is missing, null or invalid, or a limit is exceeded.
         """
         name = form.compiled(self.engine, field_name, self.variant)
-        text = self.engine.render(name, self.values, self.locale)
         if self.nulls is None:
-            return text
-        empty = self.nulls.shown_in(text)
-        if field_name not in form.may_be_empty and (marks := self.nulls.marked(form.watched_in(field_name))):
-            with suppress(EngineError):  # some filters reject marks, and this text is only searched for them
-                marked = {**self.values, **marks}
-                empty = self.nulls.shown_in(self.engine.render(name, marked, self.locale)) or empty
-        if empty is not None:
-            raise EngineError(empty.words, kind="Null", undefined=empty.path)
+            return self.engine.render(name, self.values, self.locale)
+        try:
+            text = self.engine.render(name, self.values, self.locale)
+        except EngineError:
+            self._check_nulls(form, field_name, self.nulls)  # it names a null that caused the error
+            raise
+        if field_name not in form.may_be_empty:
+            self._check_nulls(form, field_name, self.nulls)
+        if (null := self.nulls.shown_in(text)) is not None:
+            raise null_error(NullError(null))
         return text
+
+    def _check_nulls(self, form: _Form, field_name: str, nulls: Nulls) -> None:
+        """Render a field with marks, and raise the error for the first null that it prints or cannot use."""
+        if not (marks := nulls.marked(form.watched_in(field_name))):
+            return
+        name = form.compiled(self.engine, field_name, self.variant.with_marks())
+        try:
+            text = self.engine.render(name, {**self.values, **marks}, self.locale)
+        except EngineError as error:
+            if error.kind == "Null":
+                raise
+            return  # the rendering with nulls decides about other errors
+        if (null := nulls.shown_in(text)) is not None:
+            raise null_error(NullError(null))
 
 
 def _compile(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _Form:
     chosen: Form = template.forms[locale].on(channel)
-    form = _Form(channel, locale, chosen.fields(), template.partials, chosen.may_be_empty)
+    text_late = getattr(chosen, "text_late", False)
+    sources = {name: source for name, source in chosen.fields().items() if not (text_late and name == "text")}
+    form = _Form(channel, locale, sources, template.partials, chosen.may_be_empty, text_late)
     for field_name in form.sources:
         try:
             form.compiled(engine, field_name, _UNCHANGED)

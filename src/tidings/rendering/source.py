@@ -14,6 +14,7 @@ from tidings.rendering.expressions import VariableUse
 from tidings.rendering.faults import Fault
 from tidings.rendering.merge_tags import merge_tags
 from tidings.rendering.mistakes import explained, unnoticed_mistake
+from tidings.rendering.operators import lines_without_meaning
 from tidings.rendering.samples import sample_for
 from tidings.rendering.tags import readable
 from tidings.rendering.usage import uses_in
@@ -149,7 +150,8 @@ class TemplateReader:
     def warnings(self, locales: Mapping[Channel, str] | None = None) -> Iterator[RenderWarning]:
         """Warnings about text that was written for another service or library, and has another meaning here.
 
-        With `locales`, only one locale of each channel is read.
+        Others are about tags that are too complex for `operators`. With `locales`, only one locale of each
+        channel is read.
         """
         for field in self._fields:
             if field.is_generated or (locales is not None and locales.get(field.channel) != field.locale):
@@ -160,6 +162,12 @@ class TemplateReader:
                     field=field.path,
                     message=f"the {field.name} ({field.locale}) has {message}",
                 )
+            if self._uses(field.source) and (lines := lines_without_meaning(field.source)):
+                message = (
+                    f"a tag in line {lines[0]} of the {field.name} ({field.locale}) is too complex to read "
+                    "nulls, imported cells and numbers in texts correctly. Split it with `set`"
+                )
+                yield RenderWarning(code="not_compiled", field=field.path, message=message)
 
     def _all_uses(self) -> Iterator[VariableUse]:
         for source in (*(field.source for field in self._fields), *self._partials.values()):

@@ -13,8 +13,8 @@ NAME = r"[^\W\d](?:\w|[^\x00-\x7f\s])*+"
 TAG = (
     r"\{%[-+]?\s*raw\s*[-+]?%\}.*?\{%[-+]?\s*endraw\s*[-+]?%\}"
     r"|\{\#.*?\#\}"
-    rf"|\{{\{{(?:{STRING}|[^\"'])*?\}}\}}"
-    rf"|\{{%(?:{STRING}|[^\"'])*?%\}}"
+    rf"|\{{\{{(?:{STRING}|[^\"'}}]++|\}})*?\}}\}}"
+    rf"|\{{%(?:{STRING}|[^\"'%]++|%)*?%\}}"
 )
 """A whole raw block, comment, expression or statement."""
 
@@ -42,10 +42,20 @@ _SIGNS: Final = {
 }
 _SIGN: Final = "|".join(map(re.escape, _SIGNS))
 _MARKUP: Final = r"</?[A-Za-z][\w:]*+(?:\s[^<>]*+)?+/?>"
-_PLAIN: Final = re.compile(f"({STRING})|({_SIGN})")
-_MARKED: Final = re.compile(f"({STRING})|({_SIGN})|{_MARKUP}")
-_STRINGS: Final = re.compile(STRING)
+_QUOTED: Final = rf"{STRING}|\\['\"]"
+"""A text, or an escaped quotation mark. Otherwise, each one in an open text would start a new search."""
+_PLAIN: Final = re.compile(f"({_QUOTED})|({_SIGN})")
+_MARKED: Final = re.compile(f"({_QUOTED})|({_SIGN})|{_MARKUP}")
+_STRINGS: Final = re.compile(_QUOTED)
 _CLOSED: Final = re.compile(r"</|<br\s*+/?>")
+_PARAMETERS: Final = {
+    "truncate": ("length", "killwords", "end", "leeway"),
+    "wordwrap": ("width", "break_long_words", "wrapstring"),
+}
+"""Filters whose arguments the engine only accepts by name. Those of `default` must not have one."""
+_CALL_PART: Final = re.compile(rf"{_QUOTED}|\|\s*+(\w++)\s*+\(|(\w++)\s*+=(?!=)|\w++|\S", re.DOTALL)
+# A tag that is not closed takes the rest of the source, so that the search stays linear.
+_ANY_TAG: Final = re.compile(rf"{_RAW.pattern}(?:.*?endraw|.*)|{TAG}|\{{[{{%#].*", re.DOTALL)
 _SHEET: Final = re.compile(r"(<(?:mj-)?style\b[^<>]*+>)([^<]*+)", re.IGNORECASE)
 # In CSS, an id is followed by a rule, `{`. A template comment is followed by `#}` or a tag after its first
 # word.
@@ -83,7 +93,11 @@ def readable(source: str, *, markup: bool) -> str:
     `markup`: it can contain a style sheet.
     """
     plain = _with_plain_tags(source)
-    if not markup or "{#" not in plain:
+    return _ANY_TAG.sub(_with_accepted_arguments, _with_plain_ids(plain) if markup else plain)
+
+
+def _with_plain_ids(plain: str) -> str:
+    if "{#" not in plain:
         return plain
     if "<" not in plain:  # a partial may be a style sheet
         return _ID.sub("{ #", plain)
@@ -104,6 +118,30 @@ def _plain(tag: re.Match[str]) -> str:
     # `a <b and c> d` is a comparison, while markup is also closed.
     pattern = _MARKED if _CLOSED.search(_STRINGS.sub("", tag[0])) else _PLAIN
     return pattern.sub(_replaced, tag[0])
+
+
+def _with_accepted_arguments(found: re.Match[str]) -> str:
+    """A tag whose filters are called as in Jinja2, with the arguments in the form that the engine accepts."""
+    tag, calls, before = found[0], list[tuple[str, Iterator[str]]](), ""
+    if tag.startswith("{#") or _RAW.match(tag) or not tag.endswith(("}}", "%}")):
+        return tag
+
+    def accepted(part: re.Match[str]) -> str:
+        nonlocal before
+        is_first, is_next, written, before = before.endswith("("), before == ",", part[0], part[0]
+        if (is_first or is_next) and calls and written != ")":
+            name, parameter = calls[-1][0], next(calls[-1][1], None)
+            if parameter and not part[2] and written != "*":
+                written = f"{parameter}={written}"
+            elif name in {"default", "d"} and part[2] in {"default_value", "boolean"}:
+                written = '"", ' if is_first and part[2] == "boolean" else ""
+        if before.endswith(("(", "[", "{")):
+            calls.append((part[1] or "", iter(_PARAMETERS.get(part[1], ()))))
+        elif before in {")", "]", "}"} and calls:
+            calls.pop()
+        return written
+
+    return _CALL_PART.sub(accepted, tag)
 
 
 def _replaced(found: re.Match[str]) -> str:

@@ -3,6 +3,7 @@
 The engine prints null as nothing or as "None", and does not apply defaults to it. So sources that are
 rendered with nulls get their own defaults. If they can read a null, they are rendered a second time with
 marks instead of nulls. A mark in the result shows which variable would have left an empty space.
+The text always comes from the first time, because the engine sorts and groups marks differently.
 
 If `order` has no field `items`, the engine finds the method: `order.items` would be true, and printed as
 Python shows it. Calls of methods, such as `order.items()`, still work.
@@ -10,10 +11,10 @@ Python shows it. Calls of methods, such as `order.items()`, still work.
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any
 from urllib.parse import quote
 
-from tidings.rendering.tags import NAME, STRING, TAGS, codes
+from tidings.rendering.tags import STRING, TAGS, codes
 
 DEFAULT = "default_for_null"
 """The filter that replaces `default`."""
@@ -29,28 +30,22 @@ _BEGIN, _END = "\ufdd0", "\ufdd1"
 _BEGIN_IN_URL = quote(_BEGIN)
 _MARK = re.compile(f"(?:{_BEGIN}|{_BEGIN_IN_URL})(\\d+)(?:{_END}|{quote(_END)})")
 
-_STRINGS = re.compile(STRING, re.DOTALL)
 _DEFAULTS = re.compile(rf"{STRING}|(\|\s*)(?:default|d)\b(?!\s*\(\s*none\s*\))", re.DOTALL | re.IGNORECASE)
-_NONE = re.compile(r"\bnone\b", re.IGNORECASE)
-_NAMES = re.compile(rf"(?<![\w.]){NAME}")
 _LETTER = r"[\w\x80-\U0010ffff]"  # `\w` lacks the combining marks of scripts such as Devanagari
 _NAME_WITH_FIELD = re.compile(rf"({_LETTER}+)(?:\.((?!\d){_LETTER}+))?")
-_BINDS = re.compile(r"[-+]?\s*(?:for|set|with|macro|from|import)\b")
-_KEYWORDS = re.compile(
-    r"(?:and|or|not|in|is|if|elif|else|for|set|with|macro|none|true|false|defined)\Z", re.IGNORECASE
-)
 
 Watched = dict[str, set[str] | None]
 """Names of variables, each with the fields that a source reads; None means all."""
 
 
 class Null:
-    """Replaces null: it is false and empty, and has no attributes."""
+    """Replaces null: it is false and empty, and prints as a mark. `null_path` names its variable."""
 
-    __slots__ = ("_number",)
+    __slots__ = ("_number", "null_path")
 
-    def __init__(self, number: int) -> None:
+    def __init__(self, number: int, path: str | None = None) -> None:
         self._number = number
+        self.null_path = path
 
     def __bool__(self) -> bool:
         return False
@@ -62,21 +57,23 @@ class Null:
         return f"{_BEGIN}{self._number}{_END}"
 
 
-_NO_DEFAULT = Null(0)
+NO_DEFAULT = Null(0)
 
 
-class Empty(NamedTuple):
-    """An empty space that a null would leave: the reason, and the variable's path if it is known."""
+class NullError(ValueError):
+    """A null is printed, or has no result in a calculation."""
 
-    words: str
-    path: str | None = None
+    def __init__(self, null: Null) -> None:
+        self.path = null.null_path
+        named = f"`{self.path}` is null. Give it a value, or a `default` in the template"
+        super().__init__(named if self.path else "a variable and its default have no value")
 
 
 class Nulls:
     """The nulls in a set of variables, each with its path: `user.name`, `items[2].title`."""
 
     def __init__(self, variables: Mapping[str, Any]) -> None:
-        self._found = [Empty("a variable and its default have no value")]
+        self._found = [NO_DEFAULT]
         self._variables = variables
         self._marked = self._marked_fields(variables, "", 0)
 
@@ -91,8 +88,8 @@ class Nulls:
             if name in watched and _differ(marked, self._variables[name], watched[name])
         }
 
-    def shown_in(self, text: str) -> Empty | None:
-        """The empty space for the first mark in a text."""
+    def shown_in(self, text: str) -> Null | None:
+        """The null of the first mark in a text."""
         found = (_BEGIN in text or _BEGIN_IN_URL in text) and _MARK.search(text)  # the pattern is slow
         return self._found[int(found[1])] if found else None
 
@@ -106,9 +103,8 @@ class Nulls:
 
     def _mark(self, value: Any, path: str, depth: int) -> Any:  # noqa: ANN401 - what JSON holds
         if value is None:
-            message = f"`{path}` is null. Give it a value, or a `default` in the template"
-            self._found.append(Empty(message, path))
-            return Null(len(self._found) - 1)
+            self._found.append(Null(len(self._found), path))
+            return self._found[-1]
         if depth == MAX_DEPTH or not isinstance(value, (dict, list)):
             return value
         if isinstance(value, dict):
@@ -140,15 +136,11 @@ def with_null_defaults(source: str) -> str:
     return TAGS.sub(lambda tag: tag[0] if tag[0].startswith("{#") else _DEFAULTS.sub(changed, tag[0]), source)
 
 
-def default_for_null(value: Any = None, other: Any = "", lax: bool = False) -> Any:  # noqa: ANN401, FBT001, FBT002 - as the engine calls `default`
-    """Works like `default`, but also replaces null."""
-    if value is None or isinstance(value, Null) or (lax and not value):
-        return _NO_DEFAULT if other is None else other
-    return value
-
-
 def watched_for_nulls(sources: Sequence[str]) -> Watched:
-    """The names whose nulls could leave an empty space. Other words in tags count as names too."""
+    """Everything that the sources can read, so that other nulls cost no second rendering.
+
+    Other words in tags count as names too.
+    """
     watched: Watched = {}
     for source in sources:
         for _, code in codes(source):
@@ -157,19 +149,7 @@ def watched_for_nulls(sources: Sequence[str]) -> Watched:
                     watched[name] = None
                 elif (fields := watched.setdefault(name, set())) is not None:
                     fields.add(field)
-    expected = _compared_with_none(sources)
-    return {name: fields for name, fields in watched.items() if name not in expected}
-
-
-def _compared_with_none(sources: Sequence[str]) -> frozenset[str]:
-    """Names that the sources compare with none, and names they are derived from: these expect nulls."""
-    names = set[str]()
-    tags = [_STRINGS.sub("''", code) for source in sources for _, code in codes(source)]
-    for code in reversed(tags):  # a loop binds a name before it is used
-        mentioned = {name for name in _NAMES.findall(code) if not _KEYWORDS.match(name)}
-        if _NONE.search(code) or (_BINDS.match(code) and mentioned & names):
-            names |= mentioned
-    return frozenset(names)
+    return watched
 
 
 class Members(dict[str, Any]):

@@ -681,11 +681,12 @@ begin
         new.former_addresses := null;
     end if;
     if old.attributes <> new.attributes then
-        for key in select jsonb_object_keys(old.attributes || new.attributes) loop
-            if old.attributes -> key is distinct from new.attributes -> key then
-                times := times || jsonb_build_object('attributes.' || key, clock_timestamp());
-            end if;
-        end loop;
+        times := times || (
+            select jsonb_object_agg('attributes.' || name, clock_timestamp())
+            from jsonb_each(old.attributes) as earlier (name, value)
+            full join jsonb_each(new.attributes) as later (name, value) using (name)
+            where earlier.value is distinct from later.value
+        );
     end if;
     new.set_at := case when new.erased_at is null then times || coalesce(nullif(new.set_at, old.set_at), '{}') end;
     return new;

@@ -7,7 +7,7 @@ from typing import TypeVar
 import msgspec
 
 from tidings.contracts.audiences import MAX_CHANGES, MemberChanges
-from tidings.contracts.base import is_slug
+from tidings.contracts.base import LONGEST_TAG, is_slug
 from tidings.contracts.channels import SINGLE_KINDS
 from tidings.contracts.definitions import AddressKind
 from tidings.contracts.users import NewUser, UserPatch
@@ -94,8 +94,10 @@ def normal_locale(tag: str) -> str:
     """The BCP 47 tag without extensions, in the usual upper and lower case.
 
     Raises:
-        ValueError: the tag is malformed, or its language is not registered.
+        ValueError: the tag is malformed or too long, or its language is not registered.
     """
+    if len(tag) > LONGEST_TAG:
+        raise ValueError(f"A locale can have up to {LONGEST_TAG:,} characters")
     try:
         return known_tag(tag)
     except ValueError as error:

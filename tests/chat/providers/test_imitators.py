@@ -65,3 +65,11 @@ async def test_slack_itself_gets_no_backslashes(host):
     await send_one(provider, chat("slack", f"https://{host}/services/a", body="C:\\dir <!channel>"), allow)
 
     assert [one["text"] for one in bodies] == ["Order 7\nC:\\dir &lt;!channel&gt;"]
+
+
+@pytest.mark.parametrize("body", ["1. # Big", "1. 2) - item", "1. ---", "a\r# Big", "a\r==="])
+async def test_markup_after_a_number_or_a_carriage_return(body):
+    """A numbered item and a carriage return also start a line, in which no heading or list may begin."""
+    _, [sent] = await posted("slack", body=body)
+
+    assert not re.search(r"<(h1|hr|ul)", MarkdownIt().render(sent["text"]))

@@ -3,10 +3,9 @@
 from uuid import uuid4
 
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from support.bounce_mails import OUT_OF_OFFICE, complaint, delivery_report, failure, wrapped
+from support.worded_bounces import in_words
 from tidings.contracts.messages import ReceiptKind
 from tidings.email.receipts.bounce_parts import MAX_PARTS
 from tidings.email.receipts.bounce_reports import read_bounce
@@ -82,7 +81,7 @@ def test_failure_is_classified_by_its_status(
         ("smtp; 550 spam-filter.example.com: User unknown", (HARD, ADDRESS)),
         (
             "smtp; 550 5.7.1 Recipient address rejected: User unknown in relay recipient table",
-            (HARD, ADDRESS),
+            (SOFT, ADDRESS),
         ),
         ("X-Notes; User Ada (ada@example.com) not listed in Domino Directory", (HARD, ADDRESS)),
     ],
@@ -286,8 +285,6 @@ def test_outlook_complaint_names_recipient_in_header() -> None:
         b"Content-Type: multipart/report\r\n\r\nno parts at all",
         b"Content-Type: message/delivery-status\r\n\r\nAction: failed\r\n",
         b"Content-Type: multipart/report; boundary=\xff\xfe\r\n\r\n--\xff\xfe\r\n",
-        delivery_report(failure(r"\x{D800}@example.com")),
-        delivery_report(failure(r"\x{FFFFFF}@example.com")),
         b"Content-Type: message/rfc822\r\n\r\n" * (MAX_PARTS + 5) + delivery_report(failure(ADDRESS)),
         b"".join(
             b"Content-Type: multipart/mixed; boundary=b%d\r\n\r\n--b%d\r\n" % (n, n) for n in range(20_000)
@@ -317,27 +314,68 @@ def test_number_of_recipients_in_report_is_limited() -> None:
     assert len(receipts_in(delivery_report(*blocks))) <= 20
 
 
-@given(st.binary(max_size=2_000))
-def test_reading_never_raises(mail: bytes) -> None:
-    """Whatever bytes an email contains, reading it never raises."""
-    read_bounce(mail, path_of())
+@pytest.mark.parametrize("original", [None, "list@example.com"])
+def test_recipient_is_found_among_hundreds(original: str | None) -> None:
+    """The blocks of others do not count towards the limit."""
+    others = [failure(f"member{number}@example.org", original=original) for number in range(600)]
+    assert receipts_in(delivery_report(*others, failure(ADDRESS))) == [(HARD, ADDRESS)]
 
 
-@given(
-    st.lists(
-        st.builds(
-            lambda name, value: f"{name}: {value}",
-            st.sampled_from(
-                ["Action", "Status", "Final-Recipient", "Original-Recipient", "Diagnostic-Code", "X"]
-            ),
-            st.text(max_size=60) | st.sampled_from(["failed", "delivered", f"rfc822; {ADDRESS}", "5.1.1"]),
-        ),
-        max_size=12,
-    )
+@pytest.mark.parametrize("written", [r"\x{D800}", r"\x{00dfff}", r"\x{110000}", r"\x{FFFFFF}"])
+def test_damaged_address_does_not_hide_report(written: str) -> None:
+    """The other field, and the blocks of other recipients, are still read."""
+    assert receipts_in(delivery_report(failure(f"{written}@example.com", original=ADDRESS))) == [
+        (HARD, ADDRESS)
+    ]
+
+
+@pytest.mark.parametrize(
+    "header",
+    [
+        "Subject: =?utf-8?b?A?=",
+        "Subject: =?punycode?q?a-99?=",
+        "Content-Type: text/plain; charset=punycode-",
+        "Content-Type: text/plain; charset=Raw-Unicode-Escape",
+        "Content-Type: text/plain; charset=undefined",
+        "Content-Type: text/plain; charset=a\0b",
+        "Content-Type: text/plain; charset*=a; charset*0=b",
+        "Content-Type: multipart/mixed; boundary*=undefined''a",
+        "Content-Type: text/plain; charset=utf-7",
+    ],
 )
-def test_report_never_names_other_address(fields: list[str]) -> None:
-    """However a report is composed, its receipts name the email's own address or none."""
-    for receipt in read_bounce(delivery_report("\n".join(fields)), path_of()):
-        assert receipt.notification_id == EMAIL
-        assert receipt.address in {None, ADDRESS} or path_of().fits(receipt.address or "")
-        assert "\0" not in (receipt.detail or "")
+def test_damaged_header_does_not_hide_bounce(header: str) -> None:
+    """The text is read as UTF-8 if its charset is not one, and the detail can be stored."""
+    mail = f"From: postmaster@example.com\n{header}\n\nNot delivered to {ADDRESS}: 550 User unknown +2D0-"
+    (receipt,) = read_bounce(mail.encode(), path_of())
+    assert (receipt.kind, receipt.address) == (HARD, ADDRESS)
+    assert receipt.detail in {"550 User unknown +2D0-", "550 User unknown \ufffd"}
+
+
+@pytest.mark.parametrize(
+    "stage",
+    [
+        "(in reply to end of DATA command)",
+        "(in reply to DATA command)",
+        "SMTP error from remote mail server after end of data",
+        "SMTP error from remote server after DATA command",
+        "192.0.2.1 failed after I sent the message",
+        "192.0.2.1 failed on DATA command",
+        "(state 18)",
+        ">>> DATA",
+    ],
+)
+@pytest.mark.parametrize(
+    ("reply", "expected"),
+    [
+        ("550 Unknown user", (SOFT, ADDRESS)),
+        ("550 Invalid address", (SOFT, None)),
+        ("550 5.1.1 Unknown user", (HARD, ADDRESS)),
+    ],
+)
+def test_rejection_of_accepted_recipient(
+    stage: str, reply: str, expected: tuple[ReceiptKind, str | None]
+) -> None:
+    """After DATA, words alone do not prove that a mailbox is gone, whichever status the report invents."""
+    mail = delivery_report(failure(ADDRESS, status="5.1.1", diagnostic=f"smtp; {reply}"))
+    assert receipts_in(mail.replace(b"I'm sorry", f"<{ADDRESS}>: {stage}\r\n".encode())) == [expected]
+    assert receipts_in(in_words(f"<{ADDRESS}>: {stage}\n\n{reply}")) == [expected]

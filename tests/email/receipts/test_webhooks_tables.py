@@ -97,7 +97,7 @@ async def test_unreadable_sendgrid_event_does_not_affect_others(
     [
         (("Permanent", "NoEmail"), {"status": "5.1.1"}, (HARD, ADDRESS)),
         (("Permanent", "General"), {"diagnosticCode": "smtp; 550 5.1.8 Sender rejected"}, (SOFT, None)),
-        (("Permanent", "General"), {"diagnosticCode": "smtp; 550 No"}, (HARD, ADDRESS)),
+        (("Permanent", "General"), {"diagnosticCode": "smtp; 550 No"}, (SOFT, ADDRESS)),
         (("Permanent", "OnAccountSuppressionList"), {}, (HARD, ADDRESS)),
         (("Transient", "MailboxFull"), {}, (SOFT, ADDRESS)),
         (("Transient", "MessageTooLarge"), {}, (SOFT, None)),

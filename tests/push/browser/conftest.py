@@ -8,7 +8,7 @@ from uuid import uuid4
 
 import msgspec
 import pytest
-from litestar import Litestar, MediaType, Request, Response, Router, get, post
+from litestar import Litestar, MediaType, Request, Response, get, post
 from litestar.di import NamedDependency, Provide
 from litestar.params import FromPath
 
@@ -18,7 +18,8 @@ from support.serving import serving
 from tidings.kit.ids import now
 from tidings.lab.simulator.api import list_pushes
 from tidings.lab.simulator.demo.api import PushService, demo_routes
-from tidings.lab.simulator.providers.webpush.subscriptions import Browsers, subscription_routes
+from tidings.lab.simulator.providers.webpush import subscriptions
+from tidings.lab.simulator.providers.webpush.subscriptions import Browsers
 from tidings.lab.simulator.pushes import ArrivedPush, PushJournal
 from tidings.push.browser.api import routes
 from tidings.push.providers.webpush.keys import make_vapid_keys
@@ -162,8 +163,8 @@ def _app_of(simulator: Simulator) -> Litestar:
     return Litestar(
         [
             *demo_routes(),
-            subscription_routes(),
-            Router("/api", route_handlers=[list_pushes]),
+            *subscriptions.routes,
+            list_pushes,
             take_report,
             shop,
         ],

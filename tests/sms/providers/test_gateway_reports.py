@@ -43,7 +43,7 @@ async def read(webhook, query="", body=b"", **headers):
 
 def query_for(notification_id):
     """The query of the address that a gateway gets with a text message."""
-    return urlsplit(report_url("https://tidings.example.com", SECRET, notification_id)).query
+    return urlsplit(report_url("https://tidings.example.com", SECRET, notification_id, PHONE)).query
 
 
 @pytest.mark.parametrize(
@@ -174,6 +174,14 @@ async def test_wrong_number_in_report():
     [event] = await read(webhook, f"token={SECRET}&client-ref={uuid4()}&status=failed&msisdn=447900900123")
     assert isinstance(event, Receipt)
     assert (event.kind, event.address) == (ReceiptKind.HARD_BOUNCE, PHONE)
+
+
+@pytest.mark.parametrize(("named", "address"), [(PHONE, PHONE), ("+447400123456", None)])
+async def test_address_of_one_text_reports_only_its_number(named, address):
+    """A report at the address of one text message cannot have another number suppressed."""
+    webhook = webhook_of("vonage", wrong_number="failed", failed=[])
+    [event] = await read(webhook, f"{query_for(uuid4())}&status=failed&msisdn={named[1:]}")
+    assert (event.kind, event.address) == (ReceiptKind.HARD_BOUNCE, address)
 
 
 async def test_address_in_request_is_accepted():

@@ -104,14 +104,43 @@ async def test_jasmin_reply_in_utf16():
     assert (change.address, change.wanted) == (PHONE, False)
 
 
-async def test_address_of_one_text_starts_only_its_number():
-    """At the report address of one text message, STOP always counts, and START only for its number."""
+@pytest.mark.parametrize(
+    ("sent_to", "phone", "text", "counts"),
+    [
+        (PHONE, PHONE, "START", True),
+        (PHONE, PHONE, "STOP", True),
+        (PHONE, OTHER, "START", False),
+        (PHONE, OTHER, "STOP", False),
+        (None, OTHER, "STOP", False),
+        ("+5511987654321", "+551187654321", "STOP", True),  # Brazil's numbers had one digit less
+        (PHONE, f"+447400{PHONE[-6:]}", "START", False),
+    ],
+)
+async def test_address_of_one_text_only_speaks_for_its_number(sent_to, phone, text, counts):
+    """At the report address of one text message, STOP and START of another number are only stored."""
+    query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4(), sent_to)).query
+    events = await read("kannel", {"from": phone, "text": text}, query)
+    changes = [one.wanted for one in events if not isinstance(one, NewReply)]
+    assert events
+    assert changes == [text == "START"] * counts
+
+
+@pytest.mark.parametrize("ending", ["&pe=", "&unused="])
+@pytest.mark.parametrize(
+    ("phone", "counts"), [("07400123456", True), ("07400 123 456", True), ("07400123457", False)]
+)
+async def test_stop_from_a_number_without_its_country(ending, phone, counts):
+    """The STOP reaches the user service, which may know the country. So it does at an earlier address."""
+    query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4(), "+447400123456")).query
+    events = await read("kannel", {"from": phone, "text": "STOP"}, query.replace("&pe=", ending))
+    assert [one.address for one in events if not isinstance(one, NewReply)] == [phone] * counts
+
+
+async def test_address_without_the_proof_of_the_ending():
+    """The address that an earlier release gave a gateway still takes the STOP of its number."""
     query = urlsplit(report_url("https://tidings.example.com", SECRET, uuid4(), PHONE)).query
-    [event] = await read("kannel", {"from": OTHER, "text": "START"}, query)
-    assert isinstance(event, NewReply)
-    for phone, text in ((PHONE, "START"), (PHONE, "STOP"), (OTHER, "STOP")):
-        [change] = await read("kannel", {"from": phone[1:], "text": text}, query)
-        assert (change.address, change.wanted) == (phone, text == "START")
+    [change] = await read("kannel", {"from": PHONE[1:], "text": "STOP"}, query.replace("&pe=", "&unused="))
+    assert (change.address, change.wanted) == (PHONE, False)
 
 
 @pytest.mark.parametrize(

@@ -43,8 +43,8 @@ _MARKDOWN = re.compile(
     rf"(?P<url>{BARE_URL})"
     r"|[\\`*~]|(?<![^\W_])_|_(?![^\W_])"
     r"|(?<=\])[(:]|(?<!\w):(?=[\w+-]+:)"  # links, their definitions, and names of emoji
-    r"|^[ \t]*(?:#|[-+=](?=[-=\s]|$))|\|(?=[ :]*-)",  # headings, rules, lists and tables
-    re.MULTILINE,
+    r"|(?<![^\r\n])[ \t]*(?:[0-9]{1,9}[.)][ \t]+)*"  # the start of a line, or of a numbered item
+    r"(?:#|[-+=](?=[-=\s]|$))|\|(?=[ :]*-)",  # headings, rules, lists and tables
 )
 _MENTION = re.compile(r"(?<![a-zA-Z0-9])@(?=\S)")
 _WORD_JOINER = "\u2060"

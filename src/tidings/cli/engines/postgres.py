@@ -4,16 +4,15 @@ import asyncio
 import os
 import shutil
 import signal
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from tidings.cli.engines.account import ServerAccount, server_account
-from tidings.cli.engines.leftover import stop_leftover
+from tidings.cli.engines.server import spawn, stop_leftover
 from tidings.cli.engines.wheels import find_in_wheel
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import last_lines, write_private
 from tidings.cli.ports import LOOPBACK
-from tidings.cli.processes.prctl import dies_with_parent
 
 ADMIN = "postgres"
 DATABASE = "tidings"
@@ -71,7 +70,7 @@ class Postgres:
         )
         options = [part for name, value in _SETTINGS.items() for part in ("-c", f"{name}={value}")]
         command = [str(programs / "postgres"), "-D", str(self._data), "-p", str(self._port), *options]
-        process = await self._spawn(command, account, tie=dies_with_parent(self.stop_signal))
+        process = await self._spawn(command, account, tie=self.stop_signal)
         self._pid = process.pid
         return process
 
@@ -101,9 +100,7 @@ class Postgres:
         locale = ["--locale=C", "--locale-provider=builtin", "--builtin-locale=C.UTF-8"]
         try:
             process = await self._spawn(
-                [*command, "--auth=scram-sha-256", "--encoding=UTF8", *locale],
-                account,
-                tie=dies_with_parent(signal.SIGTERM),
+                [*command, "--auth=scram-sha-256", "--encoding=UTF8", *locale], account, tie=signal.SIGTERM
             )
             if await process.wait() != 0:
                 raise CannotContinue(
@@ -123,19 +120,15 @@ class Postgres:
             )
 
     async def _spawn(
-        self, command: Sequence[str], account: ServerAccount, *, tie: Callable[[], None]
+        self, command: Sequence[str], account: ServerAccount, *, tie: signal.Signals
     ) -> asyncio.subprocess.Process:
-        with self._log.open("ab") as log:
-            return await asyncio.create_subprocess_exec(
-                *command,
-                stdin=asyncio.subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                cwd="/",
-                env={"PATH": os.defpath, "LC_ALL": "C", "TZ": "UTC"},
-                start_new_session=True,
-                user=account.uid,
-                group=account.gid,
-                extra_groups=account.groups,
-                preexec_fn=tie,
-            )
+        return await spawn(
+            *command,
+            log=self._log,
+            tie=tie,
+            cwd="/",
+            env={"PATH": os.defpath, "LC_ALL": "C", "TZ": "UTC"},
+            user=account.uid,
+            group=account.gid,
+            extra_groups=account.groups,
+        )

@@ -8,9 +8,9 @@ import signal
 from dataclasses import dataclass
 from pathlib import Path
 
+from tidings.cli.engines.server import reply_to, spawn
 from tidings.cli.home import write_private
 from tidings.cli.ports import LOOPBACK
-from tidings.cli.processes.prctl import dies_with_parent
 
 # The wrapper in /usr/sbin only runs as the user of the system's service.
 SERVER = Path("/usr/lib/rabbitmq/bin/rabbitmq-server")
@@ -67,17 +67,7 @@ class RabbitMQ:
         return await self._spawn(str(SERVER), RUNNING_UNDER_SYSTEMD="1")
 
     async def answers(self) -> bool:
-        try:
-            reader, writer = await asyncio.open_connection(LOOPBACK, self._ports.clients)
-        except OSError:
-            return False
-        try:
-            writer.write(_AMQP)
-            return bool(await reader.read(1))
-        except OSError:
-            return False
-        finally:
-            writer.close()
+        return bool(await reply_to(_AMQP, self._ports.clients, size=1))
 
     async def close(self) -> None:
         """End the helper processes of the node."""
@@ -86,17 +76,8 @@ class RabbitMQ:
             await self._directory.wait()
 
     async def _spawn(self, *command: str, **extra: str) -> asyncio.subprocess.Process:
-        with self._log.open("ab") as log:
-            return await asyncio.create_subprocess_exec(
-                *command,
-                env=self._environment() | extra,
-                cwd=self._data,
-                stdin=asyncio.subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-                preexec_fn=dies_with_parent(signal.SIGKILL),
-            )
+        environment = self._environment() | extra
+        return await spawn(*command, log=self._log, tie=signal.SIGKILL, env=environment, cwd=self._data)
 
     def _environment(self) -> dict[str, str]:
         folder = str(self._data)

@@ -57,7 +57,7 @@ def users() -> None:
 @click.option(
     "--rejected",
     type=click.Path(dir_okay=False, writable=True, path_type=Path),
-    help="Write the lines that are rejected or lose their phone number to this CSV file, which you can "
+    help="Write the lines that are rejected or lose a cell to this CSV file, which you can "
     "correct and import.",
 )
 @json_option

@@ -41,8 +41,7 @@ def show_result(result: Imported, *, dry_run: bool) -> None:
     counts = [f"{result.created:,} added", f"{result.updated:,} updated", f"{result.failed:,} rejected"]
     others = {"opted out": result.opted_out, "suppressed": result.suppressed}
     counts += [f"{count:,} {words}" for words, count in others.items() if count]
-    if result.dropped_phones:
-        counts.append(f"{counted(result.dropped_phones, 'phone number')} left out")
+    counts += [f"{counted(count, noun)} {words}" for count, noun, words in result.adjusted]
     end = ". This was a dry run, so nothing was stored" if dry_run else ""
     out(f"{counted(result.lines, 'line')}: {', '.join(counts)}{end}")
 

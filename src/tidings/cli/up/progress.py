@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 from time import monotonic
-from types import TracebackType
 from typing import Self
 
 from rich.console import Console
@@ -19,7 +18,6 @@ class Progress:
         self._console = console
         self._status = console.status("") if console.is_terminal else None
         self._open: list[str] = []
-        self.started = monotonic()
 
     def __enter__(self) -> Self:
         """Start to show running steps."""
@@ -27,9 +25,7 @@ class Progress:
             self._status.start()
         return self
 
-    def __exit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
-    ) -> None:
+    def __exit__(self, *_: object) -> None:
         """Stop showing running steps."""
         if self._status:
             self._status.stop()

@@ -13,7 +13,7 @@ from tidings.cli.setup.jobs import BrokerCheck, DatabaseSetup, RelayKey, Seeding
 from tidings.cli.setup.roles import OWNERS
 from tidings.cli.up.environment import Engines, environment_of
 from tidings.cli.up.progress import Progress
-from tidings.cli.up.stack import Stack
+from tidings.cli.up.stack import Engine, Stack
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,27 +48,17 @@ def plan_engines(
     return EnginePlan(Engines(database=database, cache=cache, broker=broker), postgres, valkey)
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
 class Startup:
     """A start of the backing services and of these `services`."""
 
-    def __init__(
-        self,
-        *,
-        home: Home,
-        stack: Stack,
-        plan: EnginePlan,
-        state: HomeState,
-        environment: Mapping[str, str],
-        progress: Progress,
-        services: Collection[str],
-    ) -> None:
-        self._home = home
-        self._stack = stack
-        self._plan = plan
-        self._state = state
-        self._environment = environment
-        self._progress = progress
-        self._services = services
+    home: Home
+    stack: Stack
+    plan: EnginePlan
+    state: HomeState
+    environment: Mapping[str, str]
+    progress: Progress
+    services: Collection[str]
 
     async def run(self, ports: Ports) -> str:
         """Start everything and wait until it is ready; returns the demonstration user's id.
@@ -77,71 +67,66 @@ class Startup:
             CannotContinue: in an exception group. Processes that were started are still running.
         """
         async with asyncio.TaskGroup() as engines:
-            engines.create_task(self._stack.prepare_forks())
+            engines.create_task(self.stack.prepare_forks())
             engines.create_task(self._database())
-            engines.create_task(self._cache())
+            engines.create_task(self._engine("valkey", self.plan.valkey))
             engines.create_task(self._broker())
             # The simulator writes the credentials that the push service reads at its start. Those of the last
             # start may contain another port.
-            self._home.service_account.unlink(missing_ok=True)
-            if "simulator" in self._services:
+            self.home.service_account.unlink(missing_ok=True)
+            if "simulator" in self.services:
                 engines.create_task(self._service("simulator"))
         async with asyncio.TaskGroup() as services:
             needed = [services.create_task(self._service(name)) for name in ("users", "templates")]
-            for name in set(self._services) - {"simulator", "users", "templates", "outbox"}:
+            for name in set(self.services) - {"simulator", "users", "templates", "outbox"}:
                 services.create_task(self._service(name))
             user_id = services.create_task(self._seed(needed, ports))
-        if "outbox" in self._services:
+        if "outbox" in self.services:
             await self._outbox()
         return user_id.result()
 
     async def _database(self) -> None:
-        postgres = self._plan.postgres
-        if postgres:
-            with self._progress.step("postgresql"):
-                await self._stack.start_engine("postgresql", postgres)
+        postgres = self.plan.postgres
+        await self._engine("postgresql", postgres)
         preparation = DatabaseSetup(
-            database_url=self._plan.engines.database,
+            database_url=self.plan.engines.database,
             server_url=postgres.admin_url if postgres else None,
-            installation=self._state.installation,
-            passwords={owner: self._state.role_password(owner) for owner in OWNERS},
+            installation=self.state.installation,
+            passwords={owner: self.state.role_password(owner) for owner in OWNERS},
         )
-        with self._progress.step("schemas"):
-            await self._stack.run_job(preparation)
+        with self.progress.step("schemas"):
+            await self.stack.run_job(preparation)
 
-    async def _cache(self) -> None:
-        valkey = self._plan.valkey
-        if valkey:
-            with self._progress.step("valkey"):
-                await self._stack.start_engine("valkey", valkey)
+    async def _engine(self, name: str, engine: Engine | None) -> None:
+        """Start a backing service, if it is our own."""
+        if engine:
+            with self.progress.step(name):
+                await self.stack.start_engine(name, engine)
 
     async def _broker(self) -> None:
-        if self._plan.rabbitmq:
-            with self._progress.step("rabbitmq"):
-                await self._stack.start_engine("rabbitmq", self._plan.rabbitmq)
-            return
-        broker = self._plan.engines.broker
+        await self._engine("rabbitmq", self.plan.rabbitmq)
+        broker = self.plan.engines.broker
         # If both are given, they are meant to belong together. A database created here contains none of the
         # users that notifications on a shared broker name.
-        if broker and self._plan.postgres:
-            with self._progress.step("broker"):
-                await self._stack.run_job(BrokerCheck(broker_url=broker))
+        if broker and self.plan.postgres and not self.plan.rabbitmq:
+            with self.progress.step("broker"):
+                await self.stack.run_job(BrokerCheck(broker_url=broker))
 
     async def _service(self, name: str, **variables: str) -> None:
-        with self._progress.step(name):
-            await self._stack.start_service(name, environment_of(name, self._environment) | variables)
+        with self.progress.step(name):
+            await self.stack.start_service(name, environment_of(name, self.environment) | variables)
 
     async def _outbox(self) -> None:
         """Start the relay last, because its API key comes from the gateway."""
-        if is_set("TIDINGS_OUTBOX_API_KEY", self._environment):
+        if is_set("TIDINGS_OUTBOX_API_KEY", self.environment):
             await self._service("outbox")
             return
         job = RelayKey(
-            gateway_url=self._environment["TIDINGS_GATEWAY_URL"],
-            api_key=self._environment["TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"],
-            last_key=self._state.outbox_api_key,
+            gateway_url=self.environment["TIDINGS_GATEWAY_URL"],
+            api_key=self.environment["TIDINGS_GATEWAY_BOOTSTRAP_API_KEY"],
+            last_key=self.state.outbox_api_key,
         )
-        self._state.outbox_api_key = key = await self._stack.run_job(job)
+        self.state.outbox_api_key = key = await self.stack.run_job(job)
         await self._service("outbox", TIDINGS_OUTBOX_API_KEY=key or "")
 
     async def _seed(self, needed: Sequence[asyncio.Task[None]], ports: Ports) -> str:
@@ -149,11 +134,11 @@ class Startup:
         seeding = Seeding(
             users_url=ports.url("users"),
             templates_url=ports.url("templates"),
-            service_secret=self._environment["TIDINGS_SERVICE_SECRET"],
-            user_id=self._state.user_id,
+            service_secret=self.environment["TIDINGS_SERVICE_SECRET"],
+            user_id=self.state.user_id,
         )
-        with self._progress.step("first data"):
-            user_id = await self._stack.run_job(seeding)
+        with self.progress.step("first data"):
+            user_id = await self.stack.run_job(seeding)
         if user_id is None:
             raise RuntimeError("the first data was stored without a user")
         return user_id

@@ -5,7 +5,7 @@ from typing import Any
 from urllib.parse import quote
 
 from tidings.client.api.users import UserName, name_of
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.audiences import (
     Audience,
@@ -21,15 +21,10 @@ from tidings.contracts.audiences import (
 from tidings.contracts.users import User, Users
 
 PATH = "/v1/audiences"
-REPEATS = 3
-"""Attempts for calls that can safely be repeated."""
 
 
-class AudiencesClient:
+class AudiencesClient(HttpClient):
     """Groups of users. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     def find(self) -> Listing[Audience, Audiences]:
         """All audiences, by id."""
@@ -40,8 +35,7 @@ class AudiencesClient:
 
     async def put(self, audience_id: str, audience: NewAudience) -> Audience:
         """Create or replace an audience. Without a `filter`, it is a list, to which you add users."""
-        answer = await self._http.call("PUT", _path(audience_id), body=audience, attempts=REPEATS)
-        return answer.read(Audience)
+        return await self._http.repeatable(Audience, "PUT", _path(audience_id), body=audience)
 
     async def delete(self, audience_id: str) -> None:
         """Delete an audience, but not its users."""
@@ -61,7 +55,7 @@ class AudiencesClient:
         """Add users to a list and remove others, up to 1,000 together, by `id` or `external_id`."""
         changes = MemberChanges(add=[name_of(one) for one in add], remove=[name_of(one) for one in remove])
         path = f"{_path(audience_id)}/members"
-        return (await self._http.call("POST", path, body=changes, attempts=REPEATS)).read(ChangedMembers)
+        return await self._http.repeatable(ChangedMembers, "POST", path, body=changes)
 
     async def check_member(self, audience_id: str, user_id: UserName) -> Membership:
         """Whether a user is in an audience, and which conditions of its filter they meet."""
@@ -71,9 +65,7 @@ class AudiencesClient:
     async def preview(self, filter: Mapping[str, Any]) -> FilterPreview:  # noqa: A002 - its name in the API
         """The number of users who match a filter, and the newest of them. Nothing is stored."""
         query = FilterQuery(filter=dict(filter))
-        return (await self._http.call("POST", f"{PATH}/preview", body=query, attempts=REPEATS)).read(
-            FilterPreview
-        )
+        return await self._http.repeatable(FilterPreview, "POST", f"{PATH}/preview", body=query)
 
 
 def _path(audience_id: str) -> str:

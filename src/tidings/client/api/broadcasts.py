@@ -4,7 +4,7 @@ from uuid import UUID
 
 import msgspec
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.broadcast_changes import BroadcastPatch, BroadcastRetry
 from tidings.contracts.broadcast_dry_runs import BroadcastDryRun
@@ -23,14 +23,10 @@ from tidings.contracts.notifications import Accepted
 from tidings.kit.ids import new_id
 
 PATH = "/v1/broadcasts"
-REPEATS = 3
 
 
-class BroadcastsClient:
+class BroadcastsClient(HttpClient):
     """Notifications to audiences. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def send(self, broadcast: NewBroadcast) -> Broadcast:
         """Send a notification to everyone in an audience.
@@ -45,14 +41,11 @@ class BroadcastsClient:
     async def plan(self, broadcast: NewBroadcast) -> BroadcastPlan:
         """Count the users who would get a broadcast now, and why others would not. Nothing is sent."""
         dry = msgspec.structs.replace(broadcast, dry_run=True)
-        return (await self._http.call("POST", PATH, body=dry, attempts=REPEATS)).read(BroadcastPlan)
+        return await self._http.repeatable(BroadcastPlan, "POST", PATH, body=dry)
 
     async def start_dry_run(self, broadcast: NewBroadcast) -> BroadcastDryRun:
         """Start to count the whole audience in the background. `plan` stops after five seconds."""
-        headers = {"Idempotency-Key": str(new_id())}
-        path = f"{PATH}/dry-runs"
-        answer = await self._http.call("POST", path, body=broadcast, headers=headers, attempts=REPEATS)
-        return answer.read(BroadcastDryRun)
+        return (await self._http.once("POST", f"{PATH}/dry-runs", body=broadcast)).read(BroadcastDryRun)
 
     async def read_dry_run(self, dry_run_id: UUID) -> BroadcastDryRun:
         """A complete dry run, with its numbers so far."""
@@ -60,9 +53,7 @@ class BroadcastsClient:
 
     async def test(self, test: NewBroadcastTest) -> Accepted:
         """Send the notification of a broadcast to one recipient, such as yourself."""
-        headers = {"Idempotency-Key": str(new_id())}
-        answer = await self._http.call("POST", f"{PATH}/test", body=test, headers=headers, attempts=REPEATS)
-        return answer.read(Accepted)
+        return (await self._http.once("POST", f"{PATH}/test", body=test)).read(Accepted)
 
     async def read(self, broadcast_id: UUID) -> Broadcast:
         """A broadcast with its progress."""
@@ -103,21 +94,17 @@ class BroadcastsClient:
         """Send a broadcast again to the recipients who failed. A `dry_run` only counts them."""
         path = f"{PATH}/{broadcast_id}/retry"
         if dry_run:
-            answer = await self._http.call("POST", f"{path}/dry-run", attempts=REPEATS)
-        else:
-            answer = await self._http.once("POST", path)
-        return answer.read(BroadcastRetry)
+            return await self._http.repeatable(BroadcastRetry, "POST", f"{path}/dry-run")
+        return (await self._http.once("POST", path)).read(BroadcastRetry)
 
     async def pause(self, broadcast_id: UUID) -> Broadcast:
         """Pause a broadcast. After a few seconds, it sends nothing until you resume it."""
-        answer = await self._http.call("POST", f"{PATH}/{broadcast_id}/pause", attempts=REPEATS)
-        return answer.read(Broadcast)
+        return await self._http.repeatable(Broadcast, "POST", f"{PATH}/{broadcast_id}/pause")
 
     async def resume(self, broadcast_id: UUID) -> Broadcast:
         """Continue a paused broadcast."""
-        answer = await self._http.call("POST", f"{PATH}/{broadcast_id}/resume", attempts=REPEATS)
-        return answer.read(Broadcast)
+        return await self._http.repeatable(Broadcast, "POST", f"{PATH}/{broadcast_id}/resume")
 
     async def stop(self, broadcast_id: UUID) -> Broadcast:
         """Stop a broadcast permanently."""
-        return (await self._http.call("DELETE", f"{PATH}/{broadcast_id}", attempts=REPEATS)).read(Broadcast)
+        return await self._http.repeatable(Broadcast, "DELETE", f"{PATH}/{broadcast_id}")

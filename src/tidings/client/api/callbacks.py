@@ -3,7 +3,7 @@
 from datetime import datetime
 from uuid import UUID
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import HttpClient
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.callbacks import (
     CallbackBacklog,
@@ -24,14 +24,10 @@ from tidings.contracts.callbacks import (
 )
 
 PATH = "/v1/callback-endpoints"
-REPEATS = 3
 
 
-class CallbacksClient:
+class CallbacksClient(HttpClient):
     """Endpoints for callbacks. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def create(self, endpoint: NewCallbackEndpoint) -> CallbackEndpointWithSecret:
         """Add a callback endpoint. Only this response contains the signing secret."""
@@ -53,13 +49,11 @@ class CallbacksClient:
 
     async def change(self, endpoint_id: UUID, patch: CallbackEndpointPatch) -> CallbackEndpoint:
         """Change an endpoint. Fields that you leave out do not change."""
-        answer = await self._http.call("PATCH", f"{PATH}/{endpoint_id}", body=patch, attempts=REPEATS)
-        return answer.read(CallbackEndpoint)
+        return await self._http.repeatable(CallbackEndpoint, "PATCH", f"{PATH}/{endpoint_id}", body=patch)
 
     async def resume(self, endpoint_id: UUID) -> CallbackEndpoint:
         """Resume callbacks to a suspended endpoint."""
-        answer = await self._http.call("POST", f"{PATH}/{endpoint_id}/resume", attempts=REPEATS)
-        return answer.read(CallbackEndpoint)
+        return await self._http.repeatable(CallbackEndpoint, "POST", f"{PATH}/{endpoint_id}/resume")
 
     async def rotate_secret(self, endpoint_id: UUID) -> CallbackEndpointWithSecret:
         """Replace the secret. For 24 hours callbacks are signed with the old one as well."""

@@ -2,7 +2,7 @@
 
 from uuid import UUID
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.inboxes import NewInboxToken
 from tidings.contracts.keys import (
@@ -23,14 +23,10 @@ TOKENS = "/v1/tokens"
 SESSIONS = "/v1/sessions"
 
 API_KEYS = "/v1/api-keys"
-REPEATS = 3
 
 
-class ApiKeysClient:
+class ApiKeysClient(HttpClient):
     """API keys. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def create(self, key: NewApiKey) -> IssuedApiKey:
         """Create an API key. Only this response contains its secret."""
@@ -62,11 +58,8 @@ class ApiKeysClient:
         await self._http.call("DELETE", f"{API_KEYS}/{key_id}", params=params, attempts=REPEATS)
 
 
-class SessionsClient:
+class SessionsClient(HttpClient):
     """People's sessions. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def start(self) -> IssuedSession:
         """Exchange the API key for a session. Only this response contains its token."""
@@ -95,23 +88,19 @@ class SessionsClient:
         await self._http.call("DELETE", f"{SESSIONS}/{session_id or 'current'}", attempts=REPEATS)
 
 
-class TokensClient:
+class TokensClient(HttpClient):
     """Access tokens. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def exchange(self, token: NewAccessToken | None = None) -> AccessToken:
         """Create an access token, by default for 15 minutes and with all permissions of the API key.
 
         Use it in places where the API key should not be. For the inbox of a user, use `for_inbox`.
         """
-        answer = await self._http.call("POST", TOKENS, body=token or NewAccessToken(), attempts=3)
-        return answer.read(AccessToken)
+        return await self._http.repeatable(AccessToken, "POST", TOKENS, body=token or NewAccessToken())
 
     async def for_inbox(self, token: NewInboxToken) -> AccessToken:
         """Create a token that opens the inbox of one user and nothing else."""
-        return (await self._http.call("POST", f"{TOKENS}/inbox", body=token, attempts=3)).read(AccessToken)
+        return await self._http.repeatable(AccessToken, "POST", f"{TOKENS}/inbox", body=token)
 
     async def rotate_keys(self) -> VerificationKey:
         """Sign new tokens with a new key. Existing tokens stay valid."""

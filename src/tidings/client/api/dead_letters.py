@@ -6,8 +6,8 @@ from uuid import UUID
 
 import msgspec
 
-from tidings.client.http import ServiceHttp, open_session
-from tidings.client.paging import Listing, each
+from tidings.client.http import HttpClient, ServiceHttp, open_session
+from tidings.client.paging import Filter, Listing, each, query
 from tidings.contracts.dead_letters import (
     DeadLetter,
     DeadLetterDetail,
@@ -30,16 +30,13 @@ SECONDS = 30.0
 PATH = "/v1/dead-letters"
 
 
-class DeadLettersClient:
+class DeadLettersClient(HttpClient):
     """Dead letters through the public API.
 
     Open it with `async with DeadLettersClient.open(url, api_key) as dead_letters`. Every method may raise
     `RemoteProblem` (rejected) and `RemoteUnavailable`. Writes are not retried: if there is no response, check
     first whether the change was made.
     """
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     @classmethod
     @asynccontextmanager
@@ -50,21 +47,19 @@ class DeadLettersClient:
 
     def find(self, wanted: DeadLetterFilter | None = None) -> Listing[DeadLetter, DeadLetters]:
         """All matching dead letters, newest first. Pages are requested as you iterate."""
-        filters = _query(wanted or DeadLetterFilter())
+        filters = _filters(wanted or DeadLetterFilter())
         return each(self._http, DeadLetters, PATH, lambda page: page.dead_letters, **filters)
 
     async def page(
         self, wanted: DeadLetterFilter, *, cursor: str | None = None, limit: int = 50
     ) -> DeadLetters:
         """One page of matching dead letters, newest first. `limit` is at most 200."""
-        extra = {"limit": str(limit)} | ({"cursor": cursor} if cursor else {})
-        return await self._http.read(DeadLetters, PATH, params=_query(wanted) | extra)
+        return await self.find(wanted).page(cursor=cursor or None, limit=limit)
 
     async def groups(self, wanted: DeadLetterFilter, *, limit: int = 50) -> DeadLetterGroups:
         """Matching dead letters grouped by cause, the largest groups first."""
-        return await self._http.read(
-            DeadLetterGroups, f"{PATH}/groups", params=_query(wanted) | {"limit": str(limit)}
-        )
+        params = query(**_filters(wanted), limit=limit)
+        return await self._http.read(DeadLetterGroups, f"{PATH}/groups", params=params)
 
     async def read(self, letter_id: UUID) -> DeadLetterDetail:
         """A dead letter with all its details."""
@@ -92,8 +87,7 @@ class DeadLettersClient:
     async def plan(self, wanted: NewReplayJob) -> ReplayPlan:
         """Plan a replay job without starting it."""
         body = msgspec.structs.replace(wanted, dry_run=True)
-        answer = await self._http.call("POST", f"{PATH}/replays", body=body, attempts=3)
-        return answer.read(ReplayPlan)
+        return await self._http.repeatable(ReplayPlan, "POST", f"{PATH}/replays", body=body)
 
     async def start(self, wanted: NewReplayJob, *, key: str | None = None) -> ReplayJob:
         """Start a replay job. Calls with the same `key` start only one."""
@@ -121,12 +115,12 @@ class DeadLettersClient:
 
     async def discard(self, wanted: DeadLetterFilter, *, everything: bool = False) -> Discarded:
         """Delete matching dead letters permanently. Without a filter, this needs `everything`."""
-        params = _query(wanted) | ({"everything": "true"} if everything else {})
+        params = query(**_filters(wanted), everything=everything or None)
         answer = await self._http.once("DELETE", PATH, params=params)
         return answer.read(Discarded)
 
 
-def _query(wanted: DeadLetterFilter) -> dict[str, str]:
+def _filters(wanted: DeadLetterFilter) -> dict[str, Filter]:
     """A filter as query parameters.
 
     Raises:
@@ -136,8 +130,4 @@ def _query(wanted: DeadLetterFilter) -> dict[str, str]:
     ids = values.pop("ids", None)
     if ids is not None:
         (values["id"],) = ids
-    return {name: _word(value) for name, value in values.items()}
-
-
-def _word(value: str | bool) -> str:  # noqa: FBT001 - a value of a filter
-    return value if isinstance(value, str) else str(value).lower()
+    return values

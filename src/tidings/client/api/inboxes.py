@@ -3,18 +3,13 @@
 from uuid import UUID
 
 from tidings.client.api.users import UserName, path_of
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import query
 from tidings.contracts.inboxes import InboxCounts, InboxPage, Selection
 
-REPEATS = 3
 
-
-class UserInboxesClient:
+class UserInboxesClient(HttpClient):
     """The inboxes of users. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def read(
         self,

@@ -3,7 +3,7 @@
 from datetime import datetime
 from typing import Literal
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.limits import Limits
 from tidings.contracts.providers import ProviderStates
@@ -11,44 +11,32 @@ from tidings.kit.audit.entries import AuditEntries, AuditEntry
 from tidings.kit.diagnosis.findings import Diagnosis
 
 
-class ProvidersClient:
+class ProvidersClient(HttpClient):
     """Breakers, budgets, last errors and latencies of the providers, for all workers together."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def read(self) -> ProviderStates:
         """The current state of every provider."""
         return await self._http.read(ProviderStates, "/v1/providers")
 
 
-class LimitsClient:
+class LimitsClient(HttpClient):
     """The limits of the API key in use."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def read(self) -> Limits:
         """Each limit, and what is left of it. This call counts as a request."""
         return await self._http.read(Limits, "/v1/limits")
 
 
-class DiagnosisClient:
+class DiagnosisClient(HttpClient):
     """Problems that the services find in their settings, backing services and providers."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def read(self) -> Diagnosis:
         """A diagnosis that is at most ten seconds old."""
         return await self._http.read(Diagnosis, "/v1/diagnosis")
 
 
-class AuditLogClient:
+class AuditLogClient(HttpClient):
     """The audit logs of the services."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     def find(
         self,

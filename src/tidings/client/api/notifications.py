@@ -4,14 +4,14 @@ import asyncio
 from collections.abc import AsyncGenerator, Collection, Container, Mapping
 from datetime import datetime
 from itertools import chain, repeat
-from typing import Any, cast
+from typing import Any, TypeVar, cast
 from uuid import UUID
 
 from msgspec import structs
 
-from tidings.client.event_stream import PATIENCE, LiveStep, follow_all, follow_one
-from tidings.client.http import ServiceHttp
-from tidings.client.paging import Listing, each
+from tidings.client.event_stream import PATIENCE, LiveStep, live_steps
+from tidings.client.http import HttpClient, Params
+from tidings.client.paging import Listing, each, query
 from tidings.contracts.base import given
 from tidings.contracts.batches import BatchAnswer, BatchDefaults, DryBatch, NewBatch
 from tidings.contracts.cancels import CancelAnswer, CancelledNotification, NewCancel, NewCancels
@@ -30,17 +30,16 @@ from tidings.contracts.notifications import (
 from tidings.contracts.subjects import SubjectMatches, SubjectSearch
 from tidings.kit.ids import new_id
 
+T = TypeVar("T")
+
 PATH = "/v1/notifications"
 SENDS = 5
 PAUSES = (0.05, 0.1, 0.2, 0.5)
 LONGEST_PAUSE = 1.0
 
 
-class NotificationsClient:
+class NotificationsClient(HttpClient):
     """Send notifications and follow them."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def send(self, notification: NewNotification) -> Accepted:
         """Send a notification. When this returns, the notification is committed.
@@ -55,11 +54,7 @@ class NotificationsClient:
             RemoteUnavailable: no response, and the notification may have been accepted. With your own
                 `request_id`, you can safely send it again.
         """
-        headers = {} if notification.request_id else {"Idempotency-Key": str(new_id())}
-        answer = await self._http.call(
-            "POST", PATH, body=_body(notification), headers=headers, attempts=SENDS
-        )
-        return answer.read(Accepted)
+        return await self._post(Accepted, PATH, _body(notification), key=_key_for(notification))
 
     async def send_batch(self, batch: NewBatch) -> BatchAnswer:
         """Send up to 1,000 notifications. Those that the response accepts are committed.
@@ -72,11 +67,7 @@ class NotificationsClient:
             RemoteUnavailable: no response, and some notifications may have been accepted. With your own
                 `request_id`s, you can safely send the batch again.
         """
-        headers = {"Idempotency-Key": str(new_id())}
-        answer = await self._http.call(
-            "POST", f"{PATH}/batch", body=_batch_body(batch), headers=headers, attempts=SENDS
-        )
-        return answer.read(BatchAnswer)
+        return await self._post(BatchAnswer, f"{PATH}/batch", _batch_body(batch), key=str(new_id()))
 
     async def read(self, notification_id: UUID) -> Notification:
         """A notification with its timeline.
@@ -94,8 +85,7 @@ class NotificationsClient:
             RemoteProblem: `lookup_too_large`, if the requests have over 100,000 notifications together.
             RemoteUnavailable: no response.
         """
-        answer = await self._http.call("POST", f"{PATH}/lookup", body=wanted, attempts=SENDS)
-        return answer.read(Lookup)
+        return await self._post(Lookup, f"{PATH}/lookup", wanted)
 
     async def search(self, wanted: SubjectSearch) -> SubjectMatches:
         """Notifications by words of their subjects, in one part of the history. `next_cursor` leads on.
@@ -104,8 +94,7 @@ class NotificationsClient:
             RemoteProblem: the text has no word, or the cursor is invalid.
             RemoteUnavailable: no response.
         """
-        answer = await self._http.call("POST", f"{PATH}/search", body=wanted, attempts=SENDS)
-        return answer.read(SubjectMatches)
+        return await self._post(SubjectMatches, f"{PATH}/search", wanted)
 
     async def dry_run(self, notification: NewNotification) -> DryRun:
         """Predict what would happen to a notification now. Nothing is sent, stored or counted.
@@ -116,16 +105,8 @@ class NotificationsClient:
             RemoteProblem: the request cannot be read, or the key has no permission to send.
             RemoteUnavailable: no response.
         """
-        headers = {} if notification.request_id else {"Idempotency-Key": str(new_id())}
-        answer = await self._http.call(
-            "POST",
-            PATH,
-            body=_body(notification),
-            params={"dry_run": "true"},
-            headers=headers,
-            attempts=SENDS,
-        )
-        return answer.read(DryRun)
+        params = {"dry_run": "true"}
+        return await self._post(DryRun, PATH, _body(notification), key=_key_for(notification), params=params)
 
     async def dry_run_batch(self, batch: NewBatch) -> DryBatch:
         """Predict what would happen to each notification of a batch now, as `dry_run` does for one.
@@ -236,21 +217,15 @@ class NotificationsClient:
             RemoteUnavailable: no response, and it may have been sent. With your own `key`, you can safely
                 call again.
         """
-        answer = await self._http.call(
-            "POST",
-            f"{PATH}/{notification_id}/repeat",
-            body=NewRepeat(
-                reason=reason,
-                ignore_expiry=ignore_expiry,
-                again=again,
-                variables=dict(variables or {}),
-                content=content,
-                to_current_address=to_current_address,
-            ),
-            headers={"Idempotency-Key": key or str(new_id())},
-            attempts=SENDS,
+        body = NewRepeat(
+            reason=reason,
+            ignore_expiry=ignore_expiry,
+            again=again,
+            variables=dict(variables or {}),
+            content=content,
+            to_current_address=to_current_address,
         )
-        return answer.read(Repeated)
+        return await self._post(Repeated, f"{PATH}/{notification_id}/repeat", body, key=key or str(new_id()))
 
     async def cancel(self, notification_id: UUID, *, reason: str | None = None) -> CancelledNotification:
         """Cancel a notification. When this returns, it will never be sent. Calling it twice is not an error.
@@ -260,8 +235,7 @@ class NotificationsClient:
             RemoteUnavailable: no response, or no decision was possible: the notification may still be sent.
         """
         path = f"{PATH}/{notification_id}/cancel"
-        answer = await self._http.call("POST", path, body=NewCancel(reason=reason), attempts=SENDS)
-        return answer.read(CancelledNotification)
+        return await self._post(CancelledNotification, path, NewCancel(reason=reason))
 
     async def cancel_many(self, wanted: NewCancels) -> CancelAnswer:
         """Cancel up to 1,000 notifications independently. Call again while `left` is above 0.
@@ -270,8 +244,7 @@ class NotificationsClient:
             RemoteProblem: the whole request was rejected. Single rejected notifications are in the response.
             RemoteUnavailable: no response, and some notifications may be cancelled.
         """
-        answer = await self._http.call("POST", f"{PATH}/cancel", body=wanted, attempts=SENDS)
-        return answer.read(CancelAnswer)
+        return await self._post(CancelAnswer, f"{PATH}/cancel", wanted)
 
     async def wait(self, notification_id: UUID, *, seconds: float = 60.0) -> Notification:
         """Wait until a notification is finished, and return it with its timeline.
@@ -311,7 +284,8 @@ class NotificationsClient:
             RemoteProblem: `unknown_notification`.
             RemoteUnavailable: no gateway has responded for `patience` seconds.
         """
-        return follow_one(self._http, notification_id, beyond=follow, after=after, patience=patience)
+        path = f"{PATH}/{notification_id}/events"
+        return live_steps(self._http, path, query(follow=follow), after=after, patience=patience)
 
     def feed(
         self,
@@ -327,15 +301,23 @@ class NotificationsClient:
 
         Lost connections and errors are handled as in `events`.
         """
-        return follow_all(
-            self._http,
-            status=status,
-            channel=channel,
-            user_id=user_id,
-            template_id=template_id,
-            after=after,
-            patience=patience,
+        params = query(status=status, channel=channel, user_id=user_id, template_id=template_id)
+        return live_steps(self._http, "/v1/events", params, after=after, patience=patience)
+
+    async def _post(
+        self, kind: type[T], path: str, body: object, *, key: str | None = None, params: Params | None = None
+    ) -> T:
+        """Post in up to five attempts, all with the same idempotency `key`."""
+        headers = {"Idempotency-Key": key} if key else {}
+        answer = await self._http.call(
+            "POST", path, body=body, params=params, headers=headers, attempts=SENDS
         )
+        return answer.read(kind)
+
+
+def _key_for(notification: NewNotification) -> str | None:
+    """A new idempotency key, unless the `request_id` is one."""
+    return None if notification.request_id else str(new_id())
 
 
 def _body(notification: NewNotification, defaults: Container[str] = ()) -> dict[str, object]:

@@ -2,18 +2,15 @@
 
 from uuid import UUID
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.replies import Replies, Reply
 
 PATH = "/v1/replies"
 
 
-class RepliesClient:
+class RepliesClient(HttpClient):
     """Replies that a person should read. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     def find(self, *, phone: str | None = None) -> Listing[Reply, Replies]:
         """All replies, or those from one phone, newest first."""
@@ -21,4 +18,4 @@ class RepliesClient:
 
     async def delete(self, reply_id: UUID) -> None:
         """Delete a reply. Deleting it twice is not an error."""
-        await self._http.call("DELETE", f"{PATH}/{reply_id}", attempts=3)
+        await self._http.call("DELETE", f"{PATH}/{reply_id}", attempts=REPEATS)

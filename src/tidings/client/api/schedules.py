@@ -2,29 +2,22 @@
 
 from uuid import UUID
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.schedules import NewSchedule, Schedule, Schedules, ScheduleStatus
-from tidings.kit.ids import new_id
 
 PATH = "/v1/schedules"
-REPEATS = 3
 
 
-class SchedulesClient:
+class SchedulesClient(HttpClient):
     """Recurring notifications. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def create(self, schedule: NewSchedule) -> Schedule:
         """Create a recurring notification for a user. The response contains its next five times.
 
         While the gateway is not responding, the call is retried with the same idempotency key.
         """
-        headers = {"Idempotency-Key": str(new_id())}
-        answer = await self._http.call("POST", PATH, body=schedule, headers=headers, attempts=REPEATS)
-        return answer.read(Schedule)
+        return (await self._http.once("POST", PATH, body=schedule)).read(Schedule)
 
     async def read(self, schedule_id: UUID) -> Schedule:
         """A schedule with its next five times."""
@@ -40,13 +33,11 @@ class SchedulesClient:
 
     async def pause(self, schedule_id: UUID) -> Schedule:
         """Pause a schedule. It sends nothing until you resume it."""
-        answer = await self._http.call("POST", f"{PATH}/{schedule_id}/pause", attempts=REPEATS)
-        return answer.read(Schedule)
+        return await self._http.repeatable(Schedule, "POST", f"{PATH}/{schedule_id}/pause")
 
     async def resume(self, schedule_id: UUID) -> Schedule:
         """Resume a schedule with its next occurrence."""
-        answer = await self._http.call("POST", f"{PATH}/{schedule_id}/resume", attempts=REPEATS)
-        return answer.read(Schedule)
+        return await self._http.repeatable(Schedule, "POST", f"{PATH}/{schedule_id}/resume")
 
     async def end(self, schedule_id: UUID) -> None:
         """End a schedule permanently. Notifications that it has created do not change."""

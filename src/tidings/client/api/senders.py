@@ -2,20 +2,15 @@
 
 from urllib.parse import quote
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.senders import NewSender, Sender, Senders
 
 PATH = "/v1/senders"
-REPEATS = 3
-"""Attempts for calls that can safely be repeated."""
 
 
-class SendersClient:
+class SendersClient(HttpClient):
     """Senders of emails. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     def find(self, *, address: str | None = None) -> Listing[Sender, Senders]:
         """The senders that your API key can use, by id. With an `address`, only those that have it."""
@@ -26,7 +21,7 @@ class SendersClient:
 
     async def put(self, sender_id: str, sender: NewSender) -> Sender:
         """Create or replace a sender. The email service must know the domain of its address."""
-        return (await self._http.call("PUT", _path(sender_id), body=sender, attempts=REPEATS)).read(Sender)
+        return await self._http.repeatable(Sender, "PUT", _path(sender_id), body=sender)
 
     async def delete(self, sender_id: str) -> None:
         """Delete a sender. No category may use it."""

@@ -4,18 +4,15 @@ from collections.abc import Collection
 from datetime import datetime
 from uuid import UUID
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import HttpClient
 from tidings.client.paging import query
 from tidings.contracts.codes import Channel, Status
 from tidings.contracts.results import MailboxProvider, Results, ResultSplit
 from tidings.contracts.statistics import Backlog, Interval, RejectedRequests, Split, Statistics
 
 
-class StatisticsClient:
+class StatisticsClient(HttpClient):
     """Counts of notifications by the hour in which they were accepted."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def read(
         self,

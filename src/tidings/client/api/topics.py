@@ -4,7 +4,7 @@ from collections.abc import Collection
 from urllib.parse import quote
 
 from tidings.client.api.users import UserName, name_of, path_of
-from tidings.client.http import ServiceHttp
+from tidings.client.http import HttpClient
 from tidings.client.paging import Listing, each
 from tidings.contracts.audiences import MemberChanges
 from tidings.contracts.followers import (
@@ -19,19 +19,13 @@ from tidings.contracts.followers import (
 )
 from tidings.contracts.topics import Mute, StoredMute
 
-REPEATS = 3
-"""Attempts for calls that can safely be repeated."""
 
-
-class TopicsClient:
+class TopicsClient(HttpClient):
     """Followers and mutes. Every method may raise `RemoteProblem` and `RemoteUnavailable`.
 
     A name that ends with `/` is a prefix, which stands for all topics that begin with it. A `user_id` may
     also be an `external_id`.
     """
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     def followers(self, topic: str) -> Listing[Follower, Followers]:
         """The users who follow a topic."""
@@ -45,8 +39,7 @@ class TopicsClient:
         Notifications about the topic that wait for a user in `remove` are cancelled. Mutes stay.
         """
         changes = MemberChanges(add=[name_of(one) for one in add], remove=[name_of(one) for one in remove])
-        answer = await self._http.call("POST", _followers_path(topic), body=changes, attempts=REPEATS)
-        return answer.read(ChangedFollowers)
+        return await self._http.repeatable(ChangedFollowers, "POST", _followers_path(topic), body=changes)
 
     def followed(
         self, user_id: UserName, *, topic: str | None = None
@@ -58,8 +51,7 @@ class TopicsClient:
     async def unfollow(self, user_id: UserName, topic: str) -> ChangedFollowers:
         """Remove a user from a topic or a prefix, and cancel its notifications that wait for the user."""
         path = path_of(user_id, "topics")
-        answer = await self._http.call("DELETE", path, params={"topic": topic}, attempts=REPEATS)
-        return answer.read(ChangedFollowers)
+        return await self._http.repeatable(ChangedFollowers, "DELETE", path, params={"topic": topic})
 
     def mutes(self, user_id: UserName) -> Listing[StoredMute, Mutes]:
         """The topics and prefixes that a user has muted, by name."""
@@ -70,8 +62,7 @@ class TopicsClient:
     ) -> ChangedMutes:
         """Add mutes for a user, and remove others."""
         changes = MuteChanges(add=list(add), remove=list(remove))
-        answer = await self._http.call("POST", path_of(user_id, "mutes"), body=changes, attempts=REPEATS)
-        return answer.read(ChangedMutes)
+        return await self._http.repeatable(ChangedMutes, "POST", path_of(user_id, "mutes"), body=changes)
 
 
 def _followers_path(topic: str) -> str:

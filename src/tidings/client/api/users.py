@@ -7,7 +7,7 @@ from typing import Unpack, cast
 from urllib.parse import quote
 from uuid import UUID
 
-from tidings.client.http import Answer, ServiceHttp, Unsendable
+from tidings.client.http import REPEATS, Answer, HttpClient, Unsendable
 from tidings.client.imports import Imported, TableOptions, follow_table, import_each, outline_table
 from tidings.client.paging import Listing, each, query
 from tidings.contracts.users import (
@@ -41,15 +41,10 @@ UserName = UUID | str | int
 CATEGORIES = "/v1/categories"
 
 PATH = "/v1/users"
-REPEATS = 3
-"""Attempts for calls that can safely be repeated."""
 
 
-class PeopleClient:
+class PeopleClient(HttpClient):
     """The users whom you can notify. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def add(self, user: NewUser) -> User:
         """Store a user. The call is not retried: if there is no response, check first, or use `put`."""
@@ -60,7 +55,7 @@ class PeopleClient:
 
         Fields that `user` leaves out are cleared. Preferences and devices stay.
         """
-        return (await self._http.call("PUT", _external(external_id), body=user, attempts=REPEATS)).read(User)
+        return await self._http.repeatable(User, "PUT", _external(external_id), body=user)
 
     async def read_external(self, external_id: UserName) -> User:
         """The same as `read`, but never by the `id`."""
@@ -136,14 +131,11 @@ class PeopleClient:
     async def search(self, text: str, *, limit: int = 20) -> list[User]:
         """Users whose name, address or phone number begins with a text, or that have this external id."""
         body = UserSearch(text=text, limit=limit)
-        return (
-            (await self._http.call("POST", f"{PATH}/search", body=body, attempts=REPEATS)).read(Users).users
-        )
+        return (await self._http.repeatable(Users, "POST", f"{PATH}/search", body=body)).users
 
     async def change(self, user_id: UserName, patch: UserPatch) -> User:
         """Change a user. Fields that you leave out do not change, None clears, `attributes` are merged."""
-        answer = await self._http.call("PATCH", path_of(user_id), body=patch, attempts=REPEATS)
-        return answer.read(User)
+        return await self._http.repeatable(User, "PATCH", path_of(user_id), body=patch)
 
     async def erase(self, user_id: UserName, *, include_paired: bool = False) -> list[UUID]:
         """Erase all personal data of a user. The id stays, so past notifications can still be read.
@@ -174,7 +166,7 @@ class PeopleClient:
     async def set_preferences(self, user_id: UserName, preferences: NewPreferences) -> Preferences:
         """Replace a user's preferences. Fields that you leave out return to their defaults."""
         path = path_of(user_id, "preferences")
-        return (await self._http.call("PUT", path, body=preferences, attempts=REPEATS)).read(Preferences)
+        return await self._http.repeatable(Preferences, "PUT", path, body=preferences)
 
     async def change_preferences(
         self, user_id: UserName, patch: PreferencesPatch, *, by_recipient: bool = False
@@ -186,8 +178,7 @@ class PeopleClient:
         choice.
         """
         path, params = path_of(user_id, "preferences"), {"by": "recipient"} if by_recipient else {}
-        answer = await self._http.call("PATCH", path, body=patch, params=params, attempts=REPEATS)
-        return answer.read(Preferences)
+        return await self._http.repeatable(Preferences, "PATCH", path, body=patch, params=params)
 
     async def add_device(self, user_id: UserName, device: NewPushToken) -> PushToken:
         """Register a device, as an app does at each start.
@@ -195,7 +186,7 @@ class PeopleClient:
         If another user had the device, it moves to this one.
         """
         path = path_of(user_id, "tokens")
-        return (await self._http.call("POST", path, body=device, attempts=REPEATS)).read(PushToken)
+        return await self._http.repeatable(PushToken, "POST", path, body=device)
 
     async def remove_device(self, user_id: UserName, token_id: UUID, *, reason: str | None = None) -> None:
         """Remove a device; removing it twice is not an error."""
@@ -226,11 +217,8 @@ class PeopleClient:
         await self._http.call("DELETE", path, params=query(reason=reason), attempts=REPEATS)
 
 
-class CategoriesClient:
+class CategoriesClient(HttpClient):
     """Categories of notifications. Every method may raise `RemoteProblem` and `RemoteUnavailable`."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     def find(self) -> Listing[Category, Categories]:
         """All categories, by id."""
@@ -241,8 +229,7 @@ class CategoriesClient:
 
     async def put(self, category_id: str, category: NewCategory) -> Category:
         """Create or replace a category. Users' choices for it stay."""
-        answer = await self._http.call("PUT", _path(category_id), body=category, attempts=REPEATS)
-        return answer.read(Category)
+        return await self._http.repeatable(Category, "PUT", _path(category_id), body=category)
 
     async def delete(self, category_id: str) -> None:
         await self._http.call("DELETE", _path(category_id))

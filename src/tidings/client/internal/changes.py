@@ -1,14 +1,11 @@
 """Client for the changes in the user service that callbacks announce."""
 
-from tidings.client.http import RemoteProblem, ServiceHttp
+from tidings.client.http import REPEATS, HttpClient, RemoteProblem
 from tidings.contracts.changes import AppliedChanges, Changes
 
 
-class ChangeFeed:
+class ChangeFeed(HttpClient):
     """Every method raises `RemoteUnavailable` if the user service is not responding."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def pending(self) -> Changes:
         """The changes that callbacks do not have yet. An earlier release of the service has none."""
@@ -25,4 +22,4 @@ class ChangeFeed:
             deleted_replies=changes.deleted_replies,
             removed_destinations=[one.id for one in changes.removed_destinations],
         )
-        await self._http.call("POST", "/changes/applied", body=applied, attempts=3)
+        await self._http.call("POST", "/changes/applied", body=applied, attempts=REPEATS)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from cachetools import TTLCache
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
-from tidings.client.http import RemoteProblem, RemoteUnavailable, ServiceHttp, open_session
+from tidings.client.http import HttpClient, RemoteProblem, RemoteUnavailable, ServiceHttp, open_session
 from tidings.contracts.keys import KeyCheck, KeyOwner, VerificationKeys
 from tidings.kit.access_tokens import AccessTokens, KeyRing, key_from_text
 from tidings.kit.auth import KeyCheck as Check
@@ -62,11 +62,8 @@ class RemoteKeys:
         return principal
 
 
-class RemoteSigningKeys:
+class RemoteSigningKeys(HttpClient):
     """The gateway's public keys, which verify access tokens without a request for each token."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def fetch(self) -> dict[str, Ed25519PublicKey]:
         """Every key with tokens that may still be valid, by id.

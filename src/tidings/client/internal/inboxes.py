@@ -4,7 +4,7 @@ from collections.abc import AsyncIterator, Sequence
 
 import msgspec
 
-from tidings.client.http import ServiceHttp
+from tidings.client.http import REPEATS, HttpClient
 from tidings.contracts.inboxes import (
     ChangedInboxes,
     CountedInboxes,
@@ -20,16 +20,13 @@ SILENCE_SECONDS = 15.0
 """The service sends a line every five seconds."""
 
 
-class InboxesClient:
+class InboxesClient(HttpClient):
     """Follows changes of inboxes, and counts their messages."""
-
-    def __init__(self, http: ServiceHttp) -> None:
-        self._http = http
 
     async def counts(self, parts: Sequence[InboxPart]) -> list[InboxCounts]:
         """The counts of several inboxes, in the same order."""
         answer = await self._http.call(
-            "POST", "/inboxes/counts", body=InboxOwners(owners=list(parts)), attempts=3
+            "POST", "/inboxes/counts", body=InboxOwners(owners=list(parts)), attempts=REPEATS
         )
         return answer.read(CountedInboxes).counts
 

@@ -210,8 +210,12 @@ class UsersClient:
             # Users that were stored by an attempt without a response are found by the next attempt.
             answer = await self._http.call("POST", "/recipients", body=query, attempts=3)
         except RemoteProblem as error:
-            is_invalid = error.problem.status == HTTPStatus.UNPROCESSABLE_ENTITY
-            if not is_invalid or not any(one.written_at for one in wanted):
+            status = error.problem.status
+            is_too_large = status in {HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE}
+            if is_too_large and (half := len(wanted) // 2):  # together, they have too many bytes or values
+                first = await self.find_recipients(wanted[:half], dry_run=dry_run)
+                return [*first, *await self.find_recipients(wanted[half:], dry_run=dry_run)]
+            if status != HTTPStatus.UNPROCESSABLE_ENTITY or not any(one.written_at for one in wanted):
                 raise
             # A user service of an earlier release rejects the field.
             log.warning("accepted_unchecked", what="written_at", error=error.problem.code)
@@ -222,10 +226,9 @@ class UsersClient:
     async def token_holder(self, wanted: WantedRecipient) -> FoundRecipient:
         """Find the user for the token of an inbox. A new user with only an id is stored as a placeholder."""
         query = RecipientQuery(recipients=[wanted])
-        answer = await self._http.call(
-            "POST", "/recipients", body=query, params={"for_token": "true"}, attempts=3
-        )
-        return answer.read(FoundRecipients).recipients[0]
+        params = {"for_token": "true"}
+        found = await self._http.repeatable(FoundRecipients, "POST", "/recipients", body=query, params=params)
+        return found.recipients[0]
 
     async def remove_token(self, user_id: UUID, token_id: UUID, *, reason: str) -> None:
         """Remove a device; removing it twice is not an error."""
@@ -321,7 +324,7 @@ class UsersClient:
             RemoteUnavailable: the user service is not responding.
         """
         path = f"/audience-slices/{quote(audience_id, safe='')}"
-        return (await self._http.call("POST", path, body=query, attempts=3)).read(AudienceSlice)
+        return await self._http.repeatable(AudienceSlice, "POST", path, body=query)
 
     async def audience_reach(self, audience_id: str, query: AudienceReachQuery) -> AudienceReach:
         """The number of the next users of an audience who can get a notification. Takes one to two seconds.
@@ -331,7 +334,7 @@ class UsersClient:
             RemoteUnavailable: the user service is not responding.
         """
         path = f"/audience-reach/{quote(audience_id, safe='')}"
-        return (await self._http.call("POST", path, body=query, attempts=3)).read(AudienceReach)
+        return await self._http.repeatable(AudienceReach, "POST", path, body=query)
 
     async def audience_broadcasts(self, audience_id: str) -> list[UUID]:
         """The broadcasts that the filters of an audience name; none if there is no such audience."""
@@ -384,7 +387,7 @@ class UsersClient:
     async def _ask_newer(self, kind: type[Read], path: str, query: Incoming) -> Read:
         """Use a route that earlier releases lack. Until the upgrade, the service counts as unavailable."""
         try:
-            return (await self._http.call("POST", path, body=query, attempts=3)).read(kind)
+            return await self._http.repeatable(kind, "POST", path, body=query)
         except RemoteProblem as refused:
             if refused.problem.status == HTTPStatus.NOT_FOUND:
                 raise RemoteUnavailable(f"The user service does not know {path}. Upgrade it") from refused
@@ -400,7 +403,7 @@ class UsersClient:
     async def _request(self, user_ids: list[str]) -> dict[str, Contact]:
         asked_at = monotonic()
         query = ContactQuery(user_ids=user_ids)
-        answer = (await self._http.call("POST", "/contacts", body=query, attempts=3)).read(Contacts)
+        answer = await self._http.repeatable(Contacts, "POST", "/contacts", body=query)
         with self._new_categories.timer:  # stops its clock, so that no entry expires while it is copied
             self.categories, self._senders = {**self._new_categories, **answer.categories}, answer.senders
         self._shared_until = asked_at + SHARED_SECONDS

@@ -24,7 +24,7 @@ from tidings.console.layout.submitting import Rejection, submit
 from tidings.contracts.audiences import NewAudience
 from tidings.contracts.base import slug_of
 from tidings.contracts.scopes import Scope
-from tidings.contracts.users import ImportColumn, ImportCounts, ImportOutline
+from tidings.contracts.users import ImportColumn, ImportCounts, ImportFault, ImportOutline
 from tidings.kit.errors import ContentTooLarge
 from tidings.kit.http.routes import Routes
 from tidings.kit.ids import new_id, now
@@ -185,14 +185,15 @@ def _shown(result: Imported, file: str, *, is_sample: bool) -> dict[str, Any]:
     ended = result.ended_by
     errors = result.errors[:-1] if ended else result.errors
     rejected = table_text(result.rejected, result.rejected_separator) if result.rejected else ""
-    warnings = [one for one in result.warnings if one.field != "$.phone"]
-    # A warning about a phone number needs its line. Rejected lines come first, because they matter more.
-    errors = [*errors, *(one for one in result.warnings if one.field == "$.phone")]
+    # A warning about one line needs its number. Rejected lines come first, because they matter more.
+    warnings = [one for one in result.warnings if not _is_about_line(one)]
+    errors = [*errors, *filter(_is_about_line, result.warnings)]
     return {
         **{name: getattr(result, name) for name in ("lines", "created", "updated", "failed")},
         "opted_out": result.opted_out,
         "suppressed": result.suppressed,
         "dropped_phones": result.dropped_phones,
+        "adjusted": result.adjusted,
         "is_sample": is_sample,
         "ended": ended and not is_sample and f"Line {ended.line:,}: {advice(ended.message)}",
         "errors": [{"line": one.line, "message": advice(one.message)} for one in errors[:MOST_SHOWN]],
@@ -202,3 +203,7 @@ def _shown(result: Imported, file: str, *, is_sample: bool) -> dict[str, Any]:
         "rejected": "" if is_sample else b64encode(rejected.encode()).decode(),
         "rejected_name": f"{PurePath(file).stem}-rejected.csv",
     }
+
+
+def _is_about_line(warning: ImportFault) -> bool:
+    return warning.field == "$.phone" or (bool(warning.kind) and warning.field != "$")

@@ -58,15 +58,7 @@ def _in_sentence(at: str | None, moment: datetime, zone: ZoneInfo) -> str:
 
 def shown_day(moment: datetime, zone: ZoneInfo) -> str:
     """The day of a time as an element: "yesterday" or "3 May"."""
-    local, today = moment.astimezone(zone), now().astimezone(zone).date()
-    match today - local.date():
-        case timedelta(days=0):
-            day = "today"
-        case timedelta(days=1):
-            day = YESTERDAY
-        case _:
-            day = f"{local.day} {local:%B}" + ("" if local.year == today.year else f" {local.year}")
-    return _element(moment, zone, day)
+    return _element(moment, zone, _day(moment, zone, month="%B") or "today")
 
 
 def shown(moment: datetime, zone: ZoneInfo, *, seconds: bool = False) -> str:
@@ -76,7 +68,7 @@ def shown(moment: datetime, zone: ZoneInfo, *, seconds: bool = False) -> str:
     return _element(moment, zone, f"{_day(moment, zone)} {clock}".strip())
 
 
-def _day(moment: datetime, zone: ZoneInfo) -> str:
+def _day(moment: datetime, zone: ZoneInfo, *, month: str = "%b") -> str:
     """The day in front of a time: nothing for today, "yesterday", "3 May" or "3 May 2027"."""
     local, today = moment.astimezone(zone), now().astimezone(zone).date()
     match today - local.date():
@@ -85,7 +77,7 @@ def _day(moment: datetime, zone: ZoneInfo) -> str:
         case timedelta(days=1):
             return YESTERDAY
         case _:
-            return f"{local.day} {local:%b}" + ("" if local.year == today.year else f" {local.year}")
+            return f"{local.day} {local:{month}}" + ("" if local.year == today.year else f" {local.year}")
 
 
 def _element(moment: datetime, zone: ZoneInfo, text: str) -> str:

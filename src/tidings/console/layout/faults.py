@@ -78,7 +78,7 @@ def show_fault(request: AnyRequest, error: Exception) -> Response[Any]:
 
 def name_the_gateway(request: AnyRequest, error: Exception) -> Response[Any]:
     """The response to a method that no page has. A call to the API has the wrong address."""
-    if request.url.path.startswith("/v1/"):
+    if request.scope["path"].startswith("/v1/"):
         message = (
             "This is the console, which has no API. Use the gateway's address, by default with port 8000"
         )
@@ -107,7 +107,7 @@ def _why_missing(request: AnyRequest) -> list[str]:
     """Reasons for people who are signed in: only their page has a search box."""
     if "context" not in request.state:
         return []
-    return [DAMAGED, RETAINED] if request.url.path.startswith("/notifications/") else [DAMAGED]
+    return [DAMAGED, RETAINED] if request.scope["path"].startswith("/notifications/") else [DAMAGED]
 
 
 def _lacking(detail: str) -> str:
@@ -119,13 +119,13 @@ def _lacking(detail: str) -> str:
 def _sign_in(request: AnyRequest, pages: Pages) -> Response[Any]:
     if request.method in {"GET", "HEAD"}:
         query = request.scope["query_string"].decode("latin-1")
-        after = request.url.path + (f"?{query}" if query else "")
+        after = request.scope["path"] + (f"?{query}" if query else "")
         return Redirect("/sign-in", query_params={"next": after}, status_code=303)
     return pages.render(
         "sessions/sign_in.html",
         status=401,
         next="/",
-        again=request.url.path,
+        again=request.scope["path"],
         kept=kept_fields(form_of(request)),
         fault="Your session has ended. Sign in again: what you typed is still here.",
     )
@@ -144,6 +144,6 @@ def _page(
         heading=heading,
         words=[text for text in texts if text],
         away=away and not changes,
-        again=request.url.path if changes and offers_again else None,
+        again=request.scope["path"] if changes and offers_again else None,
         kept=kept_fields(form_of(request)),
     )

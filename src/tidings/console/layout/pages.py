@@ -77,7 +77,6 @@ class Pages:
                 "asset": asset_path,
                 "inbox_url": inbox_url,
                 "openid": openid,
-                "statuses": list(MARKS),
                 "state_options": [(state, label.word) for state, label in MARKS.items()],
                 "other_channels": list(OTHERS),
                 "destination_providers": DESTINATION_PROVIDERS,
@@ -107,23 +106,17 @@ def _minutes(state: Any, moment: datetime | None) -> str:  # noqa: ANN401 - as a
 
 @minijinja.pass_state
 def _moment(state: Any, moment: datetime | None) -> str:  # noqa: ANN401 - as above
-    return _element(state, moment, seconds=False)
+    return minijinja.safe(datetimes.shown(moment, state.lookup("zone")) if moment else "")
 
 
 @minijinja.pass_state
 def _moment_to_the_second(state: Any, moment: datetime | None) -> str:  # noqa: ANN401 - as above
-    return _element(state, moment, seconds=True)
+    return minijinja.safe(datetimes.shown(moment, state.lookup("zone"), seconds=True) if moment else "")
 
 
 @minijinja.pass_state
 def _formatted(state: Any, text: str | None) -> str:  # noqa: ANN401 - as above
-    zone: ZoneInfo = state.lookup("zone")
-    return minijinja.safe(datetimes.formatted(text or "", zone))
-
-
-def _element(state: Any, moment: datetime | None, *, seconds: bool) -> str:  # noqa: ANN401 - as above
-    zone: ZoneInfo = state.lookup("zone")
-    return minijinja.safe(datetimes.shown(moment, zone, seconds=seconds) if moment else "")
+    return minijinja.safe(datetimes.formatted(text or "", state.lookup("zone")))
 
 
 def source(name: str) -> str:

@@ -138,7 +138,7 @@ class RequestContexts:
             session=session,
             tidings=tidings,
             zone=_zone_of(request),
-            path=request.url.path,
+            path=request.scope["path"],
             query=request.query_params,
             form=form_of(request),
             region=request.headers.get("x-region", ""),

@@ -1,12 +1,13 @@
 """Lists of any length as CSV files to download."""
 
 from collections.abc import AsyncIterator, Callable, Mapping
+from functools import partial
 from typing import TypeVar
 
 from litestar.response import Stream
 
 from tidings.kit.ids import now
-from tidings.kit.spreadsheets import as_csv
+from tidings.kit.spreadsheets import as_csv, with_digits_kept
 
 T = TypeVar("T")
 
@@ -18,4 +19,9 @@ async def download(name: str, rows: AsyncIterator[T], columns: Mapping[str, Call
         "Cache-Control": "no-store",
         "X-Content-Type-Options": "nosniff",
     }
-    return Stream(await as_csv(rows, columns), media_type="text/csv; charset=utf-8", headers=headers)
+    marked = {heading: partial(_marked, value) for heading, value in columns.items()}
+    return Stream(await as_csv(rows, marked), media_type="text/csv; charset=utf-8", headers=headers)
+
+
+def _marked(value: Callable[[T], object], row: T) -> object:
+    return with_digits_kept(value(row))

@@ -1,8 +1,7 @@
 """Looks for problems that need attention and that the person can see. The page does not wait for it."""
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from contextlib import asynccontextmanager
+from collections.abc import Awaitable, Callable, Iterable
 from dataclasses import dataclass
 from datetime import timedelta
 from math import inf
@@ -155,7 +154,7 @@ class Findings:
             await asyncio.wait([answer.asking], timeout=PATIENCE)
         return answer
 
-    async def close(self) -> None:
+    async def aclose(self) -> None:
         """End all running requests."""
         asking = [answer.asking for answer in self._answers.values() if answer.asking]
         for task in asking:
@@ -173,13 +172,3 @@ async def _ask(answer: _Answer, look: Look, tidings: Tidings) -> None:
     finally:
         answer.answered_at = monotonic()
         answer.asking = None
-
-
-@asynccontextmanager
-async def open_findings() -> AsyncIterator[Findings]:
-    """The results, which are kept up to date until the block ends."""
-    findings = Findings()
-    try:
-        yield findings
-    finally:
-        await findings.close()

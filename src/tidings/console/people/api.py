@@ -14,8 +14,9 @@ from tidings.console.layout.people import NOT_FOUND, is_id, people_like
 from tidings.console.layout.request_context import RequestContext, SignedIn
 from tidings.console.layout.submitting import Rejection, or_none, submit
 from tidings.console.layout.words import MARKS, asked_for
-from tidings.console.people.interests import digests_of, topics_of
 from tidings.console.people.person import read_person
+from tidings.console.people.preference_rows import digests_of
+from tidings.console.people.topics import topics_of
 from tidings.contracts.codes import Channel
 from tidings.contracts.notifications import Notifications
 from tidings.contracts.users import Users

@@ -154,3 +154,10 @@ def _split(turned: Mapping[str, bool]) -> Iterable[tuple[tuple[str, str], bool]]
     for name, value in turned.items():
         kind, _, channel = name.rpartition("/")
         yield (kind, channel), value
+
+
+def digests_of(user: User, categories: Iterable[Category]) -> list[tuple[str, str]]:
+    """The names of the categories that the person gets as digests, and how often."""
+    chosen = {name: choice.every for name, choice in user.preferences.categories.items()}
+    every = [(one.name, chosen.get(one.id) or one.digest.every) for one in categories if one.digest]
+    return [(name, FREQUENCIES.get(often, often)) for name, often in every if often != Frequency.NOW]

@@ -94,7 +94,7 @@ async def _session(contexts: RequestContexts, tokens: ProviderTokens, nonce_secr
 
 
 def _back_to(request: AnyRequest, console: ConsoleSettings) -> str:
-    own = console.url or f"{request.url.scheme}://{request.headers.get('host', '')}"
+    own = console.url or f"{request.scope['scheme']}://{request.headers.get('host', '')}"
     return own.rstrip("/") + RETURN_PATH
 
 

@@ -127,6 +127,8 @@ async def roll_back(template_id: FromPath[str], context: SignedIn) -> Response[A
     if isinstance(restored, Rejection):
         fault = "Another version was published after you opened this page. Check it before you go back."
         return await _page(context, template_id, fault=fault)
+    if notes := [one.message for one in restored.value.warnings if one.code == "partial_changed"]:
+        return await _page(context, template_id, notes=notes)
     return redirect(f"/templates/{template_id}")
 
 
@@ -152,6 +154,7 @@ async def _page(
     locale: str = "",
     cursor: str | None = None,
     fault: str = "",
+    notes: Sequence[str] = (),
 ) -> Response[str]:
     if not is_slug(template_id):
         raise NotFoundException
@@ -186,6 +189,7 @@ async def _page(
         person_of=person_of,
         required=sorted({name for names in template.variables.values() for name in names}),
         fault=fault,
+        notes=notes,
     )
 
 

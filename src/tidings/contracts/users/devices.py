@@ -34,7 +34,7 @@ class NewPushToken(Incoming, frozen=True, kw_only=True):
     """A device: a `token`, or a `subscription` for `webpush`. If another user has it, it moves to this user.
 
     White space in a token is removed. In hexadecimal tokens, such as Apple's, upper and lower case mean the
-    same device.
+    same device. `locale` and `time_zone` are only stored for you to read: notifications use the user's.
     """
 
     provider: Literal["fcm", "webpush", "apns", "onesignal", "expo"]

@@ -1,5 +1,6 @@
 """Importing many users: the progress, and errors by line."""
 
+from enum import StrEnum
 from typing import Final
 
 from msgspec import UNSET, UnsetType
@@ -15,6 +16,22 @@ NOT_IMPORTED: Final = "This line and the following ones were not imported. Send 
 """The end of the error with which an import ends early."""
 
 
+class Adjustment(StrEnum):
+    """A way in which an import differs from its file, or from the sheet that a person sees."""
+
+    MERGED_LINES = "merged_lines"
+    CONFLICTING_LINES = "conflicting_lines"
+    CHANGED_ADDRESSES = "changed_addresses"
+    SKIPPED_LINES = "skipped_lines"
+    HIDDEN_ROWS = "hidden_rows"
+    SHORTENED_CELLS = "shortened_cells"
+    DROPPED_CELLS = "dropped_cells"
+    DROPPED_PHONES = "dropped_phones"
+    EMPTY_CHOICES = "empty_choices"
+    KEPT_OPT_OUTS = "kept_opt_outs"
+    EXPIRING_SUPPRESSIONS = "expiring_suppressions"
+
+
 class ImportCounts(Outgoing, frozen=True, kw_only=True):
     """The progress of an import: lines read, users created and updated, lines rejected."""
 
@@ -25,11 +42,15 @@ class ImportCounts(Outgoing, frozen=True, kw_only=True):
 
 
 class ImportFault(Outgoing, frozen=True, kw_only=True):
-    """An error or a warning about a line. `line` counts from 1. `field` is a JSONPath, or `$` for all."""
+    """An error or a warning about a line. `line` counts from 1. `field` is a JSONPath, or `$` for all.
+
+    A warning has a `kind` if the summary counts it in `adjustments`.
+    """
 
     line: int
     field: str
     message: str
+    kind: str | UnsetType = UNSET
 
 
 class ImportSummary(ImportCounts, frozen=True, kw_only=True):
@@ -38,7 +59,8 @@ class ImportSummary(ImportCounts, frozen=True, kw_only=True):
     `opted_out` counts the lines with an opt-out, and `suppressed` those whose address is put on the
     suppression list. `guessed_phones` counts the numbers whose country is a guess, and `guesses` lists the
     first 100. `dropped_phones` counts the lines that are accepted without their phone number.
-    `rejected_separator` is the separator of the file, if the response has `rejected` rows.
+    `adjustments` counts everything that is merged, hidden, shortened or left out, by its kind, such as
+    `merged_lines`. `rejected_separator` is the separator of the file, if the response has `rejected` rows.
     """
 
     opted_out: int | UnsetType = UNSET
@@ -46,6 +68,7 @@ class ImportSummary(ImportCounts, frozen=True, kw_only=True):
     guessed_phones: int | UnsetType = UNSET
     guesses: list[ImportFault] | UnsetType = UNSET
     dropped_phones: int | UnsetType = UNSET
+    adjustments: dict[str, int] | UnsetType = UNSET
     rejected_separator: str | UnsetType = UNSET
 
 
@@ -83,8 +106,8 @@ class ImportEvent(Outgoing, frozen=True, kw_only=True, omit_defaults=True):
     """One line of the response to an import, with exactly one field.
 
     A `warning` is about something that is stored, but may not be what you meant. Only a dry run of a table
-    has `columns`. `rejected` contains the cells of a row that is rejected or loses its phone number, or the
-    first time those of the header. If the response has no `summary`, the import was interrupted.
+    has `columns`. `rejected` contains the cells of a row that is rejected or loses a cell, or the first
+    time those of the header. If the response has no `summary`, the import was interrupted.
     """
 
     progress: ImportCounts | None = None

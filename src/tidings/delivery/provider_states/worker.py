@@ -9,7 +9,6 @@ from typing import Any
 
 import structlog
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.providers import BudgetLeft, ChannelStates
@@ -18,7 +17,7 @@ from tidings.delivery.provider_states.rules import merged
 from tidings.delivery.providers_file import Providers
 from tidings.delivery.routing.routes import Routes
 from tidings.kit.jobs import Job, Jobs
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 from tidings.kit.report_exchange import ReportExchange
 
 KEPT_SECONDS = 20
@@ -49,7 +48,7 @@ class ChannelProviders:
         try:
             others = [one for one in await self._exchange.read() if one.worker != self._worker]
             gap = None
-        except (RedisError, OSError, TimeoutError):
+        except UNREACHABLE:
             others, gap = [], WITHOUT_REDIS
         reports = [own, *others]
         budgets = {} if gap else await self._budgets()
@@ -73,7 +72,7 @@ class ChannelProviders:
         )
         async with Jobs(self._channel, [job]).running():
             yield
-        with suppress(RedisError, OSError, TimeoutError):
+        with suppress(*UNREACHABLE):
             await self._exchange.withdraw(self._worker)
 
     async def _report(self) -> None:
@@ -82,7 +81,7 @@ class ChannelProviders:
         try:
             await self._exchange.put(self._worker, report_on(self._worker, self._routes, self._file))
             self._failed = False
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             if not self._failed:
                 log.warning(_NOT_REPORTED, error=redis_reason(error))
             self._failed = True

@@ -11,15 +11,13 @@ from typing import Final
 
 import structlog
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.contracts.messages import Receipt, SubscriptionChange
 from tidings.kit.ids import now
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 SOFT_BOUNCE_LIMIT: Final = 3
 KEPT_SECONDS: Final = 7 * 24 * 3600
-_UNREACHABLE = (RedisError, OSError, TimeoutError)
 
 log = structlog.get_logger(__name__)
 
@@ -35,7 +33,7 @@ class ReceiptMemory:
         events = {_seen_key(receipt): receipt for receipt in receipts}
         try:
             marks = await self._redis.mget(list(events)) if events else []
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             _warn("unseen", error)
             return list(events.values())
         return [receipt for receipt, mark in zip(events.values(), marks, strict=True) if mark is None]
@@ -46,7 +44,7 @@ class ReceiptMemory:
                 for receipt in receipts:
                     pipe.set(_seen_key(receipt), b"1", ex=KEPT_SECONDS)
                 await pipe.execute()
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             _warn("remember", error)
 
     async def note_soft_bounce(self, address: str, receipt: Receipt) -> bool:
@@ -62,7 +60,7 @@ class ReceiptMemory:
                 pipe.zcard(key)
                 pipe.expire(key, KEPT_SECONDS)
                 _, _, emails, _ = await pipe.execute()
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             _warn("note_soft_bounce", error)
             return False
         return bool(emails >= SOFT_BOUNCE_LIMIT)
@@ -71,7 +69,7 @@ class ReceiptMemory:
         """Remember the latest time at which an address was reported dead."""
         try:
             await self._redis.set(_address_key("dead", address), str(at.timestamp()), ex=KEPT_SECONDS)
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             _warn("note_dead", error)
 
     async def note_delivered(self, address: str, at: datetime) -> bool:
@@ -84,7 +82,7 @@ class ReceiptMemory:
                 pipe.zremrangebyscore(_address_key("soft", address), "-inf", at.timestamp())
                 pipe.get(_address_key("dead", address))
                 _, died_at = await pipe.execute()
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             _warn("note_delivered", error)
             return False
         return died_at is None or float(died_at) < at.timestamp()
@@ -99,7 +97,7 @@ class ReceiptMemory:
             if latest is not None and float(latest) > at.timestamp():
                 return False
             await self._redis.set(key, str(at.timestamp()), ex=KEPT_SECONDS)
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             _warn("note_subscription", error)
         return True
 
@@ -107,7 +105,7 @@ class ReceiptMemory:
         """Remember an opt-in that was handled, so that its repetition cannot end a later opt-out."""
         try:
             await self._redis.set(_opt_in_key(change), b"1", ex=KEPT_SECONDS)
-        except _UNREACHABLE as error:
+        except UNREACHABLE as error:
             _warn("remember_opt_in", error)
 
 

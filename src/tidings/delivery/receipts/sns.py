@@ -132,7 +132,9 @@ class SnsVerifier:
         if not self._is_amazons(url):
             raise Forged("The message names an address that is not Amazon SNS's")
         try:
-            answer = await self._outbound.get(url, limit_bytes=ANSWER_BYTES, seconds=RESPONSE_TIMEOUT)
+            answer = await self._outbound.request(
+                "GET", url, limit_bytes=ANSWER_BYTES, seconds=RESPONSE_TIMEOUT
+            )
         except (ForbiddenAddress, TooLarge, Unreachable) as error:
             raise _unavailable(str(error)) from error
         if answer.status >= HTTPStatus.MULTIPLE_CHOICES:

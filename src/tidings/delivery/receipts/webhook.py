@@ -99,7 +99,10 @@ def decoded(body: bytes | str, kind: type[T]) -> T:
         Malformed: the body does not have the documented format.
     """
     try:
-        return _read(body, kind)
+        text = body.encode() if isinstance(body, str) else body
+        # Providers write null where their documentation has an object, such as Mailgun for `delivery-status`:
+        # https://github.com/anymail/django-anymail/pull/363
+        return msgspec.convert(_without_nulls(msgspec.json.decode(without_halves(text))), kind)
     except _UNREADABLE as error:
         raise _malformed(error) from error
 
@@ -138,16 +141,9 @@ def words(*parts: str | None) -> str | None:
 
 def _one_of(raw: msgspec.Raw, kind: type[T]) -> T | None:
     try:
-        return _read(raw, kind)
-    except _UNREADABLE:
+        return decoded(bytes(raw), kind)
+    except Malformed:
         return None
-
-
-def _read(body: bytes | str | msgspec.Raw, kind: type[T]) -> T:
-    # Providers write null where their documentation has an object, such as Mailgun for `delivery-status`:
-    # https://github.com/anymail/django-anymail/pull/363
-    text = body.encode() if isinstance(body, str) else bytes(body)
-    return msgspec.convert(_without_nulls(msgspec.json.decode(without_halves(text))), kind)
 
 
 def _without_nulls(value: Any) -> Any:  # noqa: ANN401 - any JSON

@@ -20,7 +20,7 @@ from tidings.email.providers.smtp.config import SmtpConfig
 from tidings.email.providers.smtp.server import host_of
 from tidings.email.senders.domains import SendingDomain
 from tidings.email.settings import EmailSettings
-from tidings.kit.diagnosis.examination import DiagnosticCheck
+from tidings.kit.diagnosis.examination import DiagnosticCheck, known_finding
 from tidings.kit.diagnosis.findings import Area, DnsRecord, Finding, Subject
 from tidings.kit.production import is_reserved
 
@@ -33,7 +33,8 @@ def look_at_domains(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
     mailboxes = set()
     for domain in settings.senders().domains.values():
         if is_reserved(domain.name):
-            looks.append(_example(domain.name))
+            detail = "This is an example domain, which has no DNS records"
+            looks.append(known_finding(Subject(Area.DNS, domain.name).ok(detail)))
             continue
         allowed = [config for name, config in configs.items() if domain.allows(name)]
         looks.append(_Domain(records, domain.name).dmarc())
@@ -48,13 +49,6 @@ def look_at_domains(settings: EmailSettings) -> Sequence[DiagnosticCheck]:
         mailbox = (settings.ehlo_name or name) if name in mailboxes else None
         looks += [_Domain(records, name).spf(relays), _Domain(records, name).mail_servers(mailbox)]
     return looks
-
-
-def _example(name: str) -> DiagnosticCheck:
-    subject = Subject(Area.DNS, name)
-    return DiagnosticCheck(
-        subject, _always(subject.ok("This is an example domain, which has no DNS records"))
-    )
 
 
 def _signatures(domain: SendingDomain, records: DnsRecords, *, relayed: bool) -> DiagnosticCheck:
@@ -137,10 +131,3 @@ def _look(name: str, judged: Callable[[], Awaitable[Finding]], unseen: DnsRecord
             ]
 
     return DiagnosticCheck(subject, examine)
-
-
-def _always(finding: Finding) -> Callable[[], Awaitable[Iterable[Finding]]]:
-    async def examine() -> Iterable[Finding]:
-        return [finding]
-
-    return examine

@@ -1,3 +1,5 @@
+"""Writes the headers of an email, joins them with its body, and signs it."""
+
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC, datetime

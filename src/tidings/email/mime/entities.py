@@ -2,11 +2,14 @@
 
 import re
 from collections.abc import Sequence
+from email import message_from_string
+from email.policy import default
 from functools import cache
 from uuid import UUID
 
 from msgspec import Struct
 
+from tidings.contracts.email import HeaderField
 from tidings.email.composed_email import AttachedFile, ComposedEmail
 from tidings.email.mime.encodings import LINE_BYTES, Lines, TextKind, encode_text, in_base64
 from tidings.email.mime.fields import parameter
@@ -54,6 +57,14 @@ def content_entity(notification_id: UUID, letter: ComposedEmail) -> Entity:
 def head_of(headers: Headers) -> str:
     """The lines of the headers, and the empty line after them."""
     return "\r\n".join(map(": ".join, headers)) + "\r\n\r\n"
+
+
+def as_read(headers: Headers) -> list[HeaderField]:
+    """The headers of a finished email, decoded and unfolded as mail programs show them."""
+    return [
+        HeaderField(name=name, value=str(value))
+        for name, value in message_from_string(head_of(headers), policy=default).items()
+    ]
 
 
 def _text_entity(kind: TextKind, text: str) -> Entity:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 
 from tidings.email.composed_email import OutboundEmail, copies_of, parts_of, reader_of
-from tidings.email.mime import automatic_headers
+from tidings.email.mime.builder import automatic_headers
 from tidings.email.providers.references import write_reference
 from tidings.email.return_path import ReturnPath
 from tidings.kit.mail.addresses import NamedAddress, UnusableAddress, ascii_address

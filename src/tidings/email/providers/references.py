@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from uuid import UUID
 
 from tidings.email.return_path import ReturnPath, copy_in, tag_of_copy
+from tidings.kit.ids import uuid_of
 
 # SES and Resend only accept letters, digits, `_` and `-` in the value of a tag.
 _WRITTEN = re.compile(r"(?P<id>[0-9a-fA-F-]{36})(?:_(?P<tag>[0-9a-f]{8}))?")
@@ -48,11 +49,7 @@ def write_reference(notification_id: UUID, to: str | None, paths: ReturnPath, co
 def read_reference(text: object, paths: ReturnPath) -> Reference | None:
     """Read the reference in a webhook; None if the email was not ours."""
     found = _WRITTEN.fullmatch(text) if isinstance(text, str) else None
-    if found is None:
-        return None
-    try:
-        notification_id = UUID(found["id"])
-    except ValueError:
+    if found is None or (notification_id := uuid_of(found["id"])) is None:
         return None
     tag = found["tag"]
     if tag is None:

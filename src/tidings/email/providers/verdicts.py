@@ -40,11 +40,11 @@ def verdict_of(
 ) -> MailboxVerdict:
     """The meaning of a server's final rejection; `default` if the server gives no known reason.
 
-    `status` is the code from the reporting server, and `explanation` its text for people. The server's
-    `reply` counts first, then an enhanced code in it (RFC 3463), then the status.
+    `status` is the code from the reporting server, and `explanation` its text for people. `cause_of`
+    weighs the words of the `reply`, the codes (RFC 3463) and the stage.
     """
     refusal = RemoteRefusal(reply, status, explanation, address)
-    if refusal.is_about_us:
+    if refusal.is_about_us or refusal.is_vague:
         return BLAMELESS
     match refusal.cause and refusal.cause.mailbox:
         case Mailbox.GONE:
@@ -53,7 +53,8 @@ def verdict_of(
             return AILING
         case Mailbox.NOT_TO_BLAME:
             return BLAMELESS
-    return default
+    # Some providers call every permanent rejection a hard bounce, also one that does not say why.
+    return AILING if default is DEAD and refusal.is_quoted else default
 
 
 def eased(

@@ -15,6 +15,8 @@ from html import unescape
 from itertools import islice
 from typing import TypeAlias
 
+from tidings.kit.mail.charsets import codec_for, decode
+
 MAX_PARTS = 20
 """Reports have three to six."""
 _MAX_DEPTH = 5
@@ -23,8 +25,6 @@ _TEXT_CHARS = 16_000
 _MARKER_CHARS = 100
 _REPORTS = frozenset({"delivery-status", "global-delivery-status", "feedback-report"})
 _FOLDED = re.compile(r"\n[ \t]++(?=\S)")
-_NO_CHARSETS = frozenset({"idna", "punycode"})
-"""Python accepts these names as charsets, but needs a time that grows with the square of the length."""
 _ONCE = frozenset({"original-recipient", "final-recipient", "action"})
 _FIRST_PART = re.compile(rb"^--([^\n]{1,200})\nContent-", re.MULTILINE | re.IGNORECASE)
 _TAG = re.compile(r"<[^<>]*>")
@@ -74,7 +74,7 @@ def take_apart(mail: bytes) -> BounceMail:
         if subtype in _REPORTS:
             reports[subtype.removeprefix("global-")] += fields_of(_text_of(part))
         elif kind == "message" or subtype == "rfc822-headers":
-            returned = returned or str(part.get_payload())
+            returned = returned or _text_of(part)
         elif kind == "text" and not returned:
             texts.append((subtype, _text_of(part)))
     if not (texts or reports or returned):
@@ -118,7 +118,7 @@ def _walk(raw: bytes, depth: int = _MAX_DEPTH) -> Iterator[Part]:
     if part.get_content_maintype() != "multipart" or not depth:
         return
     _, _, body = raw.partition(b"\n\n")
-    boundary = part.get_boundary()
+    boundary = _parameter(part, "boundary").rstrip()
     pieces = _pieces(body, boundary.encode("utf-8", "surrogateescape")) if boundary else []
     if not pieces and (first := _FIRST_PART.search(body)):
         pieces = _pieces(body, first[1])  # gateways may change or remove a boundary in the header
@@ -135,11 +135,21 @@ def _pieces(body: bytes, boundary: bytes) -> list[bytes]:
 def _text_of(part: Part) -> str:
     payload = part.get_payload(decode=True)
     raw = payload if isinstance(payload, bytes) else b""
-    charset = part.get_content_charset("utf-8")
+    return text_in(raw, _parameter(part, "charset"))
+
+
+def text_in(raw: bytes, charset: str | None) -> str:
+    """The text in its charset, or in UTF-8 if that is unknown."""
+    return decode(raw, codec_for(charset or "") or "utf_8", "replace")
+
+
+def _parameter(part: Part, name: str) -> str:
+    """A parameter of the content type; empty if it is missing or damaged."""
     try:
-        return raw.decode("utf-8" if charset in _NO_CHARSETS else charset, "replace")
-    except LookupError:
-        return raw.decode("utf-8", "replace")
+        value = part.get_param(name, "")
+    except (TypeError, ValueError):  # the library raises for some parameters in the form of RFC 2231
+        return ""
+    return value if isinstance(value, str) else value[2]
 
 
 def _without_tags(html: str) -> str:

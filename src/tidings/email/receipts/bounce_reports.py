@@ -43,7 +43,8 @@ PARSED_BYTES = 128 * 1024
 """How much of an email is read. The end of a report only contains the returned email."""
 _MAX_RECIPIENTS = 20
 _MAX_COMPLAINTS = 3
-_UNITEXT = re.compile(r"\\x\{([0-9A-Fa-f]{1,6})\}")
+_UNITEXT = re.compile(r"\\x\{0{0,4}+(?!d[89a-f]..\})((?:10|[0-9a-f])?[0-9a-f]{1,4})\}", re.IGNORECASE)
+"""A character of RFC 6533, section 3. Surrogates and numbers beyond Unicode stay as they are written."""
 _ACTION = re.compile(r"[a-z]+")
 _LAST_HEARD: Final = frozenset({"relayed", "expanded"})
 _ACTIONS: Final = _LAST_HEARD | {"delivered", "delayed", "failed", "failure", "expired"}
@@ -61,17 +62,22 @@ def read_bounce(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
     This never raises, whatever the email contains.
     """
     try:
-        found = list(islice(_findings(_unwrapped(take_apart(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS))
-        # If a report names the address, other addresses in it belong to copies of the email.
-        ours = [finding for finding in found if finding[1]]
-        if not ours and not bounced.is_shared:
-            ours = found
-        return [_receipt(bounced, *finding) for finding in ours]
+        return receipts_in(mail, bounced)
     except Exception as error:  # noqa: BLE001 - the standard parser raises, although it promises not to
         log.warning(
             "bounce_unreadable", notification_id=str(bounced.notification_id), error=type(error).__name__
         )
         return []
+
+
+def receipts_in(mail: bytes, bounced: Bounced) -> Sequence[Receipt]:
+    """Like `read_bounce`, but a bug raises."""
+    found = list(islice(_findings(_unwrapped(take_apart(mail[:PARSED_BYTES])), bounced), _MAX_RECIPIENTS))
+    # If a report names the address, other addresses in it belong to copies of the email.
+    ours = [finding for finding in found if finding[1]]
+    if not ours and not bounced.is_shared:
+        ours = found
+    return [_receipt(bounced, *finding) for finding in ours]
 
 
 def _unwrapped(mail: BounceMail) -> BounceMail:
@@ -92,10 +98,7 @@ def _findings(mail: BounceMail, bounced: Bounced) -> Iterator[Finding]:
     # complained.
     for address in filter(bounced.fits, addresses_in(mail.returned_headers["x-hmxmroriginalrecipient"][0])):
         yield COMPLAINT, address, "complaint: junk mail report"
-    explanation = passage_about(mail.text, bounced).about
-    copies = copies_of(mail)
-    for block in blocks:
-        yield from _delivery(block, explanation, copies, bounced)
+    yield from _deliveries(blocks, mail, bounced)
     if not blocks and not mail.feedback:
         yield from read_words(mail, bounced)
 
@@ -114,18 +117,24 @@ def _complaint(fields: Fields, mail: BounceMail, bounced: Bounced) -> Iterator[F
     yield COMPLAINT, next(known, None), f"complaint: {kind}"
 
 
-def _delivery(
-    fields: Fields, explanation: str, copies: frozenset[str], bounced: Bounced
-) -> Iterator[Finding]:
-    """The findings in one recipient's block. The block about the whole message has no Action."""
-    original, final = (_address(fields[f"{which}-recipient"][0]) for which in ("original", "final"))
-    address = next((one for one in (original, final) if one and bounced.fits(one)), None)
-    verdict = _verdict(fields, address, explanation)
-    if verdict is None or (address is None and (original or final.lower() in copies)):
-        return  # the latter is about another recipient of the same email
-    # Without an original recipient, an unknown final recipient is an address to which the email was
-    # forwarded.
-    yield verdict, address, f"{fields['status'][0]} {fields['diagnostic-code'][0]}"
+def _deliveries(blocks: list[Fields], mail: BounceMail, bounced: Bounced) -> Iterator[Finding]:
+    """The findings in the blocks that may be about the email's recipient. Those that name it come first."""
+    copies = copies_of(mail)
+    chosen: list[tuple[Fields, str | None]] = []
+    for fields in blocks:
+        original, final = (_address(fields[f"{which}-recipient"][0]) for which in ("original", "final"))
+        address = next((one for one in (original, final) if one and bounced.fits(one)), None)
+        # Without an original recipient, an unknown final recipient is an address to which the email was
+        # forwarded, unless it got a copy.
+        if address or not (original or final.lower() in copies):
+            chosen.append((fields, address))
+    if not chosen:
+        return
+    explanation = passage_about(mail.text, bounced).about
+    quoted = next(filter(cause_of, (reply_in(explanation), reason_in(explanation))), "")
+    for fields, address in sorted(chosen, key=lambda one: one[1] is None)[:_MAX_RECIPIENTS]:
+        if verdict := _verdict(fields, address, explanation, quoted):
+            yield verdict, address, f"{fields['status'][0]} {fields['diagnostic-code'][0]}"
 
 
 def _says_what_happened(fields: Fields) -> bool:
@@ -138,10 +147,11 @@ def _action(fields: Fields) -> str:
     return action[0] if action else ""
 
 
-def _verdict(fields: Fields, address: str | None, explanation: str) -> MailboxVerdict | None:
+def _verdict(fields: Fields, address: str | None, explanation: str, quoted: str) -> MailboxVerdict | None:
     """The outcome for a recipient. `relayed` and `expanded` mean that there will be no further reports.
 
-    Some servers use other words, such as `error`, or none. Then the status decides.
+    Some servers use other words, such as `error`, or none. Then the status decides. `quoted` is the
+    reason in the `explanation`, for reports without one in their fields.
     """
     action, status, diagnostic = _action(fields), fields["status"][0], fields["diagnostic-code"][0]
     if action == "delayed":
@@ -150,9 +160,7 @@ def _verdict(fields: Fields, address: str | None, explanation: str) -> MailboxVe
         return DELIVERED
     if action in _LAST_HEARD or (action not in _ACTIONS and status.startswith("2")):
         return None
-    reply = next(
-        filter(cause_of, (diagnostic, reply_in(explanation), reason_in(explanation))), diagnostic or status
-    )
+    reply = diagnostic if cause_of(diagnostic) else quoted or diagnostic or status
     return verdict_of(reply, BLAMELESS, status=status, explanation=explanation, address=address)
 
 

@@ -2,11 +2,12 @@
 
 import re
 from collections.abc import Iterator
-from email.header import decode_header, make_header
+from email.errors import HeaderParseError
+from email.header import decode_header
 from typing import Final, NamedTuple, TypeAlias
 
 from tidings.email.providers.verdicts import BLAMELESS, DEFERRED, MailboxVerdict, verdict_of
-from tidings.email.receipts.bounce_parts import BounceMail
+from tidings.email.receipts.bounce_parts import BounceMail, text_in
 from tidings.email.refusals.causes import Cause
 from tidings.email.refusals.phrases import cause_in
 from tidings.email.refusals.reading import cause_of
@@ -84,8 +85,8 @@ def read_words(mail: BounceMail, bounced: Bounced) -> Iterator[Finding]:
     if _DELAY.search(text) and not _GAVE_UP.search(text):
         yield DEFERRED, address, detail
         return
-    default = verdict_of(reason_in(about), verdict_of(reason_in(around), BLAMELESS), address=address)
-    yield verdict_of(reply, default, explanation=about, address=address), address, detail
+    reason = next(filter(cause_of, (reply, reason_in(about), reason_in(around))), "")
+    yield verdict_of(reason, BLAMELESS, explanation=about, address=address), address, detail
 
 
 def passage_about(text: str, bounced: Bounced) -> Passage:
@@ -159,6 +160,7 @@ def _is_bounce(mail: BounceMail, text: str, address: str | None, bounced: Bounce
 def _decoded(mail: BounceMail, name: str) -> str:
     header = str(mail.headers.get(name, ""))[:1_000]
     try:
-        return str(make_header(decode_header(header)))
-    except (ValueError, LookupError):
+        pieces = decode_header(header)
+    except (HeaderParseError, ValueError):
         return header
+    return "".join(one if isinstance(one, str) else text_in(one, charset) for one, charset in pieces)

@@ -42,6 +42,11 @@ _NO_DOMAIN = (
     r"unrouteable (?:mail domain|address)|(?:invalid|illegal host) domain|no (?:valid )?mx",
     r"does(?: not|n t) accept (?:any )?mail|no smtp service|couldn t find a mail exchanger",
 )
+_UNMISTAKABLE = re.compile(
+    r"user unknown|unknown user|no such user|invalid recipient|user doesn t have"
+    r"|(?:mailbox is|account has been) disabled|(?:mail|in)box (?:\w+ ){0,3}full|over quota"
+)
+"""Words that servers use for the recipient's mailbox, and hardly ever for anything else."""
 
 
 def _wording(*phrases: str) -> tuple[re.Pattern[str], ...]:
@@ -136,7 +141,9 @@ _PHRASES: Final = (
         Cause.CONTENT,
         _wording(
             r"\b(?:black|block|deny) ?list|blocked|\bbanned|\brbl\b|reputation|refused to talk",
-            r"accept (?:any )?(?:e ?)?mail from",
+            r"accept (?:any )?(?:e ?)?mail from|\b(?:is|are|been) listed\b|dnsbl",
+            r"\b(?:from|to|b?cc|id|sender) (?:header|field)|header (?:address|syntax|field|line|from|to)",
+            r"(?:address|addresses|name|domain|recipient|user) in (?:\w+ ){0,3}headers?\b",
             r"spam|polic(?:y|ies)\b|virus|malware|phish|suspicious|unsolicited|content rejected",
         ),
     ),
@@ -205,6 +212,11 @@ def cause_in(text: str) -> Cause | None:
 def names_no_domain(text: str) -> bool:
     """Whether the text says that a domain does not exist or accepts no emails."""
     return re.search("|".join(_NO_DOMAIN), _plain(text[:_READ_CHARS])) is not None
+
+
+def is_unmistakable(text: str) -> bool:
+    """Whether the text is about the recipient's mailbox, whatever its code and the stage suggest."""
+    return _UNMISTAKABLE.search(_plain(text[:_READ_CHARS])) is not None
 
 
 def _plain(text: str) -> str:

@@ -7,7 +7,7 @@ from functools import cached_property
 from tidings.email.refusals.causes import Cause
 from tidings.email.refusals.codes import ENHANCED, code_in
 from tidings.email.refusals.phrases import cause_in, names_no_domain, without_label
-from tidings.email.refusals.reading import cause_of
+from tidings.email.refusals.reading import NO_DOMAIN_CODES, cause_of
 
 _REPLY = re.compile(r"(?<![\w.])[45][0-5]\d(?=[ -])")
 _REJECTED = re.compile(r"(?<![\w.])5\d\d[ -](?:5\.\d{1,3}\.\d{1,3} )?<?([^\s<>@]{1,256}@)")
@@ -18,10 +18,13 @@ _ABOUT_US = re.compile(
     re.IGNORECASE,
 )
 """Texts of Postfix, Exim, Yahoo and qmail if the server did not know the recipient yet."""
-_NO_DOMAIN_CODES = frozenset({"5.1.2", "5.1.10", "5.4.4"})
-_CARRIERS = re.compile(r"user unknown|unknown user", re.IGNORECASE)
+_END_OF_DATA = re.compile(r"end\s+of\s+data|after\s+i\s+sent\s+the\s+message|\(state\s+1[78]\)")
+"""Texts of Postfix, Exim, qmail and Gmail if the server had accepted the recipient."""
+_DATA = re.compile(r"(?:>>>|after|pipelined|command:)\s+data\b|\bdata\s+command|\[data\]")
 _NO_RECIPIENT = re.compile(r"rcpt|valid recipients")
 """Replies to DATA after the server rejected the only recipient."""
+_BEFORE_ANY_REASON = re.compile(r"address\s+rejected:(?!\s*(?:access\s+denied|undeliverable))", re.IGNORECASE)
+"""Postfix writes this before every rejection of RCPT, also one that is about our server or its own."""
 _NO_MAILBOX = re.compile(r"550[ -].{0,200}mailbox unavailable", re.IGNORECASE | re.DOTALL)
 """The reply of RFC 5321 (section 4.2.3) if the recipient does not exist."""
 
@@ -36,11 +39,15 @@ class RemoteRefusal:
     explanation: str = ""
     """The reporting server's text for people about the address."""
     address: str | None = None
+    after_body: bool = False
+    """Whether this is known to be the reply to the body. Otherwise the texts may say so."""
 
     @cached_property
     def cause(self) -> Cause | None:
         """The reason for the rejection; None if the text and codes are unknown."""
-        return Cause.GONE if self._is_bare_no_mailbox else cause_of(self.reply, self.status)
+        if self._is_bare_no_mailbox:
+            return Cause.GONE
+        return cause_of(self.reply, self.status, after_body=self.after_body or self._is_after_body)
 
     @property
     def is_about_us(self) -> bool:
@@ -54,9 +61,20 @@ class RemoteRefusal:
     @property
     def is_doubtful(self) -> bool:
         """Whether a mailbox or domain may exist although the server calls it unknown."""
-        return self._is_temporary or self._is_filter or self._is_elsewhere
+        return self._is_temporary or self._is_elsewhere
 
     @property
+    def is_quoted(self) -> bool:
+        """Whether the text contains the reply of a server, and not only the words of a provider."""
+        return _REPLY.search(self.reply) is not None
+
+    @property
+    def is_vague(self) -> bool:
+        """Whether only a general code, or words that precede any reason, point to the mailbox."""
+        reason = _BEFORE_ANY_REASON.sub(" ", without_label(self.reply))
+        return self.cause is Cause.UNAVAILABLE and cause_in(reason) is None
+
+    @cached_property
     def _all(self) -> str:
         return f"{self.reply}\n{self.explanation}".lower()
 
@@ -76,7 +94,7 @@ class RemoteRefusal:
     @property
     def _misses_another_domain(self) -> bool:
         """Whether the missing domain may be the sender's. The recipient's exists if its server replied."""
-        if self.address is None or _REPLY.search(self.reply) is None or self._code in _NO_DOMAIN_CODES:
+        if self.address is None or not self.is_quoted or self._code[2:] in NO_DOMAIN_CODES:
             return False
         domain = self.address.rpartition("@")[2].lower()
         return names_no_domain(self.reply) and domain not in self.reply.lower()
@@ -97,14 +115,12 @@ class RemoteRefusal:
         return found is not None and found[0].startswith("4")
 
     @property
-    def _is_filter(self) -> bool:
-        """Whether a filter rejected the email.
-
-        Mobile carriers then say "user unknown", without a code, after the text.
-        """
-        if self._code.startswith("5.1.") or _CARRIERS.search(self.reply) is None:
-            return False
-        return "end of data" in self._all or (">>> data" in self._all and not _NO_RECIPIENT.search(self._all))
+    def _is_after_body(self) -> bool:
+        """Whether the report says that the server had accepted the recipient."""
+        return bool(
+            _END_OF_DATA.search(self._all)
+            or (_DATA.search(self._all) and not _NO_RECIPIENT.search(self._all))
+        )
 
     @property
     def _is_elsewhere(self) -> bool:

@@ -31,30 +31,28 @@ class AccessParts(Parts):
 async def open_access(connections: Connections) -> AsyncIterator[AccessParts]:
     """Register the first API keys, and count requests in Redis while the block runs."""
     settings, database, tokens = connections.settings, connections.database, connections.tokens
-    credentials = await build_credentials(settings, connections.session, database, tokens)
+    credentials = await build_credentials(connections)
     responses = ResponseStore(
         database,
         lifetime=timedelta(hours=settings.idempotency_hours),
         lease=timedelta(seconds=settings.idempotency_lease_seconds),
     )
     idempotency = IdempotencyMiddleware(responses, ResponseEncryption(settings.service_secrets))
-    store_uses = credentials.api_keys.store_uses
     renewal = settings.idempotency_lease_seconds / 4  # so that a lease survives two failed renewals
     async with open_limits(settings) as limits:
         yield AccessParts(
-            authenticator=Authenticator(tokens, credentials.check_key, credentials.check_token),
+            authenticator=credentials.authenticator,
             limits=limits,
             concerns=production_checks(settings, api_keys=credentials.check_first_keys),
             provides=[
                 *credentials.provides,
-                credentials.recipients,
                 tokens,
                 limits,
                 idempotency,
                 AuditLogs(AuditLog(database), connections.services()),
             ],
             jobs=[
-                Job("key_uses", store_uses, every=60, flush=store_uses, waits="key_uses_not_stored"),
+                *credentials.jobs,
                 Job("claims", idempotency.renew_claims, every=renewal, waits="claims_not_renewed"),
                 Job("expired_responses", idempotency.drop_expired, every=60, waits="cleaning_failed"),
             ],

@@ -179,8 +179,8 @@ select from notifications where id = any($1::uuid[]) and id between $2 and $3 or
 # Triggers make short rows whole, and remove the recipient's address (migrations/0038_recipients.sql).
 _NOTIFICATIONS = """
 update notifications
-set message = message || '{"variables": {}, "metadata": {}, "email": null, "note": null, "content": null,
-            "secrets": []}'
+set message = message - 'key_order'
+        || '{"variables": {}, "metadata": {}, "email": null, "note": null, "content": null, "secrets": []}'
         || case when $5 then jsonb_build_object('user_id', $6::text, 'topic', null, 'actor_id', null)
             else '{}' end,
     user_id = case when $5 then $6 else user_id end,

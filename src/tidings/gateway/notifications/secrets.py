@@ -13,6 +13,7 @@ import msgspec
 
 from tidings.contracts.codes import Channel
 from tidings.contracts.dead_letters import DeadLetterEdits
+from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.secrets import changed_edits, deleted
 from tidings.gateway.notifications.states import SETTLED
@@ -82,8 +83,8 @@ def _without_secrets(row: asyncpg.Record) -> tuple[UUID, bytes, object]:
     body = msgspec.json.encode(deleted(message))
     if row["edits"] is None:
         return row["id"], body, None
-    edits = msgspec.convert(row["edits"], DeadLetterEdits)
-    return row["id"], body, msgspec.to_builtins(changed_edits(edits, message, deleted))
+    edits = DeadLetterEdits.from_stored(row["edits"])
+    return row["id"], body, with_key_order(changed_edits(edits, message, deleted))
 
 
 _DUE = """

@@ -1,7 +1,7 @@
 """SQL that commits notifications with their idempotency keys."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from datetime import timedelta
 from operator import attrgetter
 from typing import Any
@@ -11,6 +11,7 @@ import msgspec
 from msgspec.structs import replace
 
 from tidings.contracts.codes import Reason, Status
+from tidings.contracts.key_order import KEY_ORDER, key_order_of
 from tidings.contracts.messages import StatusEvent
 from tidings.contracts.notifications import Accepted
 from tidings.gateway.notifications.states import NotificationStates
@@ -288,6 +289,17 @@ def _key_columns(requests: Sequence[ResolvedRequest], lifetime: timedelta) -> li
     ]
 
 
+def _stored_messages(rows: Sequence[NewRow]) -> Iterator[str]:
+    """The body of each row, with the order of its keys. The rows of an event share their variables."""
+    orders: dict[tuple[int, bool], str | None] = {}
+    for row in rows:
+        variables, may_be_digested = row.message.variables, bool(row.digest_key or row.fallback_of)
+        if (key := (id(variables), may_be_digested)) not in orders and not row.shared_part:
+            orders[key] = key_order_of(variables, with_names=may_be_digested)
+        body, order = row.body.decode(), orders.get(key)
+        yield f'{body[:-1]},"{KEY_ORDER}":{msgspec.json.encode(order).decode()}}}' if order else body
+
+
 def _notification_columns(rows: Sequence[NewRow]) -> list[Any]:
     messages = [one.message for one in rows]
     return [
@@ -297,7 +309,7 @@ def _notification_columns(rows: Sequence[NewRow]) -> list[Any]:
         [message.channel for message in messages],
         [message.user_id for message in messages],
         [message.template_id for message in messages],
-        [one.body.decode() for one in rows],
+        list(_stored_messages(rows)),
         [msgspec.json.encode(one.headers).decode() for one in rows],
         [message.accepted_at for message in messages],
         DISPATCH_GRACE,

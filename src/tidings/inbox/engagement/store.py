@@ -3,14 +3,20 @@
 They are stored in the transaction that marks a message, so none is lost and none is invented.
 """
 
-from collections.abc import Awaitable, Callable, Sequence
+import asyncpg
 
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.messages import StatusEvent
+from tidings.delivery.reporter import Reporter
 from tidings.kit.database import BACKGROUND_TIMEOUT, Database
+from tidings.kit.jobs import Wakeup
 
 AT_ONCE = 500
 NEXT_REPORT = "select now() from reports order by number limit 1"
+
+
+class ReportsDue(Wakeup):
+    """Wakes the job that publishes reports, after a commit with some."""
 
 
 class EngagementStore:
@@ -19,7 +25,7 @@ class EngagementStore:
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def hand_over(self, publish: Callable[[Sequence[StatusEvent]], Awaitable[None]]) -> bool:
+    async def hand_over(self, reporter: Reporter) -> bool:
         """Publish the oldest reports, and delete them afterwards. Returns whether there may be more.
 
         If the process dies in between, they are published again, which changes nothing.
@@ -30,22 +36,21 @@ class EngagementStore:
         async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
             rows = await connection.fetch(_OLDEST, AT_ONCE)
             if rows:
-                await publish(
-                    [
-                        StatusEvent(
-                            notification_id=row["notification_id"],
-                            status=Status.DELIVERED,
-                            at=row["at"],
-                            reason=Reason(row["reason"]),
-                            detail=row["detail"],
-                            # The target is part of an event's identity, so each button has its own event.
-                            target=row["detail"] and f"button:{row['detail']}",
-                        )
-                        for row in rows
-                    ]
-                )
+                await reporter.report(*map(_event, rows))
                 await connection.execute(_DELETE, [row["number"] for row in rows])
         return len(rows) == AT_ONCE
+
+
+def _event(row: asyncpg.Record) -> StatusEvent:
+    return StatusEvent(
+        notification_id=row["notification_id"],
+        status=Status.DELIVERED,
+        at=row["at"],
+        reason=Reason(row["reason"]),
+        detail=row["detail"],
+        # The target is part of an event's identity, so each button has its own event.
+        target=row["detail"] and f"button:{row['detail']}",
+    )
 
 
 _OLDEST = "select * from reports order by number limit $1 for update skip locked"

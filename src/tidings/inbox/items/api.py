@@ -1,12 +1,17 @@
 """A person's own inbox, for the front end of your application."""
 
+from collections.abc import Sequence
 from hashlib import sha256
-from typing import Annotated, get_args
+from typing import Annotated, Any, Final, get_args
+from uuid import UUID
 
 from litestar import Response
+from litestar.connection import ASGIConnection
 from litestar.di import NamedDependency
+from litestar.handlers import BaseRouteHandler
 from litestar.openapi import ResponseSpec
 from litestar.params import JSONBody, QueryParameter
+from litestar.types import Guard
 
 from tidings.contracts.base import Slug
 from tidings.contracts.inboxes import (
@@ -19,15 +24,15 @@ from tidings.contracts.inboxes import (
     MarkedInbox,
     Selection,
 )
+from tidings.contracts.scopes import RECIPIENT_SCOPE
 from tidings.contracts.topics import TopicOrPrefix
-from tidings.inbox.access import OWN_INBOX, owner_of
-from tidings.inbox.engagement.worker import ReportsDue
+from tidings.inbox.engagement.store import ReportsDue
 from tidings.inbox.items.examples import CHANGED, COUNTS, ITEM, PAGE
 from tidings.inbox.items.rules import marks_in
 from tidings.inbox.items.store import MESSAGE, ItemStore, Version
-from tidings.inbox.people import Part
-from tidings.kit.auth import AuthenticatedRequest
-from tidings.kit.errors import invalid_field
+from tidings.inbox.people import Part, Person
+from tidings.kit.auth import AuthenticatedRequest, Principal, requires
+from tidings.kit.errors import Forbidden, invalid_field
 from tidings.kit.http.entity_tags import IfNoneMatch, is_known, not_modified
 from tidings.kit.http.examples import example_of
 from tidings.kit.http.pages import bad_cursor
@@ -59,6 +64,15 @@ Before = Annotated[str | None, QueryParameter(description="The `next` of the pre
 Limit = Annotated[int, QueryParameter(ge=1, le=100, description="Maximum number of messages")]
 
 
+async def only_recipients(connection: ASGIConnection[Any, Any, Any, Any], _handler: BaseRouteHandler) -> None:
+    """A route guard, after `requires`: API keys have no inbox of their own, whatever their scopes."""
+    if connection.user.kind != "service" or RECIPIENT_SCOPE not in connection.user.scopes:
+        raise Forbidden("This needs a recipient's token, not an API key", code="recipient_token_required")
+
+
+OWN_INBOX: Final[Sequence[Guard]] = [requires("recipient:own"), only_recipients]
+"""The guards of routes for the person whom the token names."""
+
 routes = Routes("/inbox", guards=OWN_INBOX, tags=["own inbox"], not_found=UNKNOWN, errors={422: INVALID})
 
 
@@ -81,7 +95,7 @@ async def read_inbox(
     if_none_match: IfNoneMatch = None,
 ) -> Response[InboxPage | None]:
     """Lists messages in the order of their arrival, latest first, with the counts of the same moment."""
-    person, position = owner_of(request.user), position_before(before)
+    person, position = _owner_of(request.user), position_before(before)
     if if_none_match is not None:
         tag = _tag(request, await item_store.version(person))
         if is_known(if_none_match, tag):
@@ -107,7 +121,7 @@ async def count_messages(
     if_none_match: IfNoneMatch = None,
 ) -> Response[InboxCounts | None]:
     """Returns the number for the bell. With `If-None-Match`, asking often costs little."""
-    person = owner_of(request.user)
+    person = _owner_of(request.user)
     tag = _tag(request, await item_store.version(person))
     if is_known(if_none_match, tag):
         return not_modified(tag)
@@ -131,7 +145,7 @@ async def mark_message(
 ) -> ChangedItem:
     """Marks a message as seen, read or archived, or removes these marks with `false`."""
     marks = marks_in(data)
-    changed = await item_store.change(Part(owner_of(request.user), topic), MESSAGE.id_of(item_id), marks)
+    changed = await item_store.change(Part(_owner_of(request.user), topic), MESSAGE.id_of(item_id), marks)
     reports_due.wake()
     return changed
 
@@ -153,7 +167,7 @@ async def click_message(
 ) -> ChangedItem:
     """Marks the message as read. The timeline of the notification shows the link and each button once."""
     changed = await item_store.click(
-        Part(owner_of(request.user), topic), MESSAGE.id_of(item_id), data.action if data else None
+        Part(_owner_of(request.user), topic), MESSAGE.id_of(item_id), data.action if data else None
     )
     reports_due.wake()
     return changed
@@ -178,7 +192,7 @@ async def mark_messages(
     """Marks the messages in `ids`, or all that arrived no later than `up_to`. Later messages never change."""
     if (data.ids is None) == (data.up_to is None):
         raise invalid_field("$.up_to", "Give either `up_to` or `ids`")
-    part = Part(owner_of(request.user), topic, data.category)
+    part = Part(_owner_of(request.user), topic, data.category)
     counts = await item_store.mark(part, marks_in(data), ids=data.ids, up_to=data.up_to)
     reports_due.wake()
     return MarkedInbox(counts=counts)
@@ -202,7 +216,12 @@ def position_before(cursor: str | None) -> int | None:
     return int(cursor)
 
 
+def _owner_of(caller: Principal) -> Person:
+    """The person whose token the gateway has checked."""
+    return Person(UUID(caller.owner), caller.sandbox)
+
+
 def _tag(request: AuthenticatedRequest, version: Version) -> str:
     """The tag of a response. Two people who share a browser must never get the other one's messages."""
-    asked = (request.user.owner, request.user.sandbox, request.url.path, request.scope["query_string"])
+    asked = (request.user.owner, request.user.sandbox, request.scope["path"], request.scope["query_string"])
     return f'"{version.revision}-{version.expired}-{sha256(repr(asked).encode()).hexdigest()[:16]}"'

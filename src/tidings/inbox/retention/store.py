@@ -99,60 +99,42 @@ _LOCK = f"""
 select from inboxes where (user_id, sandbox) in (select * from {_ASKED}) order by user_id, sandbox
 for update
 """
-_REMOVED = f"""
-, moved as (
+
+
+def _removal(condition: str, change: str = "delete from items using") -> str:
+    """The statement that removes messages from the inboxes in `_ASKED`, and announces those that change."""
+    return f"""
+with removed as (
+    {change} {_ASKED}
+    where items.user_id = asked.user_id and items.sandbox = asked.sandbox and {condition}
+    returning items.user_id, items.sandbox
+), moved as (
     update inboxes set revision = revision + 1
     where (user_id, sandbox) in (select user_id, sandbox from removed)
     returning user_id, sandbox
 )
 select {NOTIFY} from moved having count(*) > 0
 """
+
+
 _WITH_EXPIRED = """
 select distinct user_id, sandbox from (
     select user_id, sandbox from items where expires_at <= now() and not hidden order by expires_at limit $1
 ) as expired
 """
-_HIDE = f"""
-with removed as (
-    update items set hidden = true, content = '' from {_ASKED}
-    where items.user_id = asked.user_id and items.sandbox = asked.sandbox and {HAS_EXPIRED}
-    returning items.user_id, items.sandbox
-)
-{_REMOVED}
-"""
+_HIDE = _removal(HAS_EXPIRED, "update items set hidden = true, content = '' from")
 _WITH_OLD = """
 select distinct user_id, sandbox from (
     select user_id, sandbox from items where created_at < $1 limit $2
 ) as old
 """
-_DELETE_OLD = f"""
-with removed as (
-    delete from items using {_ASKED}
-    where items.user_id = asked.user_id and items.sandbox = asked.sandbox and created_at < $3
-    returning items.user_id, items.sandbox
-)
-{_REMOVED}
-"""
-_TRIM = f"""
-with removed as (
-    delete from items using {_ASKED}
-    where items.user_id = asked.user_id and items.sandbox = asked.sandbox and arrived <= (
-        select arrived from items as kept
-        where kept.user_id = asked.user_id and kept.sandbox = asked.sandbox
-        order by arrived desc offset $3 limit 1
-    )
-    returning items.user_id, items.sandbox
-)
-{_REMOVED}
-"""
-_DELETE_ALL = f"""
-with removed as (
-    delete from items using {_ASKED}
-    where items.user_id = asked.user_id and items.sandbox = asked.sandbox
-    returning items.user_id, items.sandbox
-)
-{_REMOVED}
-"""
+_DELETE_OLD = _removal("created_at < $3")
+_TRIM = _removal("""arrived <= (
+    select arrived from items as kept
+    where kept.user_id = asked.user_id and kept.sandbox = asked.sandbox
+    order by arrived desc offset $3 limit 1
+)""")
+_DELETE_ALL = _removal("true")
 _ADD_ERASURES = """
 insert into erased (user_id, look_again_at, until) select user_id, $2, $3 from unnest($1::uuid[]) as user_id
 on conflict do nothing

@@ -14,7 +14,7 @@ from tidings.kit.mail.headers import on_one_line
 
 _MAX_CHARS = 500
 _QUOTED = r'(?<!\\)"(?:[^"\\]|\\.){0,998}"'
-_COMMENT = r"\((?:[^()\\]|\\.|\([^()]{0,200}+\)){0,200}\)"
+_COMMENT = r"(?<!\\)\((?:[^()\\]|\\.|\([^()]{0,200}+\)){0,200}\)"
 _TOKEN = re.compile(
     rf"<[^<>]*+>|{_COMMENT}|[,;:]|\s+"
     rf"|(?:=\?[^?\s]++\?[bBqQ]\?[^?]{{0,998}}+\?=|{_QUOTED}|@\[[\w.:]++\]|[^\s,;:<>(])+|\("
@@ -51,9 +51,9 @@ class Mailbox:
         return True
 
 
-def mailboxes(header: str) -> list[Mailbox]:
+def mailboxes(header: str) -> Iterator[Mailbox]:
     """Everything in a header that is meant as an address. `undisclosed-recipients:;` has none."""
-    return [_mailbox(name, address) for name, address in _entries(header) if address]
+    return (_mailbox(name, address) for name, address in _entries(header) if address)
 
 
 def _entries(header: str) -> Iterator[tuple[str, str]]:
@@ -63,7 +63,7 @@ def _entries(header: str) -> Iterator[tuple[str, str]]:
     for found in _TOKEN.finditer(header):
         token = found[0]
         if token.startswith("<"):
-            yield "".join(words), token[1:-1]
+            yield _name("".join(words)), token[1:-1]
         elif token == ":" and found.start() < groups_end and not has_address:  # noqa: S105 - punctuation
             pass  # the words were the name of a group
         elif token in {",", ";"} and has_address:
@@ -92,19 +92,23 @@ def _without_brackets(words: list[str]) -> Iterator[tuple[str, str]]:
         addresses = [word for word in plain if _is_address(word)]
         name = "".join(word for word in plain if not _is_address(word)).strip()
         if not addresses:
-            yield " ".join(comments), name
+            yield _name(" ".join(comments)), name
+        shared = _name(name or " ".join(comments)) if addresses else ""
         for address in addresses:
-            yield name or " ".join(comments), address.strip("'").removesuffix(".")
+            yield shared, address.strip("'").removesuffix(".")
 
 
 def _is_address(word: str) -> bool:
     return not word.startswith(("(", "=?")) and "@" in _QUOTES.sub("", word)
 
 
-def _mailbox(name: str, written: str) -> Mailbox:
-    unquoted = _QUOTES.sub(lambda found: re.sub(r"\\(.)", r"\1", found[0][1:-1]), name.strip(" \t,;"))
+def _name(written: str) -> str:
+    unquoted = _QUOTES.sub(lambda found: re.sub(r"\\(.)", r"\1", found[0][1:-1]), written.strip(" \t,;"))
     # Names are decoded last, because they may contain commas and quotes.
-    name = on_one_line(decoded(unquoted))[:MAX_NAME_CHARS]
+    return on_one_line(decoded(unquoted))[:MAX_NAME_CHARS]
+
+
+def _mailbox(name: str, written: str) -> Mailbox:
     address = _NOT_ADDRESS.sub(r"\1", written)
     try:
         normal = normal_email(address[:_MAX_CHARS])

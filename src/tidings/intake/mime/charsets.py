@@ -1,10 +1,10 @@
 """Turns bytes into text, whatever charset a program names, and decodes headers."""
 
-import codecs
 import re
 from binascii import Error, a2b_base64, a2b_qp
 
 from tidings.intake.mime.japanese import from_euc_jp, from_iso_2022_jp
+from tidings.kit.mail.charsets import codec_for, decode
 
 _WIDER = {
     "iso-8859-1": "cp1252",
@@ -42,10 +42,6 @@ _WIDER = {
     "sun_eu_greek": "iso-8859-7",
 }
 """Charsets that programs name when they mean a wider one (https://encoding.spec.whatwg.org/#names-and-labels)."""
-_UNDECLARED = frozenset(
-    {"ascii", "us-ascii", "idna", "punycode", "undefined", "unicode_escape", "raw_unicode_escape"}
-)
-"""ASCII is what programs name if they do not think about it. The others are charsets only for Python."""
 _JAPANESE = {"iso2022_jp": from_iso_2022_jp, "iso2022_jp_ext": from_iso_2022_jp, "euc_jp": from_euc_jp}
 _ENCODED_WORD = re.compile(r"=\?([^?*\s]+)(?:\*[^?]*)?\?([bBqQ])\?([^?]*)\?=")
 _FOLD = re.compile(r"\r?\n(?=[ \t])")
@@ -64,9 +60,9 @@ def text_of(data: bytes, charset: str | None) -> str:
 
 
 def _decode(data: bytes, codec: str, errors: str) -> str:
-    japanese = _JAPANESE.get(codecs.lookup(codec).name)
+    japanese = _JAPANESE.get(codec)
     if japanese is None:
-        return data.decode(codec, errors).removeprefix("\ufeff")
+        return decode(data, codec, errors).removeprefix("\ufeff")
     text = japanese(data)
     if errors == "strict" and "\ufffd" in text:
         raise UnicodeError(f"the text is not {codec}")
@@ -89,11 +85,8 @@ def _codec(charset: str | None) -> str | None:
     name = _WIDER.get(name, name)
     # Python spells `windows-874`, `x-mac-roman` and `iso88592` differently.
     name = re.sub(r"^iso8859(?=\d)", "iso8859-", name.removeprefix("x-").replace("windows-", "cp"))
-    try:
-        " ".encode(name)
-    except (LookupError, UnicodeError, ValueError):
-        return None
-    return None if name in _UNDECLARED else name
+    codec = codec_for(name)
+    return None if codec == "ascii" else codec  # programs name ASCII if they do not think about it
 
 
 def unfolded(value: str) -> str:
@@ -107,7 +100,7 @@ def decoded(value: str) -> str:
     Some programs split a character between two words, so neighbours with one charset are joined first.
     """
     text = unfolded(value)
-    pieces: list[tuple[str, str, bytes]] = []  # text before a word, its charset, its bytes
+    pieces: list[tuple[str, str, bytearray]] = []  # text before a word, its charset, its bytes
     end = 0
     for word in _ENCODED_WORD.finditer(text):
         data, charset = _word_bytes(word[1], word[2], word[3]), word[1].lower()
@@ -117,10 +110,10 @@ def decoded(value: str) -> str:
         if pieces and not before.strip():
             before = ""
             if pieces[-1][1] == charset:
-                earlier, _, start = pieces.pop()
-                before, data = earlier, start + data
-        pieces.append((before, charset, data))
-    return "".join(before + text_of(data, charset) for before, charset, data in pieces) + text[end:]
+                pieces[-1][2].extend(data)
+                continue
+        pieces.append((before, charset, bytearray(data)))
+    return "".join(before + text_of(bytes(data), charset) for before, charset, data in pieces) + text[end:]
 
 
 def _word_bytes(charset: str, encoding: str, word: str) -> bytes | None:

@@ -7,7 +7,6 @@ import mimetypes
 import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
-from email.utils import collapse_rfc2231_value
 from html import escape
 from itertools import islice
 
@@ -15,7 +14,15 @@ from tidings.contracts.email import MAX_TEXT_CHARS
 from tidings.intake.mime.charsets import text_of
 from tidings.intake.mime.images import with_own_ids
 from tidings.intake.mime.markup import hides_what_follows
-from tidings.intake.mime.parts import MAX_DEPTH, MAX_PARTS, EmailTooLarge, Part, UnreadableEmail
+from tidings.intake.mime.parts import (
+    MAX_ALL_HEADS_BYTES,
+    MAX_DEPTH,
+    MAX_PARTS,
+    EmailTooLarge,
+    Part,
+    UnreadableEmail,
+    parameter_text,
+)
 from tidings.kit.mail.headers import MAX_FILENAME_CHARS, check_content_type, on_one_line
 
 _SEALED = frozenset({"multipart/signed", "multipart/encrypted"})
@@ -27,6 +34,8 @@ _KEPT_PARAMETERS = ("charset", "method")
 _CHARSET = re.compile(rb"<meta[^>]{0,200}charset\s*=\s*[\"']?([A-Za-z0-9_.:-]{1,40})", re.IGNORECASE)
 _META_BYTES = 2_048
 _LONGEST_TYPE = 500
+_MOST_BYTES_PER_CHAR = 8
+"""ISO-2022 needs so many if it switches the character set for each character."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,8 +74,7 @@ def content_of(email: Part) -> Content:
     """
     if email.kind in _SEALED_WHOLE:
         raise _sealed()
-    content = _Collector().collect(email, MAX_DEPTH)
-    _check_length(content.text, content.html)
+    content = _Collector(email.head_bytes).collect(email, MAX_DEPTH)
     return _with_own_ids(replace(content, files=tuple(_each_once(content.files))))
 
 
@@ -76,8 +84,9 @@ def text_file(name: str, text: str, kind: str = "plain") -> File:
 
 
 class _Collector:
-    def __init__(self) -> None:
+    def __init__(self, head_bytes: int) -> None:
         self._parts = 0
+        self._head_bytes = head_bytes
 
     def collect(self, part: Part, depth: int, *, attached: bool = False) -> Content:
         self._parts += 1
@@ -85,13 +94,20 @@ class _Collector:
             raise UnreadableEmail(f"An email can have up to {MAX_PARTS} parts in {MAX_DEPTH} levels")
         if part.kind in _SEALED:
             raise _sealed()
-        children = list(islice(part.children(), MAX_PARTS))
+        children = list(map(self._counted, islice(part.children(), MAX_PARTS)))
         if not children:
             return self._leaf(part, attached=attached)
         if part.kind == "multipart/related" and not attached:
             return self._page(part, children, depth - 1)
         contents = [self.collect(child, depth - 1, attached=attached) for child in children]
         return _one_of(contents) if part.kind == "multipart/alternative" else _one_after_the_other(contents)
+
+    def _counted(self, part: Part) -> Part:
+        self._head_bytes += part.head_bytes
+        if self._head_bytes > MAX_ALL_HEADS_BYTES:
+            limit = MAX_ALL_HEADS_BYTES // 1024
+            raise EmailTooLarge(f"The headers of an email and its parts can have up to {limit} KiB together")
+        return part
 
     def _page(self, part: Part, children: list[Part], depth: int) -> Content:
         """A page with its images. Its `start` is the first part, unless the parameter says otherwise."""
@@ -113,7 +129,8 @@ class _Collector:
         content_type = _content_type(part)
         if content_type is None and part.kind in _REFERENCES:
             raise UnreadableEmail(f"The parameters of {part.kind} cannot be kept. Attach the file itself")
-        content, received = part.file_content(), part.content()
+        received = part.content()
+        content = part.content_with_lf() or received
         with_crlf = None if received == content else received
         return File(name, content_type, content, part.content_id, part.location, with_crlf)
 
@@ -128,17 +145,29 @@ def _sealed() -> UnreadableEmail:
 
 def _text(part: Part) -> str:
     data, charset = part.content(), part.parameter("charset")
+    _check_length(len(data) // _MOST_BYTES_PER_CHAR)
     if part.kind == "text/html" and charset is None and (named := _CHARSET.search(data[:_META_BYTES])):
         charset = named[1].decode()
     text = text_of(data, charset).replace("\0", "").replace("\r\n", "\n")
-    _check_length(text)
+    _check_length(len(text))
     if part.kind == "text/plain" and (part.parameter("format") or "").lower() == "flowed":
-        return _joined_lines(text, delete_space=(part.parameter("delsp") or "").lower() == "yes")
+        text = _joined_lines(text, delete_space=(part.parameter("delsp") or "").lower() == "yes")
+        _check_length(len(text))  # quoted lines get a space
     return text
 
 
-def _check_length(*texts: str | None) -> None:
-    if any(len(text or "") > MAX_TEXT_CHARS for text in texts):
+def _joined(texts: Iterable[str]) -> str:
+    """The texts as one, which is rejected as soon as it is too long."""
+    kept, length = [], -1
+    for text in texts:
+        length += len(text) + 1
+        _check_length(length)
+        kept.append(text)
+    return "\n".join(kept)
+
+
+def _check_length(chars: int) -> None:
+    if chars > MAX_TEXT_CHARS:
         raise EmailTooLarge(
             f"The text and the HTML can have up to {MAX_TEXT_CHARS:,} characters each. Attach long texts and "
             "images as files"
@@ -190,11 +219,10 @@ def _one_after_the_other(contents: Sequence[Content]) -> Content:
         return replace(bodies[0], files=files) if bodies else Content(files=files)
     pages = None
     if any(one.html is not None for one in bodies):
-        pages = "\n".join(_as_html(one.text or "") if one.html is None else one.html for one in bodies)
-        _check_length(pages)
+        pages = _joined(_as_html(one.text or "") if one.html is None else one.html for one in bodies)
     texts = [one.text for one in bodies if one.text is not None]
     if len(texts) == len(bodies):
-        return Content("\n".join(texts), pages, files)
+        return Content(_joined(texts), pages, files)
     # The text is then generated from the HTML, which lacks the texts that were alternatives.
     alternatives = (one.text for one in bodies if one.text is not None and one.html is not None)
     return Content(None, pages, (*files, *_other_forms(alternatives)))
@@ -230,7 +258,7 @@ def _content_type(part: Part) -> str | None:
                 written += f"; {name}={value}"
     elif written in _REFERENCES:
         for name, given in (part.headers.get_params() or [])[1:]:
-            value = collapse_rfc2231_value(given).replace('"', "'")
+            value = parameter_text(given).replace('"', "'")
             written += f'; {name}="{value}"' if name else ""
     try:
         check_content_type(written)

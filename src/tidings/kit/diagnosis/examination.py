@@ -28,6 +28,15 @@ class DiagnosticCheck:
     quick: bool = False
 
 
+def known_finding(finding: Finding) -> DiagnosticCheck:
+    """A check whose result is known when the service starts."""
+
+    async def examine() -> Iterable[Finding]:
+        return [finding]
+
+    return DiagnosticCheck(Subject(finding.area, finding.subject), examine)
+
+
 class Examination:
     """All checks of one service. Each call runs them again."""
 

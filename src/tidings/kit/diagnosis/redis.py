@@ -12,7 +12,7 @@ from tidings.kit.diagnosis.clocks import compare_clock
 from tidings.kit.diagnosis.examination import DiagnosticCheck
 from tidings.kit.diagnosis.findings import Area, Finding, Subject
 from tidings.kit.ids import now
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 PERMISSIONS = "ACL SETUSER tidings +info +config|get"
 _FULL = 0.9
@@ -39,7 +39,7 @@ def look_at_redis(redis: Redis, *, production: bool) -> DiagnosticCheck:
                 f"It rejects the login ({error}): notifications may be sent twice, and limits do not count"
             )
             return [server.error(message, "Correct the user and password in TIDINGS_CACHE_URL")]
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             message = (
                 f"It cannot be used ({redis_reason(error).rstrip('.')}): notifications may be sent twice, "
                 "and limits do not count"

@@ -77,12 +77,16 @@ def read_as(kind: type[T], fields: object, *, subject: str = "request") -> T:
     try:
         return msgspec.convert(respelled(fields, kind), kind, strict=False)
     except msgspec.ValidationError as error:
-        # The message ends with the path: "Expected `str`, got `int` - at `$.user_id`".
-        message, _, at = str(error).partition(" - at `")
-        path = at.removesuffix("`") or "$"
-        fault = field_fault(path, message, kind, path.removeprefix("$"))
-        detail = f"The {subject} is not valid: {fault.field}: {fault.message}"
-        raise Unprocessable(detail, code="invalid_request", errors=[fault]) from error
+        raise _invalid(error, kind, subject) from error
+
+
+def _invalid(error: msgspec.ValidationError, kind: object, subject: str) -> Unprocessable:
+    # The message ends with the path: "Expected `str`, got `int` - at `$.user_id`".
+    message, _, at = str(error).partition(" - at `")
+    path = at.removesuffix("`") or "$"
+    fault = field_fault(path, message, kind, path.removeprefix("$"))
+    detail = f"The {subject} is not valid: {fault.field}: {fault.message}"
+    return Unprocessable(detail, code="invalid_request", errors=[fault])
 
 
 def is_read_quickly(body: bytes) -> bool:
@@ -110,7 +114,11 @@ class JsonRequest(Request[Any, Any, State]):
             body = decode_json(await self.body() or b"null")
         except msgspec.DecodeError as error:
             raise SerializationException(str(error)) from error
-        return respelled(body, _body_of(self.scope["route_handler"].signature_model))
+        wanted = _body_of(self.scope["route_handler"].signature_model)
+        try:
+            return respelled(body, wanted)
+        except msgspec.ValidationError as error:
+            raise _invalid(error, wanted, "request") from error
 
 
 @lru_cache(maxsize=1_024)

@@ -25,7 +25,7 @@ _FRAMEWORK_CODES = {
     400: ("malformed_request", "The request cannot be read"),
     404: ("no_such_path", "This path does not exist. /schema lists all paths"),
     405: ("method_not_allowed", "This path does not support this method. /schema lists the methods"),
-    413: ("body_too_large", "The body is larger than this service accepts"),
+    413: ("body_too_large", "The body is too large"),
     415: ("unsupported_media_type", "Send JSON with Content-Type: application/json"),
 }
 
@@ -40,6 +40,9 @@ _ADVICE = {
 }
 """For fields that are easily misunderstood, by the end of their path: what to write if a pattern fails."""
 
+_TOO_DEEP = "it is nested too deeply. The limit is about 900 levels"
+"""Python's stack has 1,000 levels, and the request itself needs some."""
+
 _CODE = re.compile(r"`(\w+)`")
 
 log = structlog.get_logger(__name__)
@@ -49,7 +52,7 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
     """Turn any exception into a response with a stable code. Unexpected errors are logged, with a 500."""
     known = _as_problem(error, request)
     if known is None:
-        log.error("request_failed", path=request.url.path, exc_info=error)
+        log.error("request_failed", path=request.scope["path"], exc_info=error)
         known = ProblemError(
             "This is a bug in Tidings. The log has the details under this correlation id",
             code="internal_error",
@@ -59,7 +62,7 @@ def render_problem(request: Request[Any, Any, Any], error: Exception) -> Respons
         status=known.status,
         code=known.code,
         detail=known.detail,
-        instance=request.url.path,
+        instance=request.scope["path"],
         correlation_id=log_ids().get("correlation_id"),
         errors=known.errors,
         limit=known.limit,
@@ -133,13 +136,13 @@ def _as_problem(error: Exception, request: Request[Any, Any, Any]) -> ProblemErr
     if isinstance(error, ValidationException):
         return _invalid(error, request)
     if isinstance(error, HTTPException):
-        return _refused_by_framework(error)
+        return _refused_by_framework(error, request)
     if isinstance(error, UNSTORABLE):
         return Unprocessable(
             "The request contains the character U+0000, which cannot be stored", code="invalid_request"
         )
     if isinstance(error, UnicodeDecodeError | RecursionError):
-        message = "it is not UTF-8" if isinstance(error, UnicodeDecodeError) else "it is nested too deeply"
+        message = "it is not UTF-8" if isinstance(error, UnicodeDecodeError) else _TOO_DEEP
         return Malformed(f"The request cannot be read: {message}", code="malformed_request")
     return None
 
@@ -183,10 +186,12 @@ def _place(key: str, request: Request[Any, Any, Any], *, in_body: bool) -> tuple
     return Any, path
 
 
-def _refused_by_framework(error: HTTPException) -> ProblemError:
+def _refused_by_framework(error: HTTPException, request: Request[Any, Any, Any]) -> ProblemError:
     code, message = _FRAMEWORK_CODES.get(error.status_code, ("request_refused", error.detail))
     if error.status_code == HTTPStatus.BAD_REQUEST:
         message = f"{message}: {error.detail}"
+    elif error.status_code == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
+        message = f"{message}. The limit is {request.route_handler.resolve_request_max_body_size():,} bytes"
     headers = dict(error.headers or {})
     if "allow" in headers:  # HEAD does not need its own route
         headers["allow"] = headers["allow"].replace("GET", "GET, HEAD")

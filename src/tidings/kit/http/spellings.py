@@ -2,6 +2,9 @@
 
 This applies to times (`2027-01-31T09:00`), bytes (base64 with line breaks), and text fields whose
 `Meta.extra` names one of `SPELLINGS`, such as an id that is given as a number.
+
+It also checks `longest` in `Meta.extra`. Unlike `max_length`, that limit only applies to values that arrive,
+so stored values and messages of the same type can still be read.
 """
 
 import re
@@ -9,7 +12,7 @@ from collections.abc import Callable, Mapping
 from functools import lru_cache
 from typing import Any
 
-from msgspec import inspect
+from msgspec import ValidationError, inspect, json
 
 from tidings.kit.language_tags import spelled_tag
 
@@ -27,6 +30,9 @@ def respelled(value: Any, kind: object) -> Any:  # noqa: ANN401 - plain values o
     """Convert all values in `value`, which will become a `kind`, to the spelling that msgspec reads.
 
     `value` is changed in place. Unknown spellings stay, so that msgspec rejects them.
+
+    Raises:
+        ValidationError: a value is longer than its `longest`. The message ends with the path, as in msgspec.
     """
     respell = _respelling(kind)
     return respell(value) if respell else value
@@ -50,6 +56,7 @@ SPELLINGS: Mapping[str, Respell] = {
     "language tag": _on_texts(spelled_tag),
     "source": _on_texts(_source),
     "id": _id,
+    "as the gateway read it": lambda value: value,
 }
 
 
@@ -80,10 +87,31 @@ def _respelling(kind: object) -> Respell | None:
 
 def _of(kind: inspect.Type) -> Respell | None:
     if isinstance(kind, inspect.Metadata):
-        return SPELLINGS.get((kind.extra or {}).get("spelling", "")) or _of(kind.type)
+        extra = kind.extra or {}
+        respell = SPELLINGS.get(extra.get("spelling", "")) or _of(kind.type)
+        return _one_after_the_other([_up_to(extra["longest"]), respell]) if "longest" in extra else respell
     if isinstance(kind, inspect.DateTimeType | inspect.BytesType):
         return _on_texts(_moment if isinstance(kind, inspect.DateTimeType) else _base64)
     return _of_members(kind)
+
+
+def _up_to(longest: int) -> Respell:
+    def check(value: object) -> object:
+        if (length := len(value if isinstance(value, str) else json.encode(value))) > longest:
+            unit = "characters" if isinstance(value, str) else "bytes as JSON"
+            raise ValidationError(f"It has {length:,} {unit}. The limit is {longest:,}")
+        return value
+
+    return check
+
+
+def _at(step: str, respell: Respell, value: object) -> object:
+    """Convert a part of a value. `step` is added to the path of an error."""
+    try:
+        return respell(value)
+    except ValidationError as error:
+        message, _, path = str(error).partition(" - at `$")
+        raise ValidationError(f"{message} - at `${step}{path or '`'}") from None
 
 
 def _of_members(kind: inspect.Type) -> Respell | None:
@@ -111,13 +139,13 @@ def _one_after_the_other(members: list[Respell | None]) -> Respell | None:
 
 
 def _in_fields(fields: Mapping[str, Respell | None]) -> Respell | None:
-    known = {name: one for name, one in fields.items() if one}
+    known = [(name, f".{name}", one) for name, one in fields.items() if one]
 
     def respell(value: Any) -> Any:  # noqa: ANN401 - the same
         if isinstance(value, dict):
-            for name, one in known.items():
+            for name, step, one in known:
                 if name in value:
-                    value[name] = one(value[name])
+                    value[name] = _at(step, one, value[name])
         return value
 
     return respell if known else None
@@ -126,7 +154,11 @@ def _in_fields(fields: Mapping[str, Respell | None]) -> Respell | None:
 def _in_items(item: Respell | None) -> Respell | None:
     if item is None:
         return None
-    return lambda value: [item(one) for one in value] if isinstance(value, list) else value
+    return lambda value: (
+        [_at(f"[{place}]", item, one) for place, one in enumerate(value)]
+        if isinstance(value, list)
+        else value
+    )
 
 
 def _in_members(key: Respell | None, member: Respell | None) -> Respell | None:
@@ -139,6 +171,6 @@ def _in_members(key: Respell | None, member: Respell | None) -> Respell | None:
         names = {name: key(name) if key else name for name in value}
         if len(set(names.values())) < len(names):
             return value  # both `pt_BR` and `pt-BR`: the meaning is unclear
-        return {names[name]: member(one) if member else one for name, one in value.items()}
+        return {names[name]: _at("[...]", member, one) if member else one for name, one in value.items()}
 
     return respell

@@ -4,8 +4,8 @@ The variables are OpenTelemetry's:
 https://opentelemetry.io/docs/specs/otel/configuration/sdk-environment-variables/
 """
 
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Mapping
+from contextlib import AbstractContextManager, nullcontext
 
 import structlog
 
@@ -14,31 +14,27 @@ PROTOCOL = "http/protobuf"
 log = structlog.get_logger(__name__)
 
 
-@contextmanager
-def open_tracing(service: str, environ: Mapping[str, str]) -> Iterator[None]:
+def open_tracing(service: str, environ: Mapping[str, str]) -> AbstractContextManager[None]:
     """Record spans for as long as the block runs, if the environment names a destination.
 
     The variables may be meant for every program on a machine. So problems are only logged, and the service
     starts anyway.
     """
-    obstacle = None
-    if _wants_tracing(environ):
-        obstacle = _obstacle(environ)
-        if obstacle is None:
-            try:
-                from tidings.kit.tracing.recorder import open_recorder  # noqa: PLC0415 - an extra, of 20 MB
-            except ImportError as error:
-                obstacle = (
-                    f"{error}. Install your wheel of Tidings with the extra `tracing`: "
-                    "pip install 'tidings-….whl[tracing]'"
-                )
-            else:
-                with open_recorder(service):
-                    yield
-                return
-    if obstacle is not None:
-        log.warning("tracing_off", detail=obstacle)
-    yield
+    if not _wants_tracing(environ):
+        return nullcontext()
+    obstacle = _obstacle(environ)
+    if obstacle is None:
+        try:
+            from tidings.kit.tracing.recorder import open_recorder  # noqa: PLC0415 - an extra, of 20 MB
+        except ImportError as error:
+            obstacle = (
+                f"{error}. Install your wheel of Tidings with the extra `tracing`: "
+                "pip install 'tidings-….whl[tracing]'"
+            )
+        else:
+            return open_recorder(service)
+    log.warning("tracing_off", detail=obstacle)
+    return nullcontext()
 
 
 def _wants_tracing(environ: Mapping[str, str]) -> bool:

@@ -166,7 +166,7 @@ async def _run(options: ProofOptions, ours: OwnInstallation, end: ReceivingEnd, 
             await until_settled(tidings, lambda: run.settled, stall=ours.patience)
             took = time() - started
             run.phase = "reading all results from the API"
-            recorded = await read_all(tidings, partial(setattr, run, "read"))
+            recorded = await read_all(tidings)
             if isinstance(run.callers, BroadcastSender):
                 await run.callers.read_recipients(recorded)
             orders = await run.callers.read_orders() if isinstance(run.callers, Application) else []

@@ -12,10 +12,10 @@ import asyncpg
 import msgspec
 
 from tidings.cli.engines.postgres import Postgres
+from tidings.cli.engines.server import spawn
 from tidings.cli.errors import CannotContinue
 from tidings.cli.home import Home, generate_secret, write_private
 from tidings.cli.ports import LOOPBACK
-from tidings.cli.processes.prctl import dies_with_parent
 from tidings.cli.setup.database import connect
 from tidings.cli.up.environment import environment_of
 from tidings.lab.prove import shop
@@ -145,15 +145,8 @@ class _ShopProcess:
         write_private(self._plan_file, msgspec.json.encode(plan))
 
     async def start(self) -> asyncio.subprocess.Process:
-        with self._log.open("ab") as log:
-            process = await asyncio.create_subprocess_exec(
-                *(sys.executable, "-m", shop.__name__, self._plan_file),
-                stdin=asyncio.subprocess.DEVNULL,
-                stdout=log,
-                stderr=log,
-                start_new_session=True,
-                preexec_fn=dies_with_parent(signal.SIGKILL),
-            )
+        command = (sys.executable, "-m", shop.__name__, self._plan_file)
+        process = await spawn(*command, log=self._log, tie=signal.SIGKILL)
         self._pid = process.pid
         return process
 

@@ -33,7 +33,6 @@ class Run:
     end: ReceivingEnd
     phase: str = "sending"
     settled: int = 0
-    read: int = 0
     started: float = field(default_factory=monotonic)
 
     @property

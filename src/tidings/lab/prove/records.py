@@ -51,13 +51,12 @@ async def until_settled(tidings: Tidings, settled: Callable[[], int], *, stall: 
         await asyncio.sleep(LOOK_EVERY)
 
 
-async def read_all(tidings: Tidings, report: Callable[[int], None]) -> dict[UUID, Notification]:
-    """Read all notifications with their timelines, and report the progress."""
+async def read_all(tidings: Tidings) -> dict[UUID, Notification]:
+    """Read all notifications with their timelines."""
     found: dict[UUID, Notification] = {}
 
     async def read(notification_id: UUID) -> None:
         found[notification_id] = await tidings.notifications.read(notification_id)
-        report(len(found))
 
     await for_each([notification.id async for notification in tidings.notifications.find()], read)
     return found

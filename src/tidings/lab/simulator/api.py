@@ -5,21 +5,19 @@ from functools import partial
 from typing import Annotated, Any
 
 import msgspec
-from litestar import MediaType, Request, Response, Router, delete, get, put
+from litestar import MediaType, Request, Response
 from litestar.di import NamedDependency
 from litestar.exceptions import ValidationException
 from litestar.params import FromPath, JSONBody, QueryParameter
 
 from tidings.kit.errors import FieldFault, NotFound, Problem, Unprocessable
 from tidings.kit.http.problems import render_problem
+from tidings.kit.http.routes import Routes
 from tidings.lab.simulator.emails import ArrivedEmail, Emails, MailProvider, ReceivedEmail, read, summarise
 from tidings.lab.simulator.faults import Faults
-from tidings.lab.simulator.journal import Journal
+from tidings.lab.simulator.journal import Cursor, Journal, Limit
 from tidings.lab.simulator.providers.registry import Fault
-from tidings.lab.simulator.pushes import Pushes, ReceivedPush, read_push
-
-Limit = Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")]
-Cursor = Annotated[int | None, QueryParameter(ge=1, description="`next_cursor` of the page before")]
+from tidings.lab.simulator.pushes import Pushes, ReceivedPush
 
 
 class InboxPage(msgspec.Struct, frozen=True, kw_only=True):
@@ -56,29 +54,11 @@ class FaultList(msgspec.Struct, frozen=True):
     faults: list[FaultReport]
 
 
-def api_routes() -> Router:
-    """The simulator's own API. It needs no credential, because it is only for one machine."""
-    return Router(
-        path="/api",
-        route_handlers=[
-            list_emails,
-            show_email,
-            raw_email,
-            html_email,
-            clear_emails,
-            list_pushes,
-            clear_pushes,
-            show_faults,
-            replace_faults,
-            clear_faults,
-            put_fault,
-            remove_fault,
-        ],
-        security=[{}],
-    )
+routes = Routes("/api", security=[{}])
+"""The simulator's own API. It needs no credential, because it is only for one machine."""
 
 
-@get("/inbox", tags=["inbox"], summary="Emails, newest first")
+@routes.get("/inbox", tags=["inbox"], summary="Emails, newest first")
 async def list_emails(
     *,
     emails: Emails,
@@ -101,20 +81,20 @@ async def list_emails(
     )
 
 
-@get("/inbox/{email_id:int}", tags=["inbox"], summary="One email with its headers")
+@routes.get("/inbox/{email_id:int}", tags=["inbox"], summary="One email with its headers")
 async def show_email(emails: Emails, email_id: FromPath[int]) -> ReceivedEmail:
     """One email."""
     return await asyncio.to_thread(partial(read, email_id, _find(emails, email_id), with_headers=True))
 
 
-@get("/inbox/{email_id:int}/raw", tags=["inbox"], summary="One email in its original format")
+@routes.get("/inbox/{email_id:int}/raw", tags=["inbox"], summary="One email in its original format")
 async def raw_email(emails: Emails, email_id: FromPath[int]) -> Response[bytes]:
     """The raw email. It is sent as text, so that browsers show it and run no scripts."""
     headers = {"Content-Security-Policy": "sandbox; default-src 'none'", "X-Content-Type-Options": "nosniff"}
     return Response(_find(emails, email_id).raw, media_type="text/plain; charset=utf-8", headers=headers)
 
 
-@get("/inbox/{email_id:int}/html", tags=["inbox"], summary="The HTML of one email, in a sandbox")
+@routes.get("/inbox/{email_id:int}/html", tags=["inbox"], summary="The HTML of one email, in a sandbox")
 async def html_email(emails: Emails, email_id: FromPath[int]) -> Response[str]:
     """The HTML body. A policy prevents scripts and forms, and links open a new window."""
     html = read(email_id, _find(emails, email_id)).html
@@ -128,13 +108,13 @@ async def html_email(emails: Emails, email_id: FromPath[int]) -> Response[str]:
     return Response(html, media_type=MediaType.HTML, headers=headers)
 
 
-@delete("/inbox", tags=["inbox"], summary="Delete all emails")
+@routes.delete("/inbox", tags=["inbox"], summary="Delete all emails")
 async def clear_emails(emails: Emails) -> None:
     """Delete all emails."""
     emails.clear()
 
 
-@get("/push", tags=["push"], summary="Push messages, newest first")
+@routes.get("/push", tags=["push"], summary="Push messages, newest first")
 async def list_pushes(
     pushes: Pushes,
     limit: Limit = 100,
@@ -146,17 +126,17 @@ async def list_pushes(
     """One page of the received push messages."""
     only = (lambda stored: stored.token == token) if token else None
     page = pushes.page(limit=limit, before=cursor, only=only)
-    received = [read_push(key, stored) for key, stored in page.entries]
+    received = [ReceivedPush(id=key, **msgspec.structs.asdict(stored)) for key, stored in page.entries]
     return PushPage(pushes=received, total=page.total, dropped=pushes.dropped, next_cursor=page.next_cursor)
 
 
-@delete("/push", tags=["push"], summary="Delete all push messages")
+@routes.delete("/push", tags=["push"], summary="Delete all push messages")
 async def clear_pushes(pushes: Pushes) -> None:
     """Empty the list of push messages."""
     pushes.clear()
 
 
-@get("/faults", tags=["faults"], summary="Active faults, and how often each has occurred")
+@routes.get("/faults", tags=["faults"], summary="Active faults, and how often each has occurred")
 async def show_faults(faults: NamedDependency[Faults]) -> FaultList:
     """The active faults."""
     return _listed(faults)
@@ -171,7 +151,7 @@ def _name_the_field(request: Request[Any, Any, Any], error: ValidationException)
     return render_problem(request, refusal)
 
 
-@put(
+@routes.put(
     "/faults",
     tags=["faults"],
     summary="Replace the active faults",
@@ -183,13 +163,13 @@ async def replace_faults(data: JSONBody[list[Fault]], faults: NamedDependency[Fa
     return _listed(faults)
 
 
-@delete("/faults", tags=["faults"], summary="Remove all faults")
+@routes.delete("/faults", tags=["faults"], summary="Remove all faults")
 async def clear_faults(faults: NamedDependency[Faults]) -> None:
     """Remove every fault."""
     faults.replace([])
 
 
-@put(
+@routes.put(
     "/faults/{name:str}",
     status_code=204,
     tags=["faults"],
@@ -201,7 +181,7 @@ async def put_fault(name: FromPath[str], data: JSONBody[Fault], faults: NamedDep
     faults.put(name, data)
 
 
-@delete("/faults/{name:str}", tags=["faults"], summary="Remove one fault")
+@routes.delete("/faults/{name:str}", tags=["faults"], summary="Remove one fault")
 async def remove_fault(name: FromPath[str], faults: NamedDependency[Faults]) -> None:
     """Remove the fault of this name, if there is one. The other faults keep their counts."""
     faults.remove(name)

@@ -1,20 +1,15 @@
 """The simulator's process: several servers that share one memory."""
 
 import asyncio
-import sys
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from pathlib import Path
-
-from litestar import Litestar
 
 import tidings
 from tidings.kit.auth import Authenticator, ServiceTokens
 from tidings.kit.http.process import Service, run_process, serve
 from tidings.kit.http.service import HttpApi, build_app
-from tidings.lab.simulator.api import api_routes
+from tidings.lab.simulator import api
 from tidings.lab.simulator.bell import api as bell
-from tidings.lab.simulator.chats.api import chat_list_routes
+from tidings.lab.simulator.chats import api as chat_list
 from tidings.lab.simulator.chats.messages import ChatJournal
 from tidings.lab.simulator.chats.rates import ChatRates
 from tidings.lab.simulator.demo.api import PushService, demo_routes
@@ -22,14 +17,14 @@ from tidings.lab.simulator.emails import EmailJournal
 from tidings.lab.simulator.faults import Faults
 from tidings.lab.simulator.pages.api import page_routes
 from tidings.lab.simulator.pages.render import InboxPages
-from tidings.lab.simulator.phones.api import phone_routes
+from tidings.lab.simulator.phones import api as phones
 from tidings.lab.simulator.phones.messages import SmsJournal
 from tidings.lab.simulator.phones.opt_outs import OptOuts
 from tidings.lab.simulator.phones.replies import ReplyJournal
 from tidings.lab.simulator.providers.apns.server import serve_apns
-from tidings.lab.simulator.providers.aws.sns import Sns, SnsKey, sns_routes
+from tidings.lab.simulator.providers.aws import sns
 from tidings.lab.simulator.providers.chat.responder import ChatResponder
-from tidings.lab.simulator.providers.fcm.service_account import ServiceAccount, open_service_account
+from tidings.lab.simulator.providers.fcm.service_account import open_service_account
 from tidings.lab.simulator.providers.http import ApiResponder
 from tidings.lab.simulator.providers.registry import provider_memories, provider_routes
 from tidings.lab.simulator.providers.sendgrid.webhook import SendGridKey
@@ -38,7 +33,7 @@ from tidings.lab.simulator.providers.smtp.server import serve_smtp
 from tidings.lab.simulator.pushes import PushJournal
 from tidings.lab.simulator.settings import SimulatorSettings
 from tidings.lab.simulator.transport import HttpConnection
-from tidings.lab.simulator.webhooks.api import webhook_routes
+from tidings.lab.simulator.webhooks import api as webhooks
 from tidings.lab.simulator.webhooks.sender import WebhookSender
 from tidings.lab.simulator.webhooks.sms import SmsReports
 from tidings.lab.simulator.webhooks.storms import Storms
@@ -51,37 +46,17 @@ API = HttpApi(
     version=tidings.__version__,
     routes=[
         page_routes(),
-        api_routes(),
-        phone_routes(),
-        chat_list_routes(),
+        *api.routes,
+        *phones.routes,
+        *chat_list.routes,
         *provider_routes(),
-        webhook_routes(),
-        sns_routes(),
+        *webhooks.routes,
+        *sns.routes,
         *demo_routes(),
         *bell.routes,
     ],
     max_body_bytes=MAX_BODY_BYTES,
 )
-
-
-class EventReporting:
-    """The parts that report events. `own_url` is the simulator's address, `rsa_pem` its private key."""
-
-    def __init__(self, own_url: str, rsa_pem: str) -> None:
-        sendgrid_key = SendGridKey(rsa_pem)
-        sns = Sns(own_url, SnsKey(rsa_pem))
-        self.sender = WebhookSender(sendgrid_key, sns)
-        self._storms = Storms(self.sender)
-        self.provides = [self.sender, sendgrid_key, sns, self._storms]
-
-    @asynccontextmanager
-    async def running(self) -> AsyncIterator[None]:
-        """Report events while the context is open."""
-        async with self.sender.running():
-            try:
-                yield
-            finally:
-                await self._storms.end()
 
 
 async def run(settings: SimulatorSettings) -> None:
@@ -90,50 +65,19 @@ async def run(settings: SimulatorSettings) -> None:
     Raises:
         SettingsError: the SMTP port is in use, or the key file contains something else.
     """
-    emails = EmailJournal(
-        max_entries=settings.max_messages,
-        max_bytes=settings.max_megabytes * 1024 * 1024,
-        size=lambda stored: len(stored.raw),
-    )
-    pushes = PushJournal(max_entries=settings.max_messages, max_bytes=sys.maxsize, size=lambda _: 0)
-    faults = Faults()
+    most, most_bytes, url = settings.max_messages, settings.max_megabytes * 1024 * 1024, _own_url(settings)
+    emails = EmailJournal(max_entries=most, max_bytes=most_bytes, size=lambda stored: len(stored.raw))
+    # The body of a chat message is also kept decoded, and as it is shown.
+    chats = ChatJournal(max_entries=most, max_bytes=most_bytes, size=lambda stored: 3 * len(stored.body))
+    pushes, text_messages = PushJournal(max_entries=most), SmsJournal(max_entries=most)
+    faults, rates = Faults(), ChatRates()
     account = await asyncio.to_thread(
-        open_service_account,
-        Path(settings.service_account_file),
-        token_uri=f"{_own_url(settings)}/oauth/token",
+        open_service_account, Path(settings.service_account_file), token_uri=f"{url}/oauth/token"
     )
-    webhooks = EventReporting(_own_url(settings), account.private_key)
-    app = _build(settings, emails=emails, pushes=pushes, faults=faults, account=account, webhooks=webhooks)
-    async with serve_smtp(emails, faults, settings), serve_apns(pushes, faults, settings), webhooks.running():
-        await serve(app, settings, protocol=HttpConnection)
-
-
-SERVICE = Service("simulator", SimulatorSettings, run)
-
-
-def main() -> None:
-    run_process(SERVICE)
-
-
-def _build(
-    settings: SimulatorSettings,
-    *,
-    emails: EmailJournal,
-    pushes: PushJournal,
-    faults: Faults,
-    account: ServiceAccount,
-    webhooks: EventReporting,
-) -> Litestar:
-    limits = {"max_entries": settings.max_messages, "max_bytes": sys.maxsize}
-    text_messages = SmsJournal(**limits, size=lambda _: 0)
-    chats = ChatJournal(
-        max_entries=settings.max_messages,
-        max_bytes=settings.max_megabytes * 1024 * 1024,
-        # The body is also kept decoded, and as it is shown.
-        size=lambda stored: 3 * len(stored.body),
-    )
-    rates = ChatRates()
-    return build_app(
+    sendgrid_key, topics = SendGridKey(account.private_key), sns.Sns(url, sns.SnsKey(account.key()))
+    sender = WebhookSender(sendgrid_key, topics)
+    storms = Storms(sender)
+    app = build_app(
         API,
         authenticator=Authenticator(ServiceTokens("simulator", *settings.service_secrets)),
         checks={},
@@ -142,20 +86,35 @@ def _build(
             pushes,
             faults,
             text_messages,
-            ReplyJournal(**limits, size=lambda _: 0),
+            ReplyJournal(max_entries=most),
             OptOuts(),
             PushService(settings.push_url),
             settings,
-            ApiResponder(emails, faults, webhooks.sender.announce),
-            SmsResponder(text_messages, faults, SmsReports(webhooks.sender)),
+            ApiResponder(emails, faults, sender.announce),
+            SmsResponder(text_messages, faults, SmsReports(sender)),
             chats,
             rates,
             ChatResponder(chats, rates, faults),
-            *webhooks.provides,
+            sender,
+            sendgrid_key,
+            topics,
+            storms,
             *provider_memories(account),
-            InboxPages(f"{settings.host}:{settings.smtp_port}", _own_url(settings)),
+            InboxPages(f"{settings.host}:{settings.smtp_port}", url),
         ],
     )
+    async with serve_smtp(emails, faults, settings), serve_apns(pushes, faults, settings), sender.running():
+        try:
+            await serve(app, settings, protocol=HttpConnection)
+        finally:
+            await storms.end()
+
+
+SERVICE = Service("simulator", SimulatorSettings, run)
+
+
+def main() -> None:
+    run_process(SERVICE)
 
 
 def _own_url(settings: SimulatorSettings) -> str:

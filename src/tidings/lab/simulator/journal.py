@@ -2,11 +2,15 @@
 
 import asyncio
 from collections.abc import Callable, Iterator
-from typing import Generic, TypeVar
+from typing import Annotated, Generic, TypeVar
 
 import msgspec
+from litestar.params import QueryParameter
 
 T = TypeVar("T")
+Limit = Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")]
+Cursor = Annotated[int | None, QueryParameter(ge=1, description="`next_cursor` of the page before")]
+"""The query parameters of a page of entries."""
 
 
 class JournalPage(msgspec.Struct, Generic[T], frozen=True):
@@ -21,10 +25,12 @@ class Journal(Generic[T]):
     """Keeps at most `max_entries` entries with at most `max_bytes` bytes, measured by `size`.
 
     Ids count up from 1 and are never reused, not even after `clear`. An entry larger than `max_bytes` is kept
-    alone.
+    alone. Without `size`, only the number of entries is limited.
     """
 
-    def __init__(self, *, max_entries: int, max_bytes: int, size: Callable[[T], int]) -> None:
+    def __init__(
+        self, *, max_entries: int, max_bytes: int = 0, size: Callable[[T], int] = lambda _: 0
+    ) -> None:
         self._max_entries = max_entries
         self._max_bytes = max_bytes
         self._size = size
@@ -55,8 +61,12 @@ class Journal(Generic[T]):
         """The entry; None if it is no longer stored."""
         return self._entries.get(entry_id)
 
+    def newest(self, only: Callable[[T], bool]) -> tuple[int, T] | None:
+        """The newest entry for which `only` returns true, with its id."""
+        return next(iter(self.page(limit=1, only=only).entries), None)
+
     def page(
-        self, *, limit: int, before: int | None, only: Callable[[T], bool] | None = None
+        self, *, limit: int, before: int | None = None, only: Callable[[T], bool] | None = None
     ) -> JournalPage[T]:
         """The newest `limit` entries with ids below `before`, if `only` returns true for them."""
         if only is None:

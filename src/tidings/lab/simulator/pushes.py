@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 from litestar.di import NamedDependency
 
+from tidings.kit.ids import now
 from tidings.lab.simulator.journal import Journal
 
 
@@ -16,7 +17,7 @@ class ArrivedPush(msgspec.Struct, frozen=True, kw_only=True):
     """
 
     provider: str = "fcm"
-    received_at: datetime
+    received_at: datetime = msgspec.field(default_factory=now)
     project: str
     token: str | None
     name: str
@@ -40,15 +41,3 @@ class ReceivedPush(msgspec.Struct, frozen=True, kw_only=True):
     token: str | None
     name: str
     message: dict[str, Any]
-
-
-def read_push(push_id: int, stored: ArrivedPush) -> ReceivedPush:
-    return ReceivedPush(
-        id=push_id,
-        received_at=stored.received_at,
-        provider=stored.provider,
-        project=stored.project,
-        token=stored.token,
-        name=stored.name,
-        message=stored.message,
-    )

@@ -1,27 +1,11 @@
 """Requests Expo's receipts. The tickets of many broker messages share one request."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
-from typing import Protocol, runtime_checkable
+from collections.abc import Sequence
 
 from tidings.delivery.outcome import Answer, Refused
 from tidings.kit.batching import Batcher
-
-
-@runtime_checkable
-class GivesReceipts(Protocol):
-    """A provider whose receipts contain the final outcome of pushes."""
-
-    @property
-    def name(self) -> str:
-        """The provider's name in the providers file."""
-
-    @property
-    def most(self) -> int:
-        """The maximum number of tickets in one request."""
-
-    async def receipts(self, tickets: Sequence[str]) -> Mapping[str, Answer] | Refused:
-        """The outcome of each push, by its ticket. Unknown ones are left out."""
+from tidings.push.providers.expo.provider import ExpoProvider
 
 
 class NoReceipts(Exception):
@@ -35,7 +19,7 @@ class NoReceipts(Exception):
 class ReceiptsClient:
     """Requests receipts from one provider. During a request, the tickets for the next one are collected."""
 
-    def __init__(self, provider: GivesReceipts) -> None:
+    def __init__(self, provider: ExpoProvider) -> None:
         self._provider = provider
         self._batches: Batcher[str, Answer | None] = Batcher(self._ask, max_size=provider.most)
 

@@ -31,7 +31,7 @@ class Tickets:
     def __init__(self, broker: Broker, providers: Container[str], seconds: float) -> None:
         self._broker = broker
         self._providers = providers
-        self._wait = timedelta(seconds=seconds)
+        self._seconds = seconds
         self._batches: Batcher[TakenPush, None] = Batcher(self._keep_new, max_size=PUSHES_PER_REPORT)
 
     def ticket(self, taken: ProviderAccepted) -> str | None:
@@ -40,7 +40,7 @@ class Tickets:
 
     def first_wait(self, ticket: PushTicket) -> float:
         """The seconds until a ticket's receipt is first requested. They double with each retry."""
-        return self._wait.total_seconds() * (1 << ticket.retries)
+        return self._seconds * (1 << ticket.retries)
 
     async def keep(self, push: TakenPush) -> None:
         """Publish a push's tickets, and return when they are durable.
@@ -56,13 +56,10 @@ class Tickets:
         Raises:
             BrokerUnavailable: the pushes are not durable.
         """
-        await self._publish(timedelta(seconds=seconds), pushes)
-
-    async def _keep_new(self, pushes: list[TakenPush]) -> Sequence[None]:
-        await self._publish(self._wait, pushes)
-        return [None] * len(pushes)
-
-    async def _publish(self, wait: timedelta, pushes: Sequence[TakenPush]) -> None:
-        report = TicketReport(ask_at=now() + wait, pushes=list(pushes))
+        report = TicketReport(ask_at=now() + timedelta(seconds=seconds), pushes=list(pushes))
         message = Message(str(new_id()), msgspec.json.encode(report), trace_headers())
         await self._broker.publish(TICKETS_QUEUE, [message])
+
+    async def _keep_new(self, pushes: list[TakenPush]) -> Sequence[None]:
+        await self.keep_for(self._seconds, pushes)
+        return [None] * len(pushes)

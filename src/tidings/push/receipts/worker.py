@@ -1,7 +1,7 @@
 """Reads tickets from the queue, requests their receipts, and reports them to the timelines."""
 
 import asyncio
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager
 from datetime import timedelta
 from uuid import UUID
@@ -11,13 +11,10 @@ import structlog
 from prometheus_client import Counter
 
 from tidings.client.http import RemoteUnavailable
-from tidings.client.internal.users import UsersClient
 from tidings.contracts.push import PushTicket, TakenPush, TicketReport
 from tidings.contracts.queues import TICKETS_QUEUE
 from tidings.delivery.messages import read_message
 from tidings.delivery.outcome import Answer, Refused
-from tidings.delivery.quoted_secrets import QuotedSecrets
-from tidings.delivery.reporter import Reporter
 from tidings.delivery.worker import ChannelRuntime
 from tidings.kit.broker.port import (
     Acknowledge,
@@ -29,7 +26,8 @@ from tidings.kit.broker.port import (
     consuming,
 )
 from tidings.kit.ids import now
-from tidings.push.receipts.client import GivesReceipts, NoReceipts, ReceiptsClient
+from tidings.push.providers.expo.provider import ExpoProvider
+from tidings.push.receipts.client import NoReceipts, ReceiptsClient
 from tidings.push.receipts.events import events_of, outcome_label, still_open
 from tidings.push.receipts.retries import ThrottledPushes
 from tidings.push.receipts.tickets import Tickets
@@ -51,44 +49,17 @@ RECEIPTS = Counter(
 log = structlog.get_logger(__name__)
 
 
-class DeviceNotes:
-    """Removes devices that no longer exist according to a receipt."""
-
-    def __init__(self, users: UsersClient) -> None:
-        self._users = users
-
-    async def note(self, user_id: UUID, ticket: PushTicket, refused: Refused) -> None:
-        """Remove the device, unless it was registered again after the push."""
-        if not refused.dead:
-            return
-        contact = await self._users.contact(str(user_id))
-        tokens = contact.tokens if contact else []
-        device = next((one for one in tokens if one.id == ticket.device_id), None)
-        if device is None or (device.last_seen or device.created_at) > ticket.at:
-            return
-        await self._users.remove_token(user_id, device.id, reason=refused.detail[:200])
-        log.info("token_removed", token_id=str(device.id), provider=refused.provider)
-
-
 class TicketsConsumer:
     """The handler of the tickets queue. Handling a message twice causes no error."""
 
-    def __init__(
-        self,
-        asking: Mapping[str, ReceiptsClient],
-        tickets: Tickets,
-        *,
-        devices: DeviceNotes,
-        throttled: ThrottledPushes,
-        reporter: Reporter,
-        quotes: QuotedSecrets,
-    ) -> None:
-        self._asking = asking
+    def __init__(self, providers: Sequence[ExpoProvider], tickets: Tickets, runtime: ChannelRuntime) -> None:
+        given = runtime.collaborators
+        self._asking = {provider.name: ReceiptsClient(provider) for provider in providers}
         self._tickets = tickets
-        self._devices = devices
-        self._throttled = throttled
-        self._reporter = reporter
-        self._quotes = quotes
+        self._throttled = ThrottledPushes(runtime.pipeline, tickets, given.reporter)
+        self._users = given.users
+        self._reporter = given.reporter
+        self._quotes = given.quotes
 
     async def __call__(self, delivery: Delivery) -> Settlement:
         """Request the receipts of one report, unless it is too early.
@@ -122,7 +93,7 @@ class TicketsConsumer:
         ]
         for push, ticket, receipt in known:
             if isinstance(receipt, Refused):
-                await self._devices.note(push.user_id, ticket, receipt)
+                await self._remove_if_dead(push.user_id, ticket, receipt)
         events = [event for push in pushes for event in events_of(push, receipts)]
         await self._reporter.report(*await self._quotes.hidden(events))
         left = [one for push in pushes if (one := still_open(push, receipts))]
@@ -136,6 +107,18 @@ class TicketsConsumer:
             _give_up(left)
         for _, ticket, receipt in known:
             RECEIPTS.labels(ticket.provider, outcome_label(receipt)).inc()
+
+    async def _remove_if_dead(self, user_id: UUID, ticket: PushTicket, refused: Refused) -> None:
+        """Remove a device that no longer exists, unless it was registered again after the push."""
+        if not refused.dead:
+            return
+        contact = await self._users.contact(str(user_id))
+        tokens = contact.tokens if contact else []
+        device = next((one for one in tokens if one.id == ticket.device_id), None)
+        if device is None or (device.last_seen or device.created_at) > ticket.at:
+            return
+        await self._users.remove_token(user_id, device.id, reason=refused.detail[:200])
+        log.info("token_removed", token_id=str(device.id), provider=refused.provider)
 
     async def _retried(self, push: TakenPush, receipts: dict[str, Answer]) -> TakenPush:
         """The push with the tickets of its retries. Only final outcomes stay in `receipts`."""
@@ -166,18 +149,11 @@ class TicketsConsumer:
 
 
 def consuming_tickets(
-    providers: Sequence[GivesReceipts], tickets: Tickets, runtime: ChannelRuntime
+    providers: Sequence[ExpoProvider], tickets: Tickets, runtime: ChannelRuntime
 ) -> AbstractAsyncContextManager[None]:
     """Request receipts for as long as the block runs."""
     given = runtime.collaborators
-    handler = TicketsConsumer(
-        {provider.name: ReceiptsClient(provider) for provider in providers},
-        tickets,
-        devices=DeviceNotes(given.users),
-        throttled=ThrottledPushes(runtime.pipeline, tickets, given.reporter),
-        reporter=given.reporter,
-        quotes=given.quotes,
-    )
+    handler = TicketsConsumer(providers, tickets, runtime)
     limit = given.settings.shutdown_seconds
     return consuming(given.broker, TICKETS_QUEUE, handler, concurrency=CONCURRENCY, limit=limit)
 

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from html import escape
 from typing import Any
@@ -89,9 +90,17 @@ def compile_content(content: TemplateContent, partials: Mapping[str, str]) -> Co
         variables=reader.required_variables(),
         # As they were written, so that a changed one is noticed; what is imported is still to be read.
         partials={name: imported.get(name, partials[name]) for name in sorted(compiler.used)},
-        warnings=list(reader.warnings()),
+        warnings=[*reader.warnings(), *not_compiled(forms)],
         provided=[name for name in reader.provided_variables() if name not in _declared(content.schema)],
     )
+
+
+def not_compiled(forms: Mapping[str, LocalForms]) -> Iterator[RenderWarning]:
+    """Warnings about the parts of the emails that could not be compiled."""
+    for locale, local in forms.items():
+        for words in local.email.ignored if local.email else ():
+            message = f"the email ({locale}) {words}"
+            yield RenderWarning(code="not_compiled", field=f"$.content.{locale}.email", message=message)
 
 
 def _declared(schema: Mapping[str, Any] | None) -> set[str]:
@@ -148,25 +157,50 @@ class _Compiler:
     def _form(self, place: Place, source: Source) -> Form:
         written = source.fields()
         sources = {field: self._expanded(place, field, text) for field, text in written.items()}
-        return source.compiled(self._with_page(place, sources, written))
+        if sources.keys().isdisjoint(_PAGES):
+            sources.pop("preheader", None)
+            return source.compiled(sources)
+        return self._email(place, source, sources, written)
 
-    def _with_page(self, place: Place, sources: dict[str, str], written: Mapping[str, str]) -> dict[str, str]:
-        """With MJML translated, CSS inlined, the preheader in the page, and a text form.
+    def _email(
+        self, place: Place, source: Source, sources: dict[str, str], written: Mapping[str, str]
+    ) -> Form:
+        """The form with MJML translated, CSS inlined, the preheader in the page, and a text.
 
         `written` are the sources before their expansion.
         """
         preheader, mjml, sheet = sources.pop("preheader", None), sources.pop("mjml", None), None
+        lost, exact = list[str](), True
         if mjml is not None:
             try:
-                sources["html"], sheet = translate_mjml(mjml)
+                sources["html"], sheet, lost = translate_mjml(mjml)
             except MjmlError as error:
                 message = _with_origin(str(error), written["mjml"], self._partials)
                 sources["html"] = self._fault(place, "mjml", message)
-        if (html := sources.get("html")) is not None:
-            html = self._styled(place, html, sheet)
-            sources["text"] = text_from_html(html) if "text" not in sources else sources["text"]
-            sources["html"] = _with_preheader(html, preheader) if preheader else html
-        return sources
+        html = self._styled(place, sources["html"], sheet)
+        if "text" not in sources:
+            sources["text"], exact = text_from_html(html)
+        sources["html"] = _with_preheader(html, preheader) if preheader else html
+        ignored = list(self._ignored(html, lost))
+        return msgspec.structs.replace(source.compiled(sources), text_late=not exact, ignored=ignored)
+
+    def _ignored(self, html: str, lost: list[str]) -> Iterator[str]:
+        if lost:
+            yield (
+                f"has {lost[0]} where MJML ignores it. MJML calculates with widths and paddings before "
+                "the values are known. Write a number, or choose between whole elements with {% if %}"
+            )
+        macros = Expansion(self._partials)
+        with suppress(ExpansionError):  # it is a fault already, or MJML made the source too long
+            macros.expand(html)
+        elements = (
+            piece.name for one in (html, *macros.used.values()) if "<mj-" in one for piece in pieces(one)
+        )
+        if name := next((name for name in elements if name.startswith("mj-")), None):
+            yield (
+                f"sends <{name}> as it is, because MJML is not compiled in HTML or in an imported macro. "
+                "Write it among the other MJML elements, or insert it with {% include %}"
+            )
 
     def _styled(self, place: Place, html: str, sheet: str | None) -> str:
         try:

@@ -3,24 +3,31 @@
 The source itself is never parsed and written again: a parser would move what stands between the rows
 of a table, and drop tags that a branch opens. The parser sees a shadow of it (elements, attributes and
 style sheets without template tags); what it finds for each element is put into the source. The style
-sheets stay too: media queries, dark mode and states such as `:hover` cannot be inlined.
+sheets stay too: media queries, dark mode and states such as `:hover` cannot be inlined. Nor can rules
+that depend on the values (`varying_css`).
 """
 
 from collections.abc import Iterator
+from html import escape
 from html.parser import HTMLParser
 
 from css_inline import CSSInliner, InlineError
 
-from tidings.rendering.markup import VOID, Attribute, Piece, names, pieces
+from tidings.rendering.markup import Attribute, Piece, pieces, prints_markup
 from tidings.rendering.tags import TAGS
 from tidings.templates.compiling.tags import Tokens
+from tidings.templates.compiling.varying_css import (
+    END_BY_THEMSELVES,
+    MOVES,
+    VARIES,
+    certain,
+    probes,
+    unsettled,
+)
 
 MAX_DEPTH = 1_000
 """Elements inside one another. The parser looks through all that are open for each new one."""
 
-_END_BY_THEMSELVES = VOID | names(
-    "body colgroup dd dt head html li optgroup option p rp rt tbody td tfoot th thead tr"
-)
 _MARK = "data-tidings-element"
 _INLINER = CSSInliner(load_remote_stylesheets=False)
 _QUOTE = '"'
@@ -35,9 +42,9 @@ class NestedTooDeep(ValueError):
 def inline_css(source: str, sheet: str | None = None) -> str:
     """The source with the rules of its `<style>` elements in the `style` of the elements they select.
 
-    With `sheet`, the rules of that style sheet alone. Left alone are elements that a template tag gives
-    another class, id or attributes from render to render, and style sheets that hold statements or are
-    for some media only. No style sheet is fetched.
+    With `sheet`, the rules of that style sheet alone; it is added to the head if some render may need it.
+    Left alone are elements that a template tag gives another class, id or attributes from render to render,
+    and style sheets that hold statements or are for some media only. No style sheet is fetched.
 
     Raises:
         NestedTooDeep: it has more than `MAX_DEPTH` elements inside one another.
@@ -47,18 +54,24 @@ def inline_css(source: str, sheet: str | None = None) -> str:
     if not any(sheets):
         return source
     tokens = Tokens(source + "".join(sheets))
-    shadow = [f"<style>{tokens.hide_all(each)}</style>" for each in sheets] + list(_shadow(found))
+    hidden, elements = [tokens.hide_all(each) for each in sheets], "".join(_shadow(found, source))
+    if MOVES in elements or VARIES in elements:
+        hidden += [probes(each) for each in hidden]
     styles = _Styles()
     try:
-        styles.feed(_INLINER.inline("".join(shadow)))
+        styles.feed(_INLINER.inline("".join(f"<style>{each}</style>" for each in hidden) + elements))
     except InlineError:  # a style sheet that cannot be read is left to the mail clients
         return source
-    written, at = [], 0
+    written, at, whole = [], 0, not (prints_markup(source) or any(map(_varies, found)))
     for number, style in sorted(styles.by_element.items()):
-        begin, end, text = _styled(found[number], style, tokens)
-        written += [source[at:begin], text]
-        at = end
-    return "".join([*written, source[at:]])
+        kept = certain(style)
+        whole &= kept == style
+        if kept:
+            begin, end, text = _styled(found[number], kept, tokens)
+            written += [source[at:begin], text]
+            at = end
+    html = "".join([*written, source[at:]])
+    return html.replace("</head>", f"<style>{sheet}</style></head>", 1) if sheet and not whole else html
 
 
 class _Styles(HTMLParser):
@@ -74,40 +87,44 @@ class _Styles(HTMLParser):
             self.by_element[int(number)] = style
 
 
-def _shadow(found: list[Piece]) -> Iterator[str]:
+def _shadow(found: list[Piece], source: str) -> Iterator[str]:
     """The elements without text. Those that are to be styled carry their position in `found`."""
-    depth = 0
+    depth, (moving, optional) = 0, unsettled(found, source)
     for number, piece in enumerate(found):
-        if piece.name not in _END_BY_THEMSELVES:
+        if piece.name not in END_BY_THEMSELVES:
             depth = max(0, depth + {"start": 1, "end": -1}.get(piece.kind, 0))
             if depth > MAX_DEPTH:
                 raise NestedTooDeep(f"its elements are nested more than {MAX_DEPTH:,} levels deep")
         if piece.kind == "start":
-            yield f"<{piece.name}{_shadow_head(piece, number)}>"
+            head = _shadow_head(piece, number, optional=number in optional)
+            yield f"<{piece.name} {MOVES if number in moving else ''}{head}>"
         elif piece.kind == "end":
             yield f"</{piece.name}>"
 
 
-def _shadow_head(piece: Piece, number: int) -> str:
-    attributes = list(piece.attributes())
-    if any(_varies(attribute) for attribute in attributes):
-        return ""
-    kept = [_without_tags(attribute) for attribute in attributes if attribute.name != "style"]
-    return "".join([*kept, f' {_MARK}="{number}"', "/" if piece.head.endswith("/") else ""])
+def _shadow_head(piece: Piece, number: int, *, optional: bool) -> str:
+    attributes = [attribute for attribute in piece.attributes() if attribute.name != "style"]
+    given = {attribute.name for attribute in attributes}
+    varying = given if "" in given else {one.name for one in attributes if TAGS.search(one.value)}
+    kept = [f" {one.name}={one.value or _QUOTE * 2}" for one in attributes if one.name not in varying]
+    kept += [] if "" in given else [f' {name}=""' for name in varying]
+    varying |= _SELECTED_BY if optional else set()
+    kept += [f' {VARIES}="{escape(" ".join(varying))}"'] if varying else []
+    kept += [] if _varies(piece) else [f' {_MARK}="{number}"']
+    return "".join([*kept, "/" if piece.head.endswith("/") else ""])
 
 
-def _varies(attribute: Attribute) -> bool:
+def _varies(piece: Piece) -> bool:
+    return "{" in piece.head and any(map(_selects_differently, piece.attributes()))
+
+
+def _selects_differently(attribute: Attribute) -> bool:
     tags = TAGS.findall(attribute.value)
     return (
         not attribute.name
         or (attribute.name in _SELECTED_BY and bool(tags))
         or (attribute.name != "style" and any(tag.startswith("{%") for tag in tags))
     )
-
-
-def _without_tags(attribute: Attribute) -> str:
-    value = TAGS.sub("", attribute.value)
-    return f" {attribute.name}={value}" if value else f" {attribute.name}"
 
 
 def _is_sheet(piece: Piece) -> bool:

@@ -1,16 +1,18 @@
 """MJML to html, with the template tags in it kept where they were.
 
 A statement between sections or columns is hidden from the translator in a comment; anywhere else a
-tag is hidden as a word. Fonts are only fetched by the reader's mail client where the source names one.
+tag is hidden as a word. So is the HTML in text elements, because the translator would drop the white space
+between its elements. Fonts are only fetched by the reader's mail client where the source names one.
 """
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import cache
 from xml.parsers import expat
 
 import mrml
 
-from tidings.rendering.markup import VOID, names, pieces
+from tidings.rendering.markup import VOID, Piece, names, pieces
 from tidings.rendering.tags import TAGS, is_statement
 from tidings.templates.compiling.tags import Tokens
 
@@ -22,6 +24,9 @@ _INCLUDES = mrml.ParserOptions(include_loader=mrml.noop_loader())
 _POSITION = re.compile(r" in root template(?: at position (\d+):\d+)?")
 _XML_PLACE = re.compile(r": line (\d+), column \d+")
 _ENTITY = re.compile(r"&[^<;\s]*;?")
+_END_OF_CELL = "<!--[if mso | IE]></td>"
+_VALUE = re.compile(r"\"[^\"]*+\"|'[^']*+'")
+_ESCAPED = re.compile(r'(?:["\\]|[^ -~])++')
 _WITH_TEXT = names(
     "mj-accordion-text mj-accordion-title mj-button mj-navbar-link mj-preview mj-raw mj-social-element"
     " mj-style mj-table mj-text mj-title"
@@ -37,13 +42,13 @@ class MjmlError(ValueError):
     """The source is not MJML. The message begins with the line, where that is known."""
 
 
-def translate_mjml(source: str) -> tuple[str, str]:
-    """The html that the MJML stands for, and the style sheet of its `<mj-style inline="inline">`.
+def translate_mjml(source: str) -> tuple[str, str, list[str]]:
+    """The html for the MJML, the style sheet of its `<mj-style inline="inline">`, and the expressions lost.
 
     mrml would inline that sheet by parsing the html and writing it again, which moves tags in tables.
 
     Raises:
-        MjmlError: it is not MJML, or a template tag stands where MJML drops it.
+        MjmlError: it is not MJML, or a statement stands where MJML drops it.
     """
     tokens = Tokens(source)
     bare, sheet = _without_inline_styles(source)
@@ -52,15 +57,16 @@ def translate_mjml(source: str) -> tuple[str, str]:
         html = mrml.to_html(hidden, _INCLUDES, _OPTIONS).content
     except OSError as error:  # what mrml raises for anything it cannot read
         raise MjmlError(_error_message(str(error), hidden, tokens)) from error
-    lost = [tag for tag in tokens.lost(html) if is_statement(tag)]
-    if lost:
-        line = source[: source.index(lost[0])].count("\n") + 1
+    html = html.replace(f"</a>{_END_OF_CELL}", f"</a> {_END_OF_CELL}")  # mrml joins the links of a navbar
+    lost = [tag for tag in tokens.lost(html) if tag.startswith("{")]
+    if statement := next(filter(is_statement, lost), None):
+        line = source[: source.index(statement)].count("\n") + 1
         raise MjmlError(
-            f"line {line}: MJML ignores {lost[0]} in this place. Put it in an mj-raw or a text element"
+            f"line {line}: MJML ignores {statement} in this place. Put it in an mj-raw or a text element"
         )
     for comment in (f"<!--{tokens.pattern.pattern}-->", tokens.pattern.pattern):
         html = re.sub(comment, tokens.tag, html)
-    return html, sheet
+    return html, sheet, lost
 
 
 def _without_inline_styles(source: str) -> tuple[str, str]:
@@ -80,14 +86,21 @@ def _without_inline_styles(source: str) -> tuple[str, str]:
 
 
 def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
-    """The source with tags as words, and elements that html need not close (`<br>`) closed."""
+    """The source with tags and HTML as words, and elements that html need not close (`<br>`) closed."""
     inside, at, depth = "", 0, 0
+    same_word = cache(tokens.hide)  # mrml compares the names of classes and fonts
     for piece in pieces(source):
-        yield source[at : piece.begin]
+        between = source[at : piece.begin]
+        # Between its own elements, mrml only accepts white space that begins with a line feed.
+        is_gap = not inside and between.isspace() and (piece.name.startswith("mj") or piece.kind == "comment")
+        yield "\n" * between.count("\n") if is_gap else between
         at = piece.end
         written = source[piece.begin : piece.end]
         if piece.kind == "tag":
             yield _word(written, tokens, bare=bool(inside))
+            continue
+        if inside and not piece.name.startswith("mj-"):
+            yield tokens.hide(_closed(piece, written))
             continue
         if piece.name.startswith("mj-"):
             _known(piece.name, source, piece.begin)
@@ -101,8 +114,21 @@ def _hidden(source: str, tokens: Tokens) -> Iterator[str]:
             inside = ""
         elif piece.kind == "start" and piece.name in VOID and not written.endswith("/>"):
             written = f"{written.removesuffix('>')}/>"
-        yield TAGS.sub(lambda tag: _word(tag[0], tokens, bare=True), written)
+        written = TAGS.sub(lambda tag: _word(tag[0], tokens, bare=True), written)
+        yield _VALUE.sub(lambda value: _protected(value[0], same_word), written) if piece.head else written
     yield source[at:]
+
+
+def _closed(piece: Piece, written: str) -> str:
+    """The piece as HTML, in which `<td/>` would stay open."""
+    is_empty = piece.kind == "start" and piece.name not in VOID and written.endswith("/>")
+    return f"{written[:-2]}></{piece.name}>" if is_empty else written
+
+
+def _protected(value: str, hide: Callable[[str], str]) -> str:
+    """A value in quotes, with words for the characters that mrml would escape with a backslash."""
+    text = _ESCAPED.sub(lambda found: hide(found[0].replace('"', "&quot;")), value[1:-1])
+    return f'"{text}"'
 
 
 def _word(tag: str, tokens: Tokens, *, bare: bool) -> str:

@@ -8,6 +8,7 @@ from tidings.contracts.contents import Form, Rendered, RenderWarning
 from tidings.contracts.templates import CompiledTemplate
 from tidings.rendering import PROVIDED, TemplateReader
 from tidings.rendering.source import path_to
+from tidings.templates.compiling.content import not_compiled
 
 
 def render_warnings(
@@ -22,6 +23,7 @@ def render_warnings(
         *_unused(reader, variables),
         *_forms(template, reader, rendered, required=required_category),
         *reader.warnings(rendered.locales),
+        *not_compiled({locale: template.forms[locale] for locale in rendered.locales.values()}),
         *_messages(rendered),
     ]
 

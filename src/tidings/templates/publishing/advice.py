@@ -1,4 +1,4 @@
-"""Warnings from rendering the sample of a version that is published."""
+"""Warnings about a version that is published, most of them from rendering its sample."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
@@ -44,6 +44,17 @@ def missing_defaults(template: CompiledTemplate, content: TemplateContent) -> It
                 yield RenderWarning(
                     code="missing_default", field=path_to(locale, channel, name), message=message
                 )
+
+
+def changed_partials(version: int, old: Mapping[str, str], new: Mapping[str, str]) -> Iterator[RenderWarning]:
+    """Warnings about the partials that a rollback to `version` has not restored."""
+    for name in sorted(old.keys() & new.keys()):
+        if old[name] != new[name]:
+            message = (
+                f"The partial {name} has changed since version {version}, and was not restored. "
+                "To undo that change too, edit the partial and publish the template again"
+            )
+            yield RenderWarning(code="partial_changed", field="$.version", message=message)
 
 
 def _too_long(template: CompiledTemplate, content: TemplateContent) -> Iterator[RenderWarning]:

@@ -157,7 +157,10 @@ async def roll_back(
     request: AuthenticatedRequest,
     if_match: IfMatch = None,
 ) -> Response[Template]:
-    """Publishes the content of an older version again as a new version, with the current partials."""
+    """Publishes the content of an older version again as a new version, with the current partials.
+
+    The warning `partial_changed` names each partial that has changed since that version.
+    """
     rolled_back = await publishing.roll_back(
         template_id_in(template_id), data.version, if_match, actor=request.user.owner, publication=data
     )

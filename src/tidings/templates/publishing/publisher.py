@@ -22,7 +22,7 @@ from tidings.templates.errors import (
 )
 from tidings.templates.partials.store import PartialStore
 from tidings.templates.processes import TemplateProcesses
-from tidings.templates.publishing.advice import compile_with_advice
+from tidings.templates.publishing.advice import changed_partials, compile_with_advice
 from tidings.templates.publishing.store import HeldTemplate, PublishingStore
 
 
@@ -101,12 +101,15 @@ class TemplatePublisher:
         actor: str,
         publication: Publication | None = None,
     ) -> Template:
-        """Publish the content of an older version as the next one, with the current partials."""
+        """Publish the content of an older version as the next one, with the current partials.
+
+        It warns about partials that have changed since that version.
+        """
         source = await self._store.version(template_id, version)
         if source is None:
             raise await self._absent(template_id, version)
         detail = {"rolled_back_to": version}
-        return await self.replace(
+        restored = await self.replace(
             template_id,
             content_of(source.template),
             if_match,
@@ -114,6 +117,9 @@ class TemplatePublisher:
             publication=publication,
             detail=detail,
         )
+        published = TEMPLATE.found(await self._store.version(template_id, restored.version), template_id)
+        warnings = [*restored.warnings, *changed_partials(version, source.partials, published.partials)]
+        return msgspec.structs.replace(restored, warnings=warnings)
 
     async def save_draft(
         self,

@@ -35,6 +35,7 @@ from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Options, read_csv, read_ndjson
 from tidings.users.imports.headers import outline, read_corrections
 from tidings.users.imports.lines import XLSX, Chunks, Line, read_lines
+from tidings.users.imports.overlaps import Overlaps
 from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.store import ImportStore
 from tidings.users.imports.suppressed import SuppressionRow
@@ -143,16 +144,16 @@ async def import_users(
     """
     dry_run = dry_run or is_dry_run(request)
     upload, report = request.stream(), Report(_most_rows(request, max_rows), {} if with_rejected else None)
-    lines = _lines(request, upload, workbooks, sheet)
+    lines = _lines(request, upload, workbooks, sheet, report)
     if audience is not None:
         await import_store.check_audience(audience)
     phones, corrections = _phones(phone_country or phone_numbers.country), read_corrections(column or ())
     options = Options(phones, other_columns, date_order, decimal_mark, corrections)
     rows = (read_ndjson if request.content_type[0] == NDJSON else read_csv)(lines, options, report)
     store = (
-        partial(import_store.dry_run, forecast=ImportForecast())
+        partial(import_store.dry_run, overlaps=Overlaps(), forecast=ImportForecast())
         if dry_run
-        else partial(import_store.store, actor=request.user.owner, audience=audience)
+        else partial(import_store.store, overlaps=Overlaps(), actor=request.user.owner, audience=audience)
     )
     return await answer_to(upload, import_rows(rows, store, report, dry_run=dry_run))
 
@@ -174,7 +175,7 @@ async def outline_user_import(
     upload = request.stream()
     async with refusing(upload):
         try:
-            found = await outline(_lines(request, upload, workbooks, sheet))
+            found = await outline(_lines(request, upload, workbooks, sheet, Report()))
         except SheetNeeded as error:
             found = ImportOutline(sheets=error.sheets)
     await drain(upload)
@@ -208,7 +209,8 @@ async def import_suppressions(
     """
     dry_run = dry_run or is_dry_run(request)
     upload, report, seen = request.stream(), Report(_most_rows(request)), set[str]()
-    lines, phones = _lines(request, upload, workbooks, sheet), _phones(phone_country or phone_numbers.country)
+    lines = _lines(request, upload, workbooks, sheet, report)
+    phones = _phones(phone_country or phone_numbers.country)
 
     async def store(rows: Sequence[SuppressionRow], import_id: UUID) -> Stored:
         entries = [entry for row in rows for entry in row.entries]
@@ -253,11 +255,11 @@ def _most_rows(request: AuthenticatedRequest, asked: int | None = None) -> int:
 
 
 def _lines(
-    request: AuthenticatedRequest, upload: Chunks, workbooks: Workbooks, sheet: str | None
+    request: AuthenticatedRequest, upload: Chunks, workbooks: Workbooks, sheet: str | None, report: Report
 ) -> AsyncIterator[Line]:
     media_type, parameters = request.content_type
     if media_type == XLSX:
-        return workbooks.lines(upload, sheet)
+        return workbooks.lines(upload, sheet, report)
     if media_type not in {NDJSON, CSV}:
         raise unsupported()
     return (csv_lines if media_type == CSV else read_lines)(upload, parameters.get("charset"))

@@ -10,7 +10,7 @@ from uuid import UUID
 import msgspec
 
 from tidings.contracts.users import ImportColumn, ImportCounts, ImportEvent, ImportFault, ImportSummary
-from tidings.contracts.users.imports import NOT_IMPORTED
+from tidings.contracts.users.imports import NOT_IMPORTED, Adjustment
 from tidings.kit.errors import FieldFault, NotFound, Unavailable
 from tidings.kit.ids import new_id
 from tidings.users.imports.lines import Unreadable, UnreadableImport
@@ -22,6 +22,12 @@ MAX_ROWS = 100_000
 MAX_TABLE_ROWS = 250_000
 """More than for NDJSON, which comes from programs that can split it."""
 MOST_GUESSES = 100
+MOST_WARNINGS = 100
+"""The number of warnings for each kind of adjustment. The summary counts the others too."""
+_MOST_WARNINGS_OF: dict[str, int] = {
+    Adjustment.DROPPED_PHONES: MAX_TABLE_ROWS,
+    Adjustment.EXPIRING_SUPPRESSIONS: 1,
+}
 
 
 class ReadRow(Protocol):
@@ -36,8 +42,8 @@ class ReadRow(Protocol):
         """The line's errors; empty if it can be stored."""
 
     @property
-    def notes(self) -> Sequence[FieldFault]:
-        """Warnings about what is left out of a line that is stored."""
+    def notes(self) -> Sequence[ImportFault]:
+        """The line's adjustments. A line with errors only has one if a part of it is stored anyway."""
 
     @property
     def guesses(self) -> Sequence[FieldFault]:
@@ -53,10 +59,11 @@ Row = TypeVar("Row", bound=ReadRow)
 
 @dataclass(frozen=True, slots=True)
 class Stored:
-    """The numbers of items that a batch created and updated."""
+    """The numbers of items that a batch created and updated, and the adjustments that it made."""
 
     created: int
     updated: int
+    notes: Sequence[ImportFault] = ()
 
 
 @dataclass(slots=True)
@@ -71,10 +78,25 @@ class Report:
     rejected_separator: str | msgspec.UnsetType = msgspec.UNSET
     warnings: list[ImportFault] = field(default_factory=list)
     columns: Callable[[], list[ImportColumn]] = list
+    adjustments: Counter[str] = field(default_factory=Counter)
+    _warned: Counter[str] = field(default_factory=Counter)
+
+    def adjust(self, warning: ImportFault, count: int = 1) -> None:
+        """Count an adjustment by the `kind` of its warning, and warn. Every adjustment comes through here."""
+        kind = str(warning.kind)
+        self.adjustments[kind] += count
+        self._warned[kind] += 1
+        if self._warned[kind] <= _MOST_WARNINGS_OF.get(kind, MOST_WARNINGS):
+            self.warnings.append(warning)
+
+
+def note(kind: Adjustment, line: int, message: str, path: str = "$") -> ImportFault:
+    """The warning about an adjustment. Without a `path`, it is about the file, not only about this line."""
+    return ImportFault(line=line, field=path, message=message, kind=kind)
 
 
 Store = Callable[[Sequence[Row], UUID], Awaitable[Stored]]
-"""Stores rows without errors, all or none, under the id of their import."""
+"""Stores rows, all or none, under the id of their import."""
 
 
 async def import_rows(
@@ -97,8 +119,9 @@ async def import_rows(
         if isinstance(end, UnreadableImport) and not counts.lines:
             raise end
         good = [row for row in batch if not row.faults]
+        kept = [row for row in batch if not row.faults or row.notes]
         try:
-            stored = await store(good, import_id) if good else Stored(created=0, updated=0)
+            stored = await store(kept, import_id) if kept else Stored(created=0, updated=0)
         except (Unavailable, NotFound) as error:
             yield _ended(batch[0].line, error.detail)
             break
@@ -108,10 +131,10 @@ async def import_rows(
             updated=counts.updated + stored.updated,
             failed=counts.failed + len(batch) - len(good),
         )
-        counted.update(name for row in good for name in row.counted)
+        counted.update(name for row in kept for name in row.counted)
         guessed = (_at(row, guess) for row in good for guess in row.guesses)
         guesses += islice(guessed, MOST_GUESSES - len(guesses))
-        for event in _remarks(batch, report):
+        for event in _remarks(batch, stored, report):
             yield event
         if batch:
             yield ImportEvent(progress=counts)
@@ -127,17 +150,21 @@ async def import_rows(
             **msgspec.structs.asdict(counts),
             **counted,
             guesses=guesses or msgspec.UNSET,
+            dropped_phones=report.adjustments[Adjustment.DROPPED_PHONES] or msgspec.UNSET,
+            adjustments=dict(report.adjustments) or msgspec.UNSET,
             rejected_separator=report.rejected_separator,
         )
     )
 
 
-def _remarks(batch: Sequence[ReadRow], report: Report) -> Iterator[ImportEvent]:
+def _remarks(batch: Sequence[ReadRow], stored: Stored, report: Report) -> Iterator[ImportEvent]:
+    for one in (*stored.notes, *(one for row in batch for one in row.notes)):
+        report.adjust(one)
     while report.warnings:
         yield ImportEvent(warning=report.warnings.pop(0))
     for row in batch:
         yield from (ImportEvent(error=_at(row, fault)) for fault in row.faults)
-        yield from (ImportEvent(warning=_at(row, one)) for one in (*row.notes, *row.guesses))
+        yield from (ImportEvent(warning=_at(row, one)) for one in row.guesses)
         if report.rejected:
             yield from (ImportEvent(rejected=cells) for cells in report.rejected.pop(row.line, ()))
 

@@ -1,5 +1,6 @@
 """Reads the rows of CSV files, in RFC 4180 and with the usual deviations."""
 
+import asyncio
 import csv
 import re
 from collections import deque
@@ -11,6 +12,7 @@ from tidings.users.imports.lines import MAX_LINE, TOO_LONG, Line
 MOST_AGAIN = 100_000
 """Number of lines that are read a second time if a quotation mark is never closed."""
 
+_LINES_AT_ONCE = 200
 _QUOTED = r'"[^"]*+(?:""[^"]*+)*+'
 """A quoted cell up to the closing quotation mark. Doubled ones belong to the cell."""
 
@@ -63,6 +65,8 @@ async def read_rows(
     """
     quotes, again, left = Quotes(separator), deque[Line](), MOST_AGAIN
     while (first := await _next(again, lines)) is not None:
+        if first.number % _LINES_AT_ONCE == 0:
+            await asyncio.sleep(0)  # a sheet can end in a million empty rows, which no caller sees
         taken, size = [first], len(first.text)
         inside = quotes.left_open(first.text)
         while inside and left > 0 and size <= MAX_LINE and (more := await _next(again, lines)) is not None:

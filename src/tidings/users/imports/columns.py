@@ -2,13 +2,14 @@
 
 import csv
 import re
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME
 from tidings.users.imports.cells import split
-from tidings.users.imports.lines import Line, UnreadableImport
+from tidings.users.imports.lines import Line, UnreadableImport, chained
 from tidings.users.imports.names import (
     ATTRIBUTE,
     CONSENT,
@@ -30,11 +31,14 @@ SEPARATORS = ",;\t|"
 MOST_NAMED = 50
 MOST_ABOVE = 20
 """Number of lines that can precede the header, such as a title, a date or an author."""
+IDENTIFYING = frozenset({"external_id", "email", "phone", "token"})
 IGNORED = ""
 """The field of an ignored column."""
 
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
 """A first line that tells Excel the separator."""
+_VALUE = re.compile(r"[-+\d ()./]+")
+"""A number, a date or a phone number. It shows that its line has data, and is not the header."""
 _PARTS: dict[str, str] = {ColumnPart.GIVEN_NAME: FIRST_NAME, ColumnPart.FAMILY_NAME: LAST_NAME}
 _BESIDE = {
     ("nom", "prenom"): ColumnPart.FAMILY_NAME,
@@ -58,7 +62,8 @@ class ColumnNames:
     """The field of each column (None if it has no name), and the separator of the file.
 
     A column can have two fields, which are separated by a line end. `unknown` lists the places of
-    unknown columns whose names do not look like consent.
+    unknown columns whose names do not look like consent. `phones` lists the places of all phone numbers, the
+    best first. `above` contains the lines before the header.
     """
 
     cells: list[str]
@@ -67,6 +72,13 @@ class ColumnNames:
     line: int
     warnings: Sequence[str] = ()
     unknown: Sequence[int] = ()
+    phones: Sequence[int] = ()
+    above: Sequence[Line] = ()
+
+    @property
+    def skipped(self) -> list[Line]:
+        """The lines above the header that have any text."""
+        return [one for one in self.above if plain(one.text) and not _SEPARATOR_LINE.fullmatch(one.text)]
 
 
 Names = Callable[[str], str | None]
@@ -74,7 +86,11 @@ Names = Callable[[str], str | None]
 
 
 class NoHeader(UnreadableImport):
-    """None of the first lines has a known column."""
+    """None of the first lines has a known column. `seen` contains those lines."""
+
+    def __init__(self, seen: Sequence[Line], words: str) -> None:
+        super().__init__(seen[0].number, words)
+        self.seen = seen
 
 
 def with_fields(header: ColumnNames, others: OtherColumns) -> ColumnNames:
@@ -91,7 +107,9 @@ def with_fields(header: ColumnNames, others: OtherColumns) -> ColumnNames:
         if cell and field_of(cell) is None
     }
     unknown = [place for place, warning in warnings.items() if not warning]
-    return replace(header, warnings=list(filter(None, warnings.values())), unknown=unknown)
+    uses_phone = any("phone" in (field or "").splitlines() for field in header.fields)
+    phones = phone_places(header.cells) if uses_phone else []
+    return replace(header, warnings=list(filter(None, warnings.values())), unknown=unknown, phones=phones)
 
 
 def is_address(cell: str) -> bool:
@@ -118,32 +136,33 @@ def name_warning(name: str, *, drops_phone: bool = False) -> str | None:
 
 
 async def first_header(
-    lines: AsyncIterator[Line],
-    name: Names,
-    checked: Callable[[int, Sequence[str]], list[str | None]],
-    hint: str,
-) -> ColumnNames | None:
-    """The first line with a known field; None if the file is empty. A title can precede it.
+    lines: AsyncIterator[Line], name: Names, hint: str
+) -> tuple[ColumnNames | None, AsyncIterator[Line]]:
+    """The header without its fields, and the lines below it. An empty file has no header.
+
+    The header is the first line that names an id or an address, and has no values. Without such a line, it is
+    the first with a known field. So a title can precede it, even one such as `Name,Spring guests`.
 
     Raises:
-        UnreadableImport: there is no header, or it has an unknown column or the same one twice.
+        NoHeader: there is no header.
     """
-    first, separators = None, SEPARATORS
+    seen, separators, header = list[Line](), SEPARATORS, None
     async for line in lines:
-        if not line.text.strip():
-            continue
-        first = first or line
+        if line.text.strip() or header or line.too_long:
+            seen.append(line)
         if chosen := _SEPARATOR_LINE.fullmatch(line.text):
             separators = chosen[1]
             continue
         cells, separator = best_split(line, separators, name)
-        if any(field and field not in CONSENT for field in map(name, cells)):
-            return ColumnNames(cells, checked(line.number, cells), separator, line.number)
-        if line.number - first.number >= MOST_ABOVE:
+        fields = {field for field in map(name, cells) if field and field not in CONSENT}
+        is_clear = fields & IDENTIFYING and not any(is_address(one) or _VALUE.fullmatch(one) for one in cells)
+        if is_clear or (fields and header is None):
+            header = ColumnNames(cells, [], separator, line.number, above=seen[:-1])
+        if is_clear or (seen and line.number - seen[0].number >= MOST_ABOVE):
             break
-    if first is None:
-        return None
-    raise NoHeader(first.number, f"The file has no header, such as {hint}")
+    if header is None and seen:
+        raise NoHeader(seen, f"The file has no header, such as {hint}")
+    return header, chained(seen[len(header.above) + 1 :] if header else [], lines)
 
 
 def best_split(line: Line, separators: str, name: Names) -> tuple[list[str], str]:
@@ -197,9 +216,14 @@ def _hides_refused_texts(cell: str) -> bool:
 
 def with_one_phone(cells: Sequence[str], fields: list[str | None]) -> list[str | None]:
     """The same fields, but of several phone numbers only a mobile one, or the first."""
-    places = [place for place, field in enumerate(fields) if field == "phone"]
-    best = min(places, key=lambda place: PHONE_NAMES.index(plain(cells[place])), default=None)
-    return [None if place in places and place != best else field for place, field in enumerate(fields)]
+    others = set(phone_places(cells)[1:])
+    return [None if place in others else field for place, field in enumerate(fields)]
+
+
+def phone_places(cells: Sequence[str]) -> list[int]:
+    """The places of the columns with phone numbers, mobile ones first."""
+    places = [place for place, cell in enumerate(cells) if plain(cell) in PHONE_NAMES]
+    return sorted(places, key=lambda place: PHONE_NAMES.index(plain(cells[place])))
 
 
 def _with_one_name(line: int, cells: Sequence[str], fields: list[str | None]) -> list[str | None]:
@@ -259,13 +283,13 @@ def refuse_twice(line: int, cells: Sequence[str], fields: Sequence[str | None]) 
 
 def _kept(cells: Sequence[str], fields: Sequence[str | None]) -> list[str | None]:
     """The fields, with a different attribute for each unknown column."""
-    kept: list[str | None] = []
+    kept, numbers = list[str | None](), Counter[str]()
     taken = {one for field in fields if field for one in field.splitlines()}
     for cell, field in zip(cells, fields, strict=True):
         if field is None and cell:
-            name, number = attribute_named(cell), 1
-            while (unique := name if number == 1 else f"{name}_{number}") in taken:
-                number += 1
+            name = attribute_named(cell)
+            while (unique := f"{name}_{numbers[name] + 1}" if numbers[name] else name) in taken:
+                numbers[name] += 1
             taken.add(unique)
             kept.append(unique)
         else:

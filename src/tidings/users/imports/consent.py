@@ -18,7 +18,7 @@ from tidings.users.imports.names import (
 )
 from tidings.users.opt_outs.rules import Choice
 from tidings.users.readings.dates import is_date
-from tidings.users.readings.words import boolean_of, is_nothing
+from tidings.users.readings.words import boolean_of, is_nothing, tags_of
 
 _WANTED = {Channel.EMAIL: "emails", Channel.SMS: "text messages"}
 _LONGEST_CHOICE = 60
@@ -69,6 +69,8 @@ _UNSET = re.compile(r"\[\]|\{\}|(?:0001|1970)-01-01(?:[ T]00:00[0:.Z+ UTC]*)?")
 """Empty lists, and the dates that programs write for a time that was never set."""
 _REASON = re.compile(r'"reason":\s*"(\w+)"')
 """Klaviyo writes a JSON list of suppressions."""
+_CHANNEL = re.compile(r"(?:transactional_)?(email|sms|whatsapp|push)(?:_\w+)?")
+"""Brevo lists the channels of which a column is true, as in `['email_marketing', 'sms_marketing']`."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,10 +96,10 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:
     """
     consent = Consent()
     cells = [
-        (field, one)
+        one
         for field, cell in cells
-        for one in _REASON.findall(cell) or [cell]
-        if _meaning_of(one) is not _Meaning.NOTHING
+        for one in _choices(field, cell)
+        if _meaning_of(one[1]) is not _Meaning.NOTHING
     ]
     for_all = has_phone and not any(field.startswith(TEXTS) for field, _ in cells)
     for field, cell in cells:
@@ -108,6 +110,21 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:
             # A bounce says nothing about the phone number: the column may be about emails.
             consent |= Consent(_consent(Channel.SMS, part, cell).refused)
     return consent
+
+
+def _choices(field: str, cell: str) -> list[tuple[str, str]]:
+    """The choices in a cell, each with its field. A list has several."""
+    listed = [_CHANNEL.fullmatch(one) for one in tags_of(cell)] if cell.startswith("[") else []
+    if listed and all(listed):
+        about = {"email": "", "sms": TEXTS}
+        return [(about[one[1]] + part_of(field), "yes") for one in listed if one and one[1] in about]
+    return [(field, one) for one in _REASON.findall(cell) or [cell]]
+
+
+def is_ticked(cell: str) -> bool | None:
+    """Whether a cell says yes; None if it has no value."""
+    meaning = _meaning_of(cell)
+    return None if meaning is _Meaning.NOTHING else meaning is _Meaning.YES
 
 
 def part_of(field: str) -> ColumnPart:

@@ -2,21 +2,24 @@
 
 import re
 from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import lru_cache, partial
+from functools import partial
 
 import msgspec
-from babel import Locale
 
+from tidings.contracts.codes import Channel
 from tidings.contracts.readings import DateOrder, DecimalMark, Reading
 from tidings.contracts.users import ImportFault, NewUser
+from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.spellings import respelled
 from tidings.kit.phone_numbers import LONGEST
-from tidings.users.imports.batches import Report
-from tidings.users.imports.columns import OtherColumns, name_warning
+from tidings.users.imports.batches import Report, note
+from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
 from tidings.users.imports.consent import Consent, cell_warning, consent_in
 from tidings.users.imports.headers import Corrections, find_header
+from tidings.users.imports.languages import language_tag
 from tidings.users.imports.lines import Line
 from tidings.users.imports.names import (
     ATTRIBUTE,
@@ -30,15 +33,10 @@ from tidings.users.imports.names import (
 )
 from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.surveys import Table
-from tidings.users.imports.uploads import read_objects, read_table
+from tidings.users.imports.uploads import read_objects, read_table, shape_fault
 from tidings.users.readings.columns import readings_of
 from tidings.users.readings.words import is_always_nothing
 from tidings.users.validation import fit_user
-
-_HEADERS_IN = ("en", "de", "fr", "es")
-"""The names of all languages are recognised in these languages."""
-_BY_THEMSELVES = "ar cs da el fi he hi hu id it ja ko nb nl pl pt ro ru sk sv th tr uk vi zh"
-_DETAIL = re.compile(r"(?:\(| - ).*")
 
 _LOST_DIGITS = re.compile(r"[0-9](?:[.,][0-9]+)?E\+[0-9]+|[0-9]+\.0")
 """Numbers changed by a spreadsheet (4.9E+11), or by a data frame with an empty cell in the column (7.0)."""
@@ -46,7 +44,11 @@ _ADDRESS = re.compile(
     r"(?:mailto:|[^<>@]{0,200}<)?([^<>@\s;,:]+@[^<>@\s;,]+)>?[;,]?(?: ::: .*)?", re.IGNORECASE
 )
 """An address as programs write it: as a link, with a name, or as the first in a list."""
-_IDENTIFYING = {"external_id", "email", "phone", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
+_IN_LIST = " ::: "
+"""Google Contacts separates several addresses in a cell like this."""
+_ZONE_SIGNS = {"_slash_": "/", "_hyphen_": "-", "_plus_": "+"}
+"""HubSpot spells them out, as in `america_slash_new_york`."""
+_DETAILS = {"locale": "language", "time_zone": "time zone"}
 _FIELDS = {plain(name) for name in NewUser.__struct_fields__}
 _DROPPED = "The line is accepted without the phone number"
 _MOST_WARNED = 100
@@ -55,12 +57,12 @@ _MOST_WARNED = 100
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """The user in a line, or the line's errors. `notes` say why the phone number is left out."""
+    """The user in a line, or the line's errors. With errors, there is only a user who keeps an opt-out."""
 
     line: int
     person: NewUser | None
     faults: Sequence[FieldFault] = ()
-    notes: Sequence[FieldFault] = ()
+    notes: Sequence[ImportFault] = ()
     consent: Consent = Consent()  # noqa: RUF009 - it cannot be changed
     guesses: Sequence[FieldFault] = ()
     readings: Mapping[str, Reading | None] = field(default_factory=dict)
@@ -72,7 +74,6 @@ class Row:
             "opted_out": self.consent.refused,
             "suppressed": self.consent.suppressed and self.person and self.person.email,
             "guessed_phones": self.guesses,
-            "dropped_phones": self.notes,
         }
         return [name for name, fact in facts.items() if fact]
 
@@ -110,7 +111,8 @@ async def read_csv(lines: AsyncIterator[Line], options: Options, report: Report)
     if header:
         table = Table(header, report, options.date_order, options.decimal_mark)
         row_of = partial(_of_cells, options=options, table=table)
-        async for row in read_table(lines, table, row_of=row_of, refuse=_at_fault):
+        rescue = partial(_with_opt_out, phones=options.phones)
+        async for row in read_table(lines, table, row_of=row_of, refuse=_at_fault, rescue=rescue):
             yield row
 
 
@@ -132,21 +134,51 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
     if options.others is OtherColumns.REFUSE:
         return _row(line, given, phones=options.phones)
     others = {key: given.pop(key) for key in list(given) if plain(key) not in _FIELDS}
-    choices = []
-    for key, value in list(others.items()):
-        if (name := field_of(key)) in CONSENT:
-            choices.append((str(name), "" if value is None else str(value)))
-        elif name is None and may_refuse(key):
-            message = f"{key!r} may contain an opt-out. {about_consent(key)}"
-            return _at_fault(line, [FieldFault(field="$", message=message)])
+    choices = [
+        (str(name), "" if value is None else str(value))
+        for key, value in others.items()
+        if (name := field_of(key)) in CONSENT
+    ]
     _warn_about_keys(line, others, report, warned)
-    try:
-        consent = consent_in(choices, has_phone=bool(given.get("phone")))
-    except ValueError as error:
-        return _at_fault(line, [FieldFault(field="$", message=str(error))])
     if options.others is OtherColumns.ATTRIBUTES and isinstance(own := given.get("attributes") or {}, dict):
         given["attributes"] = {key.removeprefix(ATTRIBUTE): one for key, one in others.items()} | own
-    return _row(line, given, consent, phones=options.phones)
+    if unclear := next((key for key in others if field_of(key) is None and may_refuse(key)), None):
+        message = f"{unclear!r} may contain an opt-out. {about_consent(unclear)}"
+        row = _at_fault(line, [FieldFault(field="$", message=message)])
+    else:
+        try:
+            consent = consent_in(choices, has_phone=bool(given.get("phone")))
+            row = _row(line, given, consent, phones=options.phones)
+        except msgspec.ValidationError as error:
+            row = _at_fault(line, [shape_fault(error)])
+        except ValueError as error:
+            row = _at_fault(line, [FieldFault(field="$", message=str(error))])
+    texts = [(name, one) for name, one in given.items() if name in IDENTIFYING and isinstance(one, str)]
+    return _with_opt_out(row, [*texts, *choices], phones=options.phones) if row.faults else row
+
+
+def _with_opt_out(row: Row, cells: list[tuple[str, str]], *, phones: ImportedPhones) -> Row:
+    """A rejected row with its clear opt-outs, and with the valid id and addresses to which they belong."""
+    consent, valid = Consent(), dict[str, str]()
+    choices = [one for one in cells if one[0] in CONSENT]
+    for name, cell in cells:
+        if name in IDENTIFYING and not (name == "external_id" and _id_faults(cell)):
+            with suppress(msgspec.ValidationError):
+                if person := _row(row.line, _fields({name: cell}), phones=phones).person:
+                    valid[name] = getattr(person, name)
+    has_phone = "phone" in valid and not any(name.startswith(TEXTS) for name, _ in choices)
+    for choice in choices:
+        with suppress(ValueError):
+            consent |= consent_in([choice], has_phone=has_phone)
+    if not valid or not (consent.refused or (consent.suppressed and "email" in valid)):
+        return row
+    # An address without an opt-out is left out if possible, because it would get messages.
+    channels = {one.channel for one in consent.refused} | ({Channel.EMAIL} if consent.suppressed else set())
+    unused = {name for name, one in (("email", Channel.EMAIL), ("phone", Channel.SMS)) if one not in channels}
+    kept = {name: one for name, one in valid.items() if name not in unused} or valid
+    message = f"The line is rejected, but its opt-out or bounce is stored for {', '.join(kept.values())}"
+    notes = [note(Adjustment.KEPT_OPT_OUTS, row.line, message, f"$.{next(iter(kept))}")]
+    return replace(row, person=msgspec.convert(kept, NewUser), consent=consent, notes=notes)
 
 
 def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, warned: set[str]) -> None:
@@ -160,39 +192,79 @@ def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, wa
 
 
 def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, table: Table) -> Row:
-    faults, keeps_others = list[FieldFault](), options.others is not OtherColumns.REFUSE
+    keeps_others = options.others is not OtherColumns.REFUSE
     given = {name: cell for name, cell in cells if name not in CONSENT}
-    if "external_id" in given and is_always_nothing(given["external_id"]):
-        # As an id, it would make one user of all such lines.
-        message = f"{given['external_id']!r} is not an id. If this user has none, empty the cell"
-        faults.append(FieldFault(field="$.external_id", message=message))
+    faults = _id_faults(given["external_id"]) if "external_id" in given else []
     if "name" in given and is_always_nothing(given["name"]) and not faults:
         table.warn(
             f"{given['name']!r} is stored as a name. If it means no value, empty those cells", "$.name"
         )
-    if _LOST_DIGITS.fullmatch(given.get("external_id", "")):
-        message = (
-            f"A spreadsheet has changed this id to the number {given['external_id']}. Format the "
-            "column as text, enter the ids again, and save the file"
-        )
-        faults.append(FieldFault(field="$.external_id", message=message))
-    consent, unclear, notes = Consent(), "", list[FieldFault]()
+    consent, unclear = Consent(), ""
     try:
         choices = [one for one in cells if one[0] in CONSENT]
         consent, unclear = _consent_of(choices, has_phone="phone" in given, keeps_others=keeps_others)
     except ValueError as error:
         faults.append(FieldFault(field="$", message=str(error)))
-    if unclear and given.pop("phone", ""):
-        message = f"{unclear}. {_DROPPED}"
-        notes.append(FieldFault(field="$.phone", message=message))
-    if not faults and not given.keys() & _IDENTIFYING:
-        message = "This line needs an external_id, an email address, a phone number or a name"
-        faults.append(FieldFault(field="$", message=message))
     if faults:
         return _at_fault(line, faults)
+    notes = _shorten(line, given)
+    if unclear and given.pop("phone", ""):
+        notes.append(note(Adjustment.DROPPED_PHONES, line, f"{unclear}. {_DROPPED}", "$.phone"))
+    if keeps_others:
+        notes += _drop_unknown_details(line, given, options.phones)
     texts = {name.removeprefix(ATTRIBUTE): cell for name, cell in given.items() if name.startswith(ATTRIBUTE)}
     row = _row(line, _fields(given), consent, phones=options.phones, needs_phone=not keeps_others)
+    if row.person is None:
+        return row
+    if row.person.external_id is None and not row.person.addresses:
+        # No message can reach such a user, and each import would store them again.
+        lost = [one.message.removesuffix(_DROPPED) for one in (*notes, *row.notes) if one.field == "$.phone"]
+        message = f"{''.join(lost)}This line needs an external_id, an email address or a mobile number"
+        return _at_fault(line, [FieldFault(field="$", message=message)])
     return replace(row, notes=[*row.notes, *notes], readings=readings_of(table.readers, texts))
+
+
+def _id_faults(cell: str) -> list[FieldFault]:
+    if is_always_nothing(cell):
+        # As an id, it would make one user of all such lines.
+        message = f"{cell!r} is not an id. If this user has none, empty the cell"
+    elif _LOST_DIGITS.fullmatch(cell):
+        message = (
+            f"A spreadsheet has changed this id to the number {cell}. Format the column as text, enter the "
+            "ids again, and save the file"
+        )
+    else:
+        return []
+    return [FieldFault(field="$.external_id", message=message)]
+
+
+def _shorten(line: int, given: dict[str, str]) -> list[ImportFault]:
+    """Replace a language's name by its tag, and warn about each cell of which only a part is read."""
+    written = dict(given)
+    read = {
+        name: given[name].partition(_IN_LIST)[0]
+        for name in ("email", "phone")
+        if _IN_LIST in given.get(name, "")
+    }
+    if "locale" in given:
+        given["locale"], is_shortened = language_tag(given["locale"])
+        read |= {"locale": given["locale"]} if is_shortened else {}
+    return [
+        note(Adjustment.SHORTENED_CELLS, line, f"{written[name]!r} is read as {one!r}", f"$.{name}")
+        for name, one in read.items()
+    ]
+
+
+def _drop_unknown_details(line: int, given: dict[str, str], phones: ImportedPhones) -> list[ImportFault]:
+    """Remove a language or a time zone that is not valid. Messages reach the user without them."""
+    notes = []
+    for name, noun in _DETAILS.items():
+        with suppress(msgspec.ValidationError):
+            if name not in given or _row(line, _fields({name: given[name]}), phones=phones).person:
+                continue
+        message = f"{given.pop(name)!r} is not a known {noun}. The line is accepted without it"
+        notes.append(note(Adjustment.DROPPED_CELLS, line, message, f"$.{name}"))
+    return notes
 
 
 def _consent_of(
@@ -223,11 +295,9 @@ def _fields(given: dict[str, str]) -> dict[str, object]:
     if "email" in given:
         given["email"] = bare_address(given["email"])
     if "phone" in given:
-        given["phone"] = given["phone"].partition(" ::: ")[0][
-            :LONGEST
-        ]  # the first in a list of Google Contacts
-    if "locale" in given:
-        given["locale"] = language_tag(given["locale"])
+        given["phone"] = given["phone"].partition(_IN_LIST)[0][:LONGEST]
+    for word, sign in _ZONE_SIGNS.items() if "time_zone" in given else ():
+        given["time_zone"] = given["time_zone"].replace(word, sign)
     if "external_id" in given:
         # Shopify writes an apostrophe before numbers, so that spreadsheets treat them as text.
         given["external_id"] = given["external_id"].removeprefix("'")
@@ -247,25 +317,8 @@ def _row(
     # Such files may contain landlines, and the caller may not know that Tidings reads this column.
     if not needs_phone and [fault.field for fault in faults] == ["$.phone"]:
         message = f"{faults[0].message}. {_DROPPED}"
-        notes = [FieldFault(field="$.phone", message=message)]
+        notes = [note(Adjustment.DROPPED_PHONES, line, message, "$.phone")]
         return Row(line, msgspec.structs.replace(fitted, phone=None), notes=notes, consent=consent)
     if faults:
         return _at_fault(line, faults)
     return Row(line, fitted, consent=consent, guesses=phones.guesses(written.phone, fitted.phone))
-
-
-def language_tag(cell: str) -> str:
-    """The tag of a language that is written as a name; any other text unchanged."""
-    return _tags().get(plain(_DETAIL.sub("", cell).strip()), cell)
-
-
-@lru_cache(maxsize=1)
-def _tags() -> Mapping[str, str]:
-    own = {plain(str(Locale(tag).languages[tag])): tag for tag in _BY_THEMSELVES.split()}
-    named = {
-        plain(str(name)): tag.replace("_", "-")
-        for tongue in reversed(_HEADERS_IN)
-        for tag, name in Locale(tongue).languages.items()
-    }
-    # A short text can be both a name and a tag. It is then meant as a tag.
-    return {name: tag for name, tag in (own | named).items() if len(name) > len("eng") or not name.isascii()}

@@ -10,7 +10,6 @@ from tidings.users.imports.cells import read_rows
 from tidings.users.imports.columns import (
     HINT,
     IGNORED,
-    MOST_ABOVE,
     SEPARATORS,
     ColumnNames,
     NoHeader,
@@ -21,7 +20,7 @@ from tidings.users.imports.columns import (
     suggestions,
     with_fields,
 )
-from tidings.users.imports.lines import Line, UnreadableImport
+from tidings.users.imports.lines import Line, UnreadableImport, chained
 from tidings.users.imports.names import CONSENT, attribute_named, field_of, is_added
 from tidings.users.imports.surveys import LONGEST_EXAMPLE, MOST_EXAMPLES
 
@@ -91,21 +90,13 @@ async def outline(lines: Lines) -> ImportOutline:
 
 async def _located(lines: Lines, *, guess: bool) -> tuple[ColumnNames | None, Lines]:
     """The header and the lines below it. With `guess`, the header needs no known column."""
-    seen: list[Line] = []
-
-    async def remembered() -> Lines:
-        async for line in lines:
-            if line.text.strip() and len(seen) <= MOST_ABOVE:
-                seen.append(line)
-            yield line
-
     try:
-        return await first_header(remembered(), field_of, lambda _line, _cells: [], HINT), lines
-    except NoHeader:
+        return await first_header(lines, field_of, HINT)
+    except NoHeader as error:
         if not guess:
             raise
-    header, first_row = _guessed(seen)
-    return header, _chained(seen[first_row:], lines)
+        header, first_row = _guessed(error.seen)
+        return header, chained(error.seen[first_row:], lines)
 
 
 def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
@@ -121,16 +112,9 @@ def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
     for place, line in enumerate(lines[:first]):
         names, _ = best_split(line, separator, str)
         if len(names) >= len(cells) and sum(map(bool, names)) >= max(filled[row] - 1, min(filled[row], 2)):
-            return ColumnNames(names, [], separator, line.number), place + 1
+            return ColumnNames(names, [], separator, line.number, above=lines[:place]), place + 1
     numbered = [f"Column {place + 1}" for place in range(len(cells))]
-    return ColumnNames(numbered, [], separator, lines[row].number), row
-
-
-async def _chained(first: Sequence[Line], rest: Lines) -> Lines:
-    for line in first:
-        yield line
-    async for line in rest:
-        yield line
+    return ColumnNames(numbered, [], separator, lines[row].number, above=lines[:row]), row
 
 
 def _corrected(header: ColumnNames, corrections: Corrections, others: OtherColumns) -> list[str | None]:

@@ -2,7 +2,7 @@
 
 import codecs
 import re
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from io import IncrementalNewlineDecoder
 from typing import NamedTuple
 
@@ -71,7 +71,7 @@ async def read_lines(chunks: Chunks, charset: str | None = None) -> AsyncIterato
 
     Raises:
         TooLargeImport: the upload is larger than 64 MiB. The lines before that are returned.
-        UnreadableImport: the file is a workbook, or the `charset` is unknown.
+        UnreadableImport: the file is a workbook, the `charset` is unknown, or UTF-16 is damaged.
     """
     number, parts, size = 1, list[str](), 0
     try:
@@ -88,8 +88,19 @@ async def read_lines(chunks: Chunks, charset: str | None = None) -> AsyncIterato
                 parts.clear()
     except _TooMuch:
         raise TooLargeImport(number, f"An import can have up to {MAX_BYTES // 1024**2} MiB") from None
+    except UnicodeError as error:  # in UTF-16, not every invalid byte can become a surrogate
+        message = "The file is cut off, or has bytes that its encoding does not allow. Save it as “CSV UTF-8”"
+        raise UnreadableImport(number, message) from error
     if size:
         yield _line(number, parts, size)
+
+
+async def chained(first: Sequence[Line], rest: AsyncIterator[Line]) -> AsyncIterator[Line]:
+    """Lines that have been read ahead, and then the others."""
+    for line in first:
+        yield line
+    async for line in rest:
+        yield line
 
 
 def _line(number: int, parts: list[str], size: int) -> Line:

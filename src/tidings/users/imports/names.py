@@ -88,7 +88,7 @@ MAY_REFUSE = re.compile(
     r"unsub|optedout|optout|blacklist|blocklist|suppress|donot|abgemeldet|abbestell|desabonn|desinscri|debaja"
 )
 _OTHER_CHANNEL = re.compile(r"whatsapp|phone|push|fax|call")
-_OTHER_TOPIC = re.compile(r"cookie|terms|tracking|privacy|analytics|location")
+_OTHER_TOPIC = re.compile(r"cookie|terms|tracking|privacy|analytics|location|enrichment")
 _TIME = re.compile(r"(?:timestamp|time|date|(?<=ed)at|(?<=ed)on)$")
 _ASKS_CONSENT = re.compile(
     r"(?:consent|consented|optin|optedin|subscribed?|newsletters?|einwilligung|consentement|consentimiento)$"
@@ -97,7 +97,8 @@ _ASKS_CONSENT = re.compile(
 )
 _NEAR_CONSENT = re.compile(
     r"consent|optin|optedin|subscri(?!ption(?:plan|id|tier|type))|newsletter|marketing|mailing|permission|"
-    r"gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|mail(?:s|ok|able|sallowed|senabled|disabled)$|"
+    r"gdpr|dsgvo|werbung|abonn|suscri|bounce|complain|"
+    r"(?<!alternatee)mail(?:s|ok|able|sallowed|senabled|disabled)$|"
     r"sperr|widerspr|werbe(?:verbot|frei|erlaub)|zustimm|einwillig|robinson|kontaktverbot|kontaktier|contactable|"
     r"^(?:no|non|dont|never|stop|kein|keine|nepas|pasde)(?:bulk)?(?:e?mail|contact|kontakt|sms|text|promo|pub|ads$)"
 )

@@ -2,7 +2,7 @@
 
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
-from dataclasses import asdict, dataclass
+from dataclasses import dataclass
 from uuid import UUID
 
 import asyncpg
@@ -11,7 +11,7 @@ import msgspec
 from tidings.contracts.base import is_slug
 from tidings.contracts.channels import ADDRESS_KINDS, SINGLE_FIELDS
 from tidings.contracts.readings import Reading
-from tidings.contracts.users import NewSuppression, NewUser
+from tidings.contracts.users import ImportFault, NewSuppression, NewUser
 from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, NotFound, invalid_field
@@ -23,13 +23,13 @@ from tidings.users.imports.batches import Stored
 from tidings.users.imports.consent import Consent
 from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Row
+from tidings.users.imports.overlaps import Overlaps
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.identities import LOCK, attach_ids, find_ids
+from tidings.users.people.identities import LOCK, attach_ids, find_ids, find_rows
 from tidings.users.people.placeholders import settle_placeholders
 from tidings.users.people.store import Forget
 from tidings.users.plans import BY_KEY
 from tidings.users.recipients.rules import key_of, updated
-from tidings.users.suppressions.rules import default_expiry
 from tidings.users.suppressions.store import SuppressionStore
 
 BATCH_TIMEOUT = 10.0
@@ -80,11 +80,12 @@ _UPDATE_KNOWN = f"""
 
 @dataclass(frozen=True, slots=True)
 class _Imported:
-    """A user, merged from all lines of a batch."""
+    """A user, merged from all lines of a batch. If none is accepted, the user only keeps an opt-out."""
 
     person: NewUser
     consent: Consent
     readings: Mapping[str, Reading | None]
+    is_accepted: bool
 
 
 class ImportStore:
@@ -115,7 +116,7 @@ class ImportStore:
             raise invalid_field("$.audience", error.detail, code="audience_has_filter") from error
 
     async def store(
-        self, rows: Sequence[Row], import_id: UUID, *, actor: str, audience: str | None = None
+        self, rows: Sequence[Row], import_id: UUID, *, overlaps: Overlaps, actor: str, audience: str | None
     ) -> Stored:
         """Create or update users, and add them to an `audience`: all of them, or none.
 
@@ -131,18 +132,22 @@ class ImportStore:
                 connection, (one.person for one in by_key.values() if one.person.addresses)
             )
         async with self._transaction() as connection:
+            notes = await _overlapping(connection, rows, overlaps)
             created = await self._store(connection, by_key, import_id, actor=actor, audience=audience)
-        # If a user is in the batch twice, the second line counts as an update.
-        return Stored(created=created, updated=len(rows) - created)
+        return _stored(rows, created, notes)
 
-    async def dry_run(self, rows: Sequence[Row], _import_id: UUID, *, forecast: ImportForecast) -> Stored:
+    async def dry_run(
+        self, rows: Sequence[Row], _import_id: UUID, *, overlaps: Overlaps, forecast: ImportForecast
+    ) -> Stored:
         """The result that `store` would have."""
-        people = [one.person for one in _one_each(rows).values()]
-        people.sort(key=lambda one: (one.external_id is None, one.email is None))  # as they are stored
+        people = list(_one_each(rows).values())
+        # This is the order in which they are stored.
+        people.sort(key=lambda one: (one.person.external_id is None, one.person.email is None))
         async with self._transaction() as connection:
-            found = await find_ids(connection, people)
-        created = sum(forecast.creates(one, found.get(place)) for place, one in enumerate(people))
-        return Stored(created=created, updated=len(rows) - created)
+            notes = await _overlapping(connection, rows, overlaps)
+            found = await find_ids(connection, [one.person for one in people])
+        new = [one for place, one in enumerate(people) if forecast.creates(one.person, found.get(place))]
+        return _stored(rows, sum(one.is_accepted for one in new), notes)
 
     async def count_new_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
         """The number of entries that would be new. `seen` collects those of earlier batches."""
@@ -180,17 +185,18 @@ class ImportStore:
         ids = await self._with_external_id(connection, proposed, by_key)
         ids |= await self._with_address(connection, proposed, by_key)
         known = set(ids.values()).difference(proposed)
-        stored = Stored(created=len(set(ids.values())) - len(known), updated=len(known))
+        accepted = {key: ids[key] for key, one in by_key.items() if one.is_accepted}
         opted_out = await self._keep_consent(connection, [(ids[key], one) for key, one in by_key.items()])
-        detail = {**asdict(stored), **({"opted_out": opted_out} if opted_out else {})}
+        detail: dict[str, object] = {"created": len(set(ids.values()) - known), "updated": len(known)}
+        detail |= {"opted_out": opted_out} if opted_out else {}
         if audience is not None:
             # This comes after the locks on users, as in an erasure, so that the two cannot deadlock.
-            await add_members(connection, audience, set(ids.values()))
+            await add_members(connection, audience, set(accepted.values()))
             detail["audience"] = audience
         await record(connection, actor, "users.imported", str(import_id), detail)
         if known:
             await self._forget(known)
-        return stored.created
+        return sum(proposed.get(user_id) == key for key, user_id in accepted.items())
 
     async def _with_external_id(
         self, connection: Connection, proposed: Mapping[UUID, str], by_key: Mapping[str, _Imported]
@@ -263,16 +269,29 @@ class ImportStore:
         refused = [(user_id, choice) for user_id, one in people for choice in one.consent.refused]
         if refused:
             await self._opt_outs.refuse(connection, refused)
+        # These entries never expire: the other service may have stopped sending to the address years ago.
         suppressed = [
-            NewSuppression(
-                email=one.person.email, reason=reason, source="import", expires_at=default_expiry(reason)
-            )
+            NewSuppression(email=one.person.email, reason=reason, source="import")
             for _, one in people
             if (reason := one.consent.suppressed) and one.person.email
         ]
         if suppressed:
             await self._suppressions.add_all(connection, suppressed)
         return len({user_id for user_id, _ in refused})
+
+
+async def _overlapping(connection: Connection, rows: Sequence[Row], overlaps: Overlaps) -> list[ImportFault]:
+    people = {row.line: row.person for row in rows if row.person}
+    # A line can only replace an address if something else identifies its user.
+    lines = [line for line, one in people.items() if len(one.addresses) + bool(one.external_id) > 1]
+    found = await find_rows(connection, [people[line] for line in lines], ()) if lines else {}
+    stored = {lines[place]: row for place, row in found.items()}
+    return [one for line, person in people.items() for one in overlaps.notes(line, person, stored.get(line))]
+
+
+def _stored(rows: Sequence[Row], created: int, notes: Sequence[ImportFault]) -> Stored:
+    """If a user is in the batch twice, the second line counts as an update."""
+    return Stored(created, sum(not row.faults for row in rows) - created, notes)
 
 
 def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
@@ -284,12 +303,13 @@ def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
         key = " ".join(key_of(row.person) or ("line", str(row.line)))
         earlier = known.get(key)
         known[key] = (
-            _Imported(row.person, row.consent, row.readings)
+            _Imported(row.person, row.consent, row.readings, not row.faults)
             if earlier is None
             else _Imported(
                 updated(earlier.person, row.person),
                 earlier.consent | row.consent,
                 {**earlier.readings, **row.readings},
+                earlier.is_accepted or not row.faults,
             )
         )
     return known

@@ -2,32 +2,36 @@
 
 import re
 from collections.abc import AsyncIterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 
 import msgspec
 
-from tidings.contracts.users import NewSuppression, SuppressionReason
+from tidings.contracts.readings import DateOrder
+from tidings.contracts.users import ImportFault, NewSuppression, SuppressionReason
+from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault, Unprocessable
 from tidings.kit.http.spellings import respelled
 from tidings.kit.phone_numbers import is_phone
-from tidings.users.imports.batches import Report
+from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import (
     IGNORED,
     MOST_ABOVE,
     SEPARATORS,
     best_split,
     first_header,
+    phone_places,
     refuse_twice,
     with_one_phone,
 )
 from tidings.users.imports.formats import bare_address
-from tidings.users.imports.lines import Line
+from tidings.users.imports.lines import Line, chained
 from tidings.users.imports.names import FIELDS, PHONE_NAMES, plain
 from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.surveys import Table
 from tidings.users.imports.uploads import read_objects, read_table
-from tidings.users.suppressions.rules import checked_suppression
+from tidings.users.readings.dates import date_of, date_since_1970
+from tidings.users.suppressions.rules import PRESUMED_DEAD_LIFETIME, checked_suppression
 
 _VAGUE = ("recipient", "address")
 """Names of the column with the email address, if there is no better one. Mailchimp's `Address` is postal."""
@@ -67,7 +71,7 @@ class SuppressionRow:
     line: int
     entries: Sequence[NewSuppression] = ()
     faults: Sequence[FieldFault] = ()
-    notes: Sequence[FieldFault] = ()
+    notes: Sequence[ImportFault] = ()
     guesses: Sequence[FieldFault] = ()
 
     @property
@@ -95,8 +99,9 @@ async def read_csv(
     Raises:
         UnreadableImport: the header or the encoding is unknown.
     """
-    lines = _with_header(lines)
-    if header := await first_header(lines, _field_of, _fields, "email,reason"):
+    header, lines = await first_header(_with_header(lines), _field_of, "email,reason")
+    if header:
+        header = replace(header, fields=_fields(header.line, header.cells), phones=phone_places(header.cells))
         row_of = partial(_of_cells, phones=phones, reason=reason)
         async for row in read_table(lines, Table(header, report), row_of=row_of, refuse=_at_fault):
             yield row
@@ -115,9 +120,7 @@ async def _with_header(lines: AsyncIterator[Line]) -> AsyncIterator[Line]:
         names = [_field_with(cell) or "other" for cell in cells]
         if {"email", "phone"} & {*names}:
             yield Line(first[0].number, separator.join(names))
-    for line in first:
-        yield line
-    async for line in lines:
+    async for line in chained(first, lines):
         yield line
 
 
@@ -156,6 +159,25 @@ def _of_cells(
     words = [plain(cell) for field, cell in cells if field == "reason"]
     if known := next((_REASON_OF[word] for word in words if word in _REASON_OF), reason):
         given["reason"] = known
+    if cell := given.get("expires_at"):
+        times = {date_of(cell, order) for order in DateOrder} | {date_since_1970(cell)}
+        if len(found := list(filter(None, times))) != 1:
+            message = f"{cell!r} is not a clear date. Write the year first, as in 2027-01-31"
+            return _at_fault(line, [FieldFault(field="$.expires_at", message=message)])
+        given["expires_at"] = found[0] if "T" in found[0] else f"{found[0]}T00:00:00Z"
+    row = _of_fields(line, given, phones, known)
+    if "expires_at" not in given and any(one.expires_at for one in row.entries):
+        message = (
+            f"Bounces and invalid addresses leave the list after {PRESUMED_DEAD_LIFETIME.days} days. To keep "
+            "them longer, add a column expires_at with a later date"
+        )
+        return replace(row, notes=[*row.notes, note(Adjustment.EXPIRING_SUPPRESSIONS, line, message)])
+    return row
+
+
+def _of_fields(
+    line: int, given: dict[str, str], phones: ImportedPhones, known: SuppressionReason | None
+) -> SuppressionRow:
     if not {"email", "phone"} <= given.keys():
         return _row(line, given, phones=phones, reason=None)
     email, phone = (
@@ -164,11 +186,15 @@ def _of_cells(
     )
     if known is SuppressionReason.STOPPED:
         return phone
-    if email.faults or known not in _ABOUT_PEOPLE:
+    if known not in _ABOUT_PEOPLE or (email.faults and phone.faults):
         return email
     notes = [
-        FieldFault(field=fault.field, message=f"{fault.message}. Only the email address is on the list")
-        for fault in phone.faults
+        note(kind, line, f"{fault.message}. Only the {other} is on the list", fault.field)
+        for row, kind, other in (
+            (email, Adjustment.DROPPED_CELLS, "phone number"),
+            (phone, Adjustment.DROPPED_PHONES, "email address"),
+        )
+        for fault in row.faults
     ]
     return SuppressionRow(line, [*email.entries, *phone.entries], notes=notes, guesses=phone.guesses)
 

@@ -1,6 +1,7 @@
 """Looks at whole columns before the first row is stored, and reports how each column is read."""
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from tempfile import SpooledTemporaryFile
@@ -9,12 +10,12 @@ import msgspec
 
 from tidings.contracts.readings import DateOrder, DecimalMark
 from tidings.contracts.users import ImportColumn, ImportFault
-from tidings.contracts.users.imports import ADDED_COLUMNS
+from tidings.contracts.users.imports import ADDED_COLUMNS, Adjustment
 from tidings.kit.errors import FieldFault
-from tidings.users.imports.batches import BATCH_ROWS, Report
+from tidings.users.imports.batches import BATCH_ROWS, Report, note
 from tidings.users.imports.cells import Cells
 from tidings.users.imports.columns import ColumnNames
-from tidings.users.imports.consent import cell_warning, may_be_refusal, part_of, says_subscribed
+from tidings.users.imports.consent import cell_warning, is_ticked, may_be_refusal, part_of, says_subscribed
 from tidings.users.imports.lines import Unreadable
 from tidings.users.imports.names import ATTRIBUTE, CONSENT, EVERYTHING, TEXTS, ColumnPart, is_added, plain
 from tidings.users.readings.columns import ColumnReader, ColumnSurvey
@@ -31,6 +32,8 @@ _ANY_STATUS = f"{EVERYTHING}{ColumnPart.ANY_STATUS}"
 _Surveys = list[tuple[int, str, ColumnSurvey]]
 _Statuses = dict[int, set[str]]
 """The words about consent in each column `status`, by its place."""
+_Ticks = dict[int, Counter[bool | None]]
+"""The numbers of cells with yes, with another value and with none, in each column that asks for consent."""
 
 
 @dataclass(slots=True)
@@ -49,6 +52,9 @@ class Table:
         """The same rows. If columns need a survey, rows wait in a file, and None is a sign of life."""
         for message in self.header.warnings:
             self.warn(message)
+        for line in self.header.skipped:
+            message = f"{line.text.strip()[:LONGEST_EXAMPLE]!r} is above the header, so it is not imported"
+            self.report.adjust(note(Adjustment.SKIPPED_LINES, line.number, message))
         examples: list[dict[str, None]] = [{} for _ in self.header.cells]
         unknown = set(self.header.unknown)
         self.report.columns = lambda: [
@@ -56,7 +62,8 @@ class Table:
             for name, fields, some in zip(self.header.cells, self.header.fields, examples, strict=True)
             if name
         ]
-        async for row in self._surveyed(rows) if self._attributes() or self._statuses() else rows:
+        needs_survey = self._attributes() or self._statuses() or self._asking()
+        async for row in self._surveyed(rows) if needs_survey else rows:
             if row and unknown:
                 unknown -= self._warn_about_cells(row.cells, unknown)
             for some, cell in zip(examples, row.cells if row else (), strict=False):
@@ -76,13 +83,14 @@ class Table:
     async def _surveyed(self, rows: AsyncIterator[Cells]) -> AsyncIterator[Cells | None]:
         surveys = [(place, name, ColumnSurvey(name)) for place, name in self._attributes()]
         statuses = {place: set[str]() for place in self._statuses()}
+        ticks = {place: Counter[bool | None]() for place in self._asking()}
         end, count = None, 0
         silent_rows = max(1, CELLS_IN_SILENCE // len(self.header.cells))
         with SpooledTemporaryFile(IN_MEMORY) as waiting:
             try:
                 while count <= self.report.most_rows and (row := await anext(rows, None)):
                     waiting.write(msgspec.json.encode(row) + b"\n")
-                    _see(dict(enumerate(row.cells)), surveys, statuses)
+                    _see(dict(enumerate(row.cells)), surveys, statuses, ticks)
                     count += 1
                     # An error in the first batch rejects the file, so the response must not begin before.
                     if count % silent_rows == 0 and count > BATCH_ROWS:
@@ -91,20 +99,27 @@ class Table:
                         await asyncio.sleep(0)
             except Unreadable as error:
                 end = error
-            self._decide(surveys, statuses)
+            self._decide(surveys, statuses, ticks)
             waiting.seek(0)
             for line in waiting:
                 yield msgspec.json.decode(line, type=Cells)
         if end:
             raise end
 
-    def _decide(self, surveys: _Surveys, statuses: _Statuses) -> None:
+    def _decide(self, surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:
         for _, name, survey in surveys:
             self.readers[name] = survey.decide(date_order=self.date_order, decimal_mark=self.decimal_mark)
             if problem := self.readers[name].problem:
                 self.warn(problem, f"$.{ATTRIBUTE}{name}")
         for place, words in statuses.items():
             self._decide_status(place, words)
+        for place, cells in ticks.items():
+            if cells[True] and cells[None] and not cells[False]:
+                message = (
+                    f"The column {self.header.cells[place]!r} has only yes and empty cells, so it opts out "
+                    "no users. If an empty cell means no, write no in it"
+                )
+                self.report.adjust(note(Adjustment.EMPTY_CHOICES, self.header.line, message), cells[None])
 
     def _decide_status(self, place: int, words: set[str]) -> None:
         """A column `status` is about subscriptions if a cell says `subscribed`, and else about accounts."""
@@ -126,12 +141,17 @@ class Table:
     def _statuses(self) -> list[int]:
         return [place for place, one in self._all() if one == _ANY_STATUS]
 
+    def _asking(self) -> list[int]:
+        return [
+            place for place, one in self._all() if one in CONSENT and part_of(one) is ColumnPart.SUBSCRIBED
+        ]
+
     def _all(self) -> list[tuple[int, str]]:
         return [
             (place, one) for place, some in enumerate(self.header.fields) for one in (some or "").splitlines()
         ]
 
-    def reject(self, row: Cells, faults: Sequence[FieldFault]) -> None:
+    def reject(self, row: Cells, faults: Sequence[FieldFault | ImportFault]) -> None:
         """Report a row with its line and its errors, if the caller has asked for that."""
         if self.report.rejected is None:
             return
@@ -154,12 +174,14 @@ class Table:
             self.report.warnings.append(ImportFault(line=self.header.line, field=path, message=message))
 
 
-def _see(cells: Mapping[int, str], surveys: _Surveys, statuses: _Statuses) -> None:
+def _see(cells: Mapping[int, str], surveys: _Surveys, statuses: _Statuses, ticks: _Ticks) -> None:
     for place, _, survey in surveys:
         survey.see(cells.get(place, ""))
     for place, words in statuses.items():
         if says_subscribed(cell := cells.get(place, "")) or may_be_refusal(cell):
             words.add(plain(cell))
+    for place, counts in ticks.items() if cells else ():
+        counts[is_ticked(cells.get(place, ""))] += 1
 
 
 def _described(

@@ -6,6 +6,7 @@ from typing import TypeVar
 
 import msgspec
 
+from tidings.contracts.users.imports import Adjustment
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.patterns import in_words
 from tidings.kit.spreadsheets import unmarked
@@ -28,6 +29,9 @@ _NAMING = {"external_id", "name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
 _NULL = "\\N"
 """A missing value in exports of PostgreSQL and MySQL. Unlike `NULL`, it cannot be a name or an id."""
 _ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|CALC!)")
+_MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
+"""A number with the apostrophe that marks it as text, as in Shopify's postcodes. `'68` is a year."""
+_TO_CORRECT = {Adjustment.DROPPED_PHONES, Adjustment.DROPPED_CELLS}
 _TOTAL = re.compile(r"(?:grand )?total:?|sum:?", re.IGNORECASE)
 
 
@@ -52,7 +56,7 @@ async def read_objects(
         try:
             yield row_of(line.number, msgspec.json.decode(without_halves(line.text.encode())))
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-            yield refuse(line.number, [_shape_fault(error)])
+            yield refuse(line.number, [shape_fault(error)])
 
 
 async def read_table(
@@ -61,8 +65,12 @@ async def read_table(
     *,
     row_of: Callable[[int, list[tuple[str, str]]], Row],
     refuse: Refuse[Row],
+    rescue: Callable[[Row, list[tuple[str, str]]], Row] = lambda row, _: row,
 ) -> AsyncIterator[Row | None]:
-    """Read the rows below a header. `row_of` gets the cells that are not empty, each with its field."""
+    """Read the rows below a header. `row_of` gets the cells that are not empty, each with its field.
+
+    `rescue` gets each rejected row with those cells, and adds the part that is stored anyway.
+    """
 
     def read(row: Cells) -> Row:
         if row.fault:
@@ -72,12 +80,15 @@ async def read_table(
         try:
             return row_of(row.line, _filled(row, table.header))
         except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-            return refuse(row.line, [_shape_fault(error)])
+            return refuse(row.line, [shape_fault(error)])
 
     async for row in table.rows(_fitting(lines, table.header)):
         result = None if row is None else read(row)
-        if row and result and (problems := result.faults or result.notes):
-            table.reject(row, problems)
+        if row and result and result.faults:
+            table.reject(row, result.faults)
+            result = rescue(result, _filled(row, table.header))
+        elif row and result and (lost := [one for one in result.notes if one.kind in _TO_CORRECT]):
+            table.reject(row, lost)
         yield result
 
 
@@ -95,6 +106,8 @@ async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIter
 
 def _present(field: str, cell: str) -> str:
     """The cell, or an empty one if it says that the field has no value. `#N/A` stays an error."""
+    if _MARKED_NUMBER.fullmatch(cell):
+        return cell[1:]
     is_missing = is_always_nothing(cell) if field in _NEVER_TEXT else field in _NAMING and cell == _NULL
     return "" if is_missing and not cell.startswith("#") else cell
 
@@ -119,10 +132,17 @@ def _cell_faults(row: Cells, header: ColumnNames) -> Iterator[FieldFault]:
 
 
 def _filled(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:
+    """The cells with a value, each with its field. Without a mobile number, the next phone column counts."""
+    cells = {
+        place: cell
+        for place, cell in enumerate(row.cells[: len(header.fields)])
+        if cell and not (cell[0] == "#" and (cell == UNCALCULATED or _ERROR_VALUE.fullmatch(cell)))
+    }
     filled = [
-        (fields, cell) for fields, cell in zip(header.fields, row.cells, strict=False) if fields and cell
+        (one, cell) for place, cell in cells.items() for one in (header.fields[place] or "").splitlines()
     ]
-    return [(field, cell) for fields, cell in filled for field in fields.splitlines()]
+    phones = [place for place in header.phones if not is_always_nothing(cells.get(place, ""))]
+    return [*filled, ("phone", cells[phones[0]])] if phones and phones[0] != header.phones[0] else filled
 
 
 def _refuse_other_text(line: int, text: str) -> None:
@@ -177,7 +197,8 @@ def _misfit(cells: list[str], header: ColumnNames) -> str | None:
     return nameless and f"The column with {nameless!r} has no name in the header"
 
 
-def _shape_fault(error: Exception) -> FieldFault:
+def shape_fault(error: Exception) -> FieldFault:
+    """The error of a line that msgspec rejects."""
     if isinstance(error, UnicodeError):
         return FieldFault(field="$", message="This line is not in UTF-8, which JSON needs")
     # msgspec's own words end in the path: "Expected `str`, got `int` - at `$.name`".

@@ -1,27 +1,28 @@
 """Turns a sheet of an .xlsx file into the lines of a CSV file, in a separate process and within limits."""
 
 import csv
-import re
 import zlib
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
 from datetime import datetime
 from io import BytesIO, StringIO
 from typing import TYPE_CHECKING
-from xml.etree.ElementTree import ParseError, fromstring
+from xml.etree.ElementTree import ParseError
 from zipfile import BadZipFile, ZipFile
 
+from tidings.contracts.users.imports import Adjustment
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
+from tidings.users.imports.batches import Report, note
 from tidings.users.imports.lines import (
     MAX_BYTES,
     MAX_LINE,
-    UNCALCULATED,
     Chunks,
     Line,
     TooLargeImport,
     UnreadableImport,
 )
+from tidings.users.imports.sheets import Sheet
 
 if TYPE_CHECKING:
     from python_calamine import CalamineWorkbook
@@ -34,26 +35,25 @@ LIMITS = ProcessLimits(seconds=8, memory=768 * 1024 * 1024)
 _EXACT = 10**15
 """Spreadsheets round numbers with more digits."""
 _TOO_MANY_CELLS = "The sheet is too large, or has cells far outside its table. Split it, or save it as CSV"
-_ERROR_CELL = re.compile(
-    rb'<c (?=[^<>]*\bt="e")(?=[^<>]*\br="([A-Z]+)(\d+)")[^<>]*(?<!/)>(?:<f[^<]*(?:</f>)?)?<v>(#[^<]*)</v>'
+_DAMAGED = (
+    "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel workbook, or "
+    "as “CSV UTF-8”"
 )
-_FORMULA_CELL = re.compile(
-    rb'<c (?=[^<>]*\br="([A-Z]+)(\d+)")([^<>]*)(?<!/)>\s*<f\b[^<]*(?:</f>)?\s*(<v ?/>|<v>0?</v>)?\s*</c>'
-)
-"""A formula whose result is missing, empty or zero."""
-_NEVER_CALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
-"""Libraries mark their workbooks like this. Some write zero as the result of every formula."""
+_OF_DAMAGE = (BadZipFile, EOFError, KeyError, ParseError, RuntimeError, ValueError, zlib.error)
+"""The errors of a damaged archive. `zipfile` raises RuntimeError for unknown versions and for passwords."""
+_OTHER_FORMATS = {"mimetype": "an OpenDocument file (.ods)", "xl/workbook.bin": "a binary workbook (.xlsb)"}
+"""Other formats that are archives too, by a file that they contain."""
 
 
-class _Refused(Exception):
+class RefusedWorkbook(Exception):
     """The workbook cannot be read. The text says why."""
 
 
-class _TooLarge(_Refused):
+class _TooLarge(RefusedWorkbook):
     """The workbook is larger than a limit."""
 
 
-class _Ambiguous(Exception):
+class UnclearSheet(Exception):
     """It is not clear which sheet to read. The arguments are the names of the sheets."""
 
 
@@ -72,7 +72,7 @@ class Workbooks:
     def __init__(self, pool: ProcessPool) -> None:
         self._pool = pool
 
-    async def lines(self, chunks: Chunks, sheet: str | None) -> AsyncIterator[Line]:
+    async def lines(self, chunks: Chunks, sheet: str | None, report: Report) -> AsyncIterator[Line]:
         """The rows of a sheet, each as one line of CSV with the number of its row.
 
         Raises:
@@ -85,15 +85,27 @@ class Workbooks:
             if len(content) > MAX_PACKED:
                 raise TooLargeImport(1, f"An .xlsx file can have up to {MAX_PACKED // 1024**2} MiB")
         try:
-            rows = await self._pool.run(_read, bytes(content), sheet)
+            rows, hidden, padded = await self._pool.run(read_sheet, bytes(content), sheet)
         except LimitExceeded as error:
             raise TooLargeImport(1, _TOO_MANY_CELLS) from error
         except _TooLarge as error:
             raise TooLargeImport(1, str(error)) from error
-        except _Ambiguous as error:
+        except UnclearSheet as error:
             raise SheetNeeded(list(error.args)) from error
-        except _Refused as error:
+        except RefusedWorkbook as error:
             raise UnreadableImport(1, str(error)) from error
+        if hidden:
+            message = (
+                "The sheet has rows that are hidden or filtered out, and they are imported too. To leave "
+                "them out, copy the visible rows to a new sheet"
+            )
+            report.adjust(note(Adjustment.HIDDEN_ROWS, hidden[0], message), len(hidden))
+        for column, (row, count) in padded.items():
+            message = (
+                f"The format of column {column} shows zeros before its numbers, but they are imported "
+                "without the zeros. To keep the zeros, save the sheet as “CSV UTF-8”"
+            )
+            report.adjust(note(Adjustment.SHORTENED_CELLS, row, message), count)
         for number, text in rows:
             yield Line(number, text) if len(text) <= MAX_LINE else Line(number, "\n", too_long=True)
 
@@ -104,34 +116,37 @@ async def open_workbooks() -> AsyncIterator[Workbooks]:
         yield Workbooks(pool)
 
 
-def _read(content: bytes, sheet: str | None) -> list[tuple[int, str]]:
+def read_sheet(
+    content: bytes, sheet: str | None
+) -> tuple[list[tuple[int, str]], list[int], dict[str, tuple[int, int]]]:
+    """The numbered lines of a sheet, the numbers of the hidden ones, and `Sheet.padded`."""
     from python_calamine import CalamineError, CalamineWorkbook  # noqa: PLC0415 - only this process needs it
 
     try:
         with ZipFile(BytesIO(content)) as archive:
             if sum(part.file_size for part in archive.infolist()) > MAX_UNPACKED:
                 raise _TooLarge(f"An .xlsx file can have up to {MAX_UNPACKED // 1024**2} MiB when unpacked")
+            if other := next(filter(None, map(_OTHER_FORMATS.get, archive.namelist())), None):
+                raise RefusedWorkbook(f"This is {other}. Save it as an .xlsx file, or as “CSV UTF-8”")
             workbook = CalamineWorkbook.from_filelike(BytesIO(content))
             name = _chosen(workbook, sheet)
-            errors = _errors(archive, name)
+            source = Sheet(archive, name)
+            errors, hidden, padded = source.errors(), source.hidden_rows(), source.padded()
             cells = workbook.get_sheet_by_name(name)
             rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
             merged = cells.merged_cell_ranges or []
-    except (BadZipFile, CalamineError, KeyError, ParseError, zlib.error) as error:
+    except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
-        message = (
-            "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel "
-            "workbook, or as “CSV UTF-8”"
-        )
-        raise _Refused(message) from error
+        raise RefusedWorkbook(_DAMAGED) from error
     width = len(rows[0]) if rows else 0
     for row, column, text in errors:
         rows += ([] for _ in range(row + 1 - len(rows)))
         rows[row] += [""] * (max(width, column + 1) - len(rows[row]))
         rows[row][column] = text
     _fill_merged(rows, merged)
-    return list(_as_csv(rows))
+    lines = list(_as_csv(rows))
+    return lines, [number for number, _ in lines if number in hidden], padded
 
 
 def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], tuple[int, int]]]) -> None:
@@ -145,11 +160,14 @@ def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], t
     for number, row in enumerate(rows):
         tops |= {column: number for column, cell in enumerate(row) if cell != "" and column not in tops}
     used = [any(cell != "" for cell in row) for row in rows]
+    free = len(rows) * max(map(len, rows), default=0)
     for (top, left), (bottom, right) in merged:
         if top >= len(rows) or left >= len(rows[top]):
             continue
         for number in range(top, min(bottom + 1, len(rows))):
             for column in range(left, min(right + 1, len(rows[number]))):
+                if (free := free - 1) < 0:  # only ranges that overlap cover more cells than the sheet has
+                    raise RefusedWorkbook(_DAMAGED)
                 if used[number] and rows[number][column] == "" and tops.get(column, number) < number:
                     rows[number][column] = rows[top][left]
 
@@ -164,43 +182,7 @@ def _chosen(workbook: "CalamineWorkbook", sheet: str | None) -> str:
         names = [name for name in names if workbook.get_sheet_by_name(name).start is not None] or names[:1]
     if sheet is None and len(names) == 1:
         return names[0]
-    raise _Ambiguous(*names)
-
-
-def _errors(archive: ZipFile, sheet: str) -> list[tuple[int, int, str]]:
-    """The row, column and text of cells such as `#N/A`, and of formulas without a result.
-
-    Calamine returns them as empty cells.
-    """
-    sheets, links = (
-        fromstring(archive.read(name))  # noqa: S314 - in a process with limits
-        for name in ("xl/workbook.xml", "xl/_rels/workbook.xml.rels")
-    )
-    targets = {link.get("Id"): link.get("Target", "") for link in links}
-    ids = {
-        one.get("name"): value
-        for one in sheets.iterfind("{*}sheets/{*}sheet")
-        for key, value in one.items()
-        if key.endswith("}id")
-    }
-    target = targets[ids[sheet]]
-    xml = archive.read(target[1:] if target.startswith("/") else f"xl/{target}")
-    if prefix := re.search(rb"<(\w+:)worksheet\b", xml[:1000]):
-        xml = xml.replace(b"<" + prefix[1], b"<").replace(b"</" + prefix[1], b"</")
-    found = _ERROR_CELL.findall(xml) if b't="e"' in xml else []
-    is_calculated = not _NEVER_CALCULATED.search(archive.read("xl/workbook.xml"))
-    for letters, row, marks, result in _FORMULA_CELL.findall(xml) if b"<f" in xml else []:
-        if result == b"<v>0</v>":
-            has_result = is_calculated or b't="b"' in marks
-        else:
-            has_result = bool(result) and b't="str"' in marks  # an empty text
-        if not has_result:
-            found.append((letters, row, UNCALCULATED.encode()))
-    return [(int(row) - 1, _column(letters), text.decode()) for letters, row, text in found]
-
-
-def _column(letters: bytes) -> int:
-    return sum((letter - ord("A") + 1) * int(26**place) for place, letter in enumerate(letters[::-1])) - 1
+    raise UnclearSheet(*names)
 
 
 def _as_csv(rows: list[list[object]]) -> Iterator[tuple[int, str]]:

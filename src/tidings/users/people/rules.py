@@ -9,7 +9,15 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.users.people import NewUser, User, UserPatch
 from tidings.contracts.users.preferences import Preferences
 from tidings.kit.auth import Principal
+from tidings.kit.errors import FieldFault
 from tidings.users.addresses import TEXT_FIELDS
+
+MAX_ATTRIBUTES_BYTES = 2 * 1024 * 1024
+"""As much as one request can contain, so that a user whom you read can also be replaced."""
+TOO_MANY_ATTRIBUTES = FieldFault(
+    field="$.attributes",
+    message=f"With the stored ones, they have more than {MAX_ATTRIBUTES_BYTES:,} bytes as JSON. Remove some",
+)
 
 
 def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:
@@ -26,6 +34,11 @@ def shown_to(caller: Principal, user: User, sent: NewUser | UserPatch) -> User:
         attributes={name: value for name, value in user.attributes.items() if name in known},
         **{name: getattr(user, name) for name in TEXT_FIELDS if name in given},
     )
+
+
+def outgrows_limit(stored: object, changed: object) -> bool:
+    """Whether a change takes attributes beyond their limit. Those that were stored larger can change."""
+    return len(msgspec.json.encode(changed)) > MAX_ATTRIBUTES_BYTES >= len(msgspec.json.encode(stored))
 
 
 def merged(target: object, patch: Mapping[str, Any]) -> dict[str, Any]:

@@ -20,7 +20,7 @@ from tidings.contracts.topics import StoredMute
 from tidings.contracts.users import NewUser, User, UserExport, UserPatch
 from tidings.kit.audit.store import record
 from tidings.kit.database import DATABASE_TIMEOUT, Connection, Database
-from tidings.kit.errors import Conflict, FieldFault, Gone
+from tidings.kit.errors import Conflict, FieldFault, Gone, invalid_fields
 from tidings.kit.http.resources import Resource
 from tidings.kit.ids import new_id, now, uuid_of
 from tidings.users.addresses import FIELD_COLUMNS, FIELDS, SUPPRESSIONS, TEXT_FIELDS, is_address
@@ -32,7 +32,7 @@ from tidings.users.people.erasures import IN_ORDER, add_erasure
 from tidings.users.people.identities import LOCK, attach_ids, find_ids, taken_ids
 from tidings.users.people.names import find_users
 from tidings.users.people.placeholders import end_placeholders, settle_placeholders
-from tidings.users.people.rules import merged
+from tidings.users.people.rules import TOO_MANY_ATTRIBUTES, merged, outgrows_limit
 from tidings.users.people.set_times import details_in, note_set_times
 from tidings.users.people.takeovers import TAKEOVER_SECONDS, Takeovers
 from tidings.users.people.topics import mutes_as_json, topics_of
@@ -268,6 +268,7 @@ class UserStore:
             NotFound: there is no such user.
             Gone: the user is erased.
             Conflict: another user has this external id.
+            Unprocessable: the attributes would be too large.
         """
         given = {name: getattr(patch, name) for name in patch.__struct_fields__}
         given = {name: value for name, value in given.items() if value is not msgspec.UNSET}
@@ -287,6 +288,8 @@ class UserStore:
         row = await lock_user(connection, user_id)
         times = dict.fromkeys(details_in(given), now())
         given["attributes"] = merged(row["attributes"], given.get("attributes", {}))
+        if outgrows_limit(row["attributes"], given["attributes"]):
+            raise invalid_fields([TOO_MANY_ATTRIBUTES])
         fields = NewUser(**{name: given.get(name, row[name]) for name in FIELDS})
         changed = [name for name in given if given[name] != row[name]]
         if "external_id" in changed and await taken_ids(connection, [fields.external_id]):

@@ -12,15 +12,17 @@ from tidings.contracts.users import Contact
 from tidings.kit.auth import only_services, requires
 from tidings.kit.errors import FieldFault
 from tidings.kit.http.routes import Routes
+from tidings.kit.http.service import MAX_BODY_BYTES
+from tidings.users.people.rules import TOO_MANY_ATTRIBUTES
 from tidings.users.phone_numbers import PhoneNumbers
 from tidings.users.recipients.destinations import Refused
 from tidings.users.recipients.rules import Found, Named, read_recipient
-from tidings.users.recipients.store import RecipientStore
+from tidings.users.recipients.store import AttributesTooLarge, RecipientStore
 
 routes = Routes("/recipients", guards=[requires("users:write"), only_services], include_in_schema=False)
 
 
-@routes.post(status_code=200)
+@routes.post(status_code=200, request_max_body_size=2 * MAX_BODY_BYTES)  # room for the largest `to`
 async def find_recipients(
     data: JSONBody[RecipientQuery],
     recipient_store: NamedDependency[RecipientStore],
@@ -33,18 +35,30 @@ async def find_recipients(
     `for_token` is in the query, where earlier releases ignore it.
     """
     read = [read_recipient(one, phone_numbers) for one in data.recipients]
+    while True:
+        try:
+            return await _find(read, recipient_store, dry_run=data.dry_run, for_token=for_token)
+        except AttributesTooLarge as error:  # the others come from other requests, and must not fail
+            for one, faults in read:
+                if one.key in error.keys and one.person.attributes:
+                    faults.append(TOO_MANY_ATTRIBUTES)
+
+
+async def _find(
+    read: list[tuple[Named, list[FieldFault]]], store: RecipientStore, *, dry_run: bool, for_token: bool
+) -> FoundRecipients:
     named = [one for one, faults in read if not faults]
     contacts: Mapping[UUID, Contact] = {}
     placeholders: set[UUID] = set()
     refused: Refused = {}
     if for_token:
-        found, placeholders = await recipient_store.find_for_tokens(named)
-    elif data.dry_run:
-        found, contacts, refused = await recipient_store.dry_run(named)
+        found, placeholders = await store.find_for_tokens(named)
+    elif dry_run:
+        found, contacts, refused = await store.dry_run(named)
     else:
-        found = await recipient_store.find(named)
-    if not data.dry_run:
-        refused = await recipient_store.add_destinations(named, found)
+        found = await store.find(named)
+    if not dry_run:
+        refused = await store.add_destinations(named, found)
     return FoundRecipients(
         recipients=[
             _answer(one, faults or refused.get(one.key, []), found, contacts, placeholders)

@@ -27,6 +27,7 @@ from tidings.users.devices.store import DeviceStore
 from tidings.users.opt_outs.store import OptOuts
 from tidings.users.people.identities import LOCK, attach_ids, find_rows, take_turns
 from tidings.users.people.placeholders import add_placeholders, placeholders_among, settle_placeholders
+from tidings.users.people.rules import outgrows_limit
 from tidings.users.people.set_times import note_set_times
 from tidings.users.people.store import Forget, fields_given
 from tidings.users.recipients.destinations import Refused, add_destinations
@@ -64,6 +65,13 @@ FIND_MISSING = """
 """
 
 Row = dict[str, Any]
+
+
+class AttributesTooLarge(Exception):
+    """Nothing was stored, because the attributes of these recipients would grow beyond their limit."""
+
+    def __init__(self, keys: Collection[Key]) -> None:
+        self.keys = keys
 
 
 class RecipientStore:
@@ -217,6 +225,12 @@ class RecipientStore:
         }
         if not differences:
             return
+        if too_large := [
+            changed[user_id]
+            for user_id, one in differences.items()
+            if outgrows_limit(rows[user_id]["attributes"], one.get("attributes"))
+        ]:
+            raise AttributesTooLarge(too_large)
         moving = [user_id for user_id, one in differences.items() if one.keys() & SINGLE_FIELDS]
         if moving:
             await self._opt_outs.take_over(connection, moving)

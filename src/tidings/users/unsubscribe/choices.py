@@ -5,6 +5,7 @@ from typing import Annotated
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
+from tidings.contracts.base import LONGEST_TAG
 from tidings.contracts.codes import Channel
 from tidings.contracts.users import Preferences
 from tidings.contracts.users.choices import Choices
@@ -19,7 +20,10 @@ from tidings.users.unsubscribe.preference_centre import PreferenceCentre
 EXAMPLE = Choices(
     preferences=Preferences(), channels={one: one.title() for one in Channel}, categories=[MARKETING]
 )
-Language = Annotated[str, QueryParameter(description="Language of the names, instead of the user's own")]
+Language = Annotated[
+    str,
+    QueryParameter(max_length=LONGEST_TAG, description="Language of the names, instead of the user's own"),
+]
 
 routes = Routes(guards=[requires("users:read")], tags=["preferences"])
 
@@ -37,6 +41,9 @@ async def read_choices(
     store: NamedDependency[UserStore],
     locale: Language = "",
 ) -> Choices:
-    """Returns the preferences, and the channels and categories with names in the user's language."""
+    """Returns the preferences, and the channels and categories with names in the user's language.
+
+    If your API key is limited to some senders, the categories of other senders are left out.
+    """
     accepted = request.headers.get("accept-language", "")
-    return await preference_centre.choices(await store.id_of(user_id), locale, accepted)
+    return await preference_centre.choices(await store.id_of(user_id), locale, accepted, request.user.senders)

@@ -147,17 +147,20 @@ class PreferenceCentre:
             notification_id=link.notification_id,
         )
 
-    async def choices(self, user_id: UUID, locale: str, accept_language: str) -> Choices:
-        """A user's preferences, with the categories of all senders. Raises the same errors as `open`."""
+    async def choices(
+        self, user_id: UUID, locale: str, accept_language: str, senders: Sequence[str]
+    ) -> Choices:
+        """A user's preferences, with the categories of `senders`, or of all. Raises the errors of `open`."""
         user = await self._people.user(user_id)
         if user.erased_at is not None:
             raise erased_user(user.id)
         wanted = locale or user.locale
         language = language_for(wanted, accept_language)
+        known = [one for one in await self._known() if not senders or one.sender in {None, *senders}]
         return Choices(
             preferences=user.preferences,
             channels={channel: language.channels[channel] for channel in self._channels},
-            categories=[named(one, language, wanted) for one in await self._known()],
+            categories=[named(one, language, wanted) for one in known],
         )
 
     async def _known(self) -> list[Category]:

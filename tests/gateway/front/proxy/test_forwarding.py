@@ -37,6 +37,11 @@ async def test_adding_a_user_through_the_gateway(gateway: httpx.AsyncClient) -> 
     assert read.headers["Content-Type"] == "application/json"
 
 
+async def test_invalid_host_is_forwarded(gateway: httpx.AsyncClient) -> None:
+    """A header `Host` that fits into no URL does not turn a stored user into an error."""
+    assert (await gateway.post("/v1/users", json={}, headers={"Host": "a:b"})).status_code == 201
+
+
 async def test_unusual_paths_are_forwarded_unchanged(gateway: httpx.AsyncClient) -> None:
     """The service gets path and query as they were sent."""
     user_id = (await gateway.post("/v1/users", json={})).json()["id"]

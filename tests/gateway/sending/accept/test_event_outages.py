@@ -52,7 +52,8 @@ async def test_busy(gateway: Gateway, world: World, admin: asyncpg.Connection) -
     crowd, key = await add_crowd(world, 5), str(uuid4())
     # All are duplicates, so that nothing large is stored or published.
     await accepted(gateway, crowd.event(dedupe_key=key))
-    stuck, late = (crowd.event(dedupe_key=key, metadata={"text": "x" * 1_800_000}) for _ in range(2))
+    variables = {"name": "x" * 1_800_000, "link": "https://example.com"}
+    stuck, late = (crowd.event(dedupe_key=key, variables=variables) for _ in range(2))
     async with admin.transaction():
         await admin.execute("select from dedupe_keys where key = $1 for update", key)
         sending = asyncio.create_task(gateway.post(PATH, json=stuck, timeout=60))

@@ -136,3 +136,11 @@ select pg_terminate_backend(pid) from pg_stat_activity
 where datname = current_database() and wait_event_type = 'Lock'
     and query like '%insert into idempotency_keys%'
 """
+
+
+async def test_first_content_type_counts(gateway_url: str, new_body: NewBody) -> None:
+    """Of two headers `Content-Type`, the shortcut reads the first, as the framework does."""
+    kinds = [("Content-Type", "text/plain"), ("Content-Type", "application/json")]
+    async with httpx.AsyncClient(headers=[("Authorization", f"Bearer {API_KEY}"), *kinds]) as client:
+        answer = await client.post(f"{gateway_url}/v1/notifications", content=json.dumps(new_body()))
+    assert answer.status_code == 415

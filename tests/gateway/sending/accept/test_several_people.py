@@ -240,7 +240,8 @@ async def test_details_need_their_scope(gateway: Gateway, world: World, admin: a
 
 async def test_too_large(gateway: Gateway, world: World) -> None:
     """The copies of the values have a limit, which the refusal names."""
-    large = {"to": [fresh_address() for _ in range(40)], "metadata": {"text": "x" * 1_800_000}}
+    variables = {"name": "x" * 1_800_000, "link": "https://example.com"}
+    large = {"to": [fresh_address() for _ in range(40)], "variables": variables}
     answer = await gateway.post(PATH, json=(await add_crowd(world, 0)).event(also=["push"], **large))
     assert (answer.status_code, answer.json()["code"]) == (413, "event_too_large")
     assert "128 MiB" in answer.json()["detail"]

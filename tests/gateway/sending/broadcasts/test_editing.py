@@ -4,11 +4,14 @@ import asyncio
 from collections import Counter
 from uuid import UUID
 
+import msgspec
+
 from gateway.conftest import TEST_API_KEY
 from gateway.sending.broadcasts.conftest import NEWS, Audience, Caster, people
 from gateway.sending.broadcasts.test_changes import TOMORROW, add_sender
 from support.polling import eventually
 from support.world import World
+from tidings.contracts.messages import DeliveryMessage
 
 FIXED = {"channel": "email", "content": {"email": {"subject": "News", "text": "There is news"}}}
 MESSAGE = "select whole_message(message, shared_part, id, user_id)::text from notifications where id = $1"
@@ -151,3 +154,29 @@ async def test_correction_keeps_the_limits_of_the_key(
     assert (
         await caster.http.patch(f"/v1/broadcasts/{tried}", json=patch, headers=headers)
     ).status_code == 404
+
+
+async def test_corrections_keep_the_order_of_keys(caster: Caster, audience: Audience, world: World, admin):
+    """Another order is a correction. It survives a change of the version, also beside `person`."""
+    await audience.join(*people(2, name="Grace"))
+    content = {"email": {"subject": "Hi", "text": "{% for name in totals %}{{ name }}{% endfor %}"}}
+    notification = {"channel": "email", "template_id": await world.add_template(audience.id, content)}
+    old = notification | {"variables": {"totals": {"Total": 3, "Subtotal": 2, "Tax": 1}}}
+    new = notification | {"variables": {"totals": {"Subtotal": 2, "Tax": 1, "Total": 3}}}
+    broadcast_id = await caster.send(audience, notification=old | {"content": None})
+    await caster.created(broadcast_id, 2)
+    await caster.change(broadcast_id, "pause")
+    await caster.created(broadcast_id, 0)
+    for notification, revision in ((old, 1), (new, 2)):
+        assert (await caster.edit(broadcast_id, notification=notification)).json()["revision"] == revision
+    content["email"]["subject"] = "Hi {{ person.name }}"
+    path = f"/templates/{notification['template_id']}"
+    (await world.templates.http.put(path, json={"content": {"en": content}})).raise_for_status()
+    found = (await caster.edit(broadcast_id, template_version=None)).json()
+    assert found["revision"] == 3
+    assert list(found["notification"]["variables"]["totals"]) == ["Subtotal", "Tax", "Total"]
+    await caster.change(broadcast_id, "resume")
+    for one in await caster.created(broadcast_id, 2):
+        message = msgspec.json.decode(await admin.fetchval(MESSAGE, UUID(one["id"])), type=DeliveryMessage)
+        assert list(message.variables["totals"]) == ["Subtotal", "Tax", "Total"]
+        assert message.variables["person"]["name"] == "Grace"

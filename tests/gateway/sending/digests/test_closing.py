@@ -14,6 +14,7 @@ from support.ports import free_port
 from support.world import fresh_address
 from tidings.contracts.codes import Reason, Status
 from tidings.contracts.digests import MOST_LISTED
+from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.sending.digests.store import MOST_EVENTS
 from tidings.kit.ids import new_id
 
@@ -45,7 +46,8 @@ async def test_digest_takes_all_waiting_events(comments):
     [digest] = await comments.digests()
     digest_id, variables = digest["notification_id"], digest["variables"]
     await eventually(lambda: bool(comments.site.emails.of(digest_id)))
-    assert msgspec.json.decode(comments.site.emails.of(digest_id)[0].message.body) == digest
+    published = msgspec.json.decode(comments.site.emails.of(digest_id)[0].message.body, type=DeliveryMessage)
+    assert published == msgspec.convert(digest, DeliveryMessage)
     assert (digest["template_id"], digest["topic"]) == ("comments-digest", None)
     assert (variables["category"], variables["count"], variables["actor_count"]) == (comments.name, 3, 1)
     assert [(one["id"], one["actor_id"], one["topic"], one["variables"]) for one in variables["events"]] == [
@@ -263,3 +265,12 @@ async def test_fallbacks_follow_if_no_digest_can_arrive(comments):
     assert await comments.listed() == [list(same) for same in zip(*pairs, strict=True)]
     later = await comments.send_all(channel="push", fallback=TO_EMAIL)
     assert await comments.states(*later) == [("accepted", None), WAITING]
+
+
+async def test_events_keep_the_order_of_their_variables(comments):
+    """A digest's template can loop over the variables of an event, so the order of their names counts."""
+    variables = {"text": "Hello", "by": "Ada"}
+    await comments.close(*await comments.send(2, variables=variables))
+    [digest] = await comments.digests()
+    events = msgspec.convert(digest, DeliveryMessage).variables["events"]
+    assert [list(one["variables"]) for one in events] == [list(variables)] * 2

@@ -22,7 +22,7 @@ from tidings.delivery.providers.http import (
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.email.composed_email import OutboundEmail
-from tidings.email.mime import write_email
+from tidings.email.mime.builder import write_email
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import recipients, reference_of
 from tidings.email.providers.resources import EmailResources

@@ -154,4 +154,5 @@ def _verdict(event: _Event) -> MailboxVerdict | None:
         return BLAMELESS
     if bounce.sub_type in _KNOWN_AS_DEAD:
         return DEAD
-    return verdict_of(bounce.reply, _BOUNCES.get(bounce.type or "", BLAMELESS))
+    address = event.data.to[0] if len(event.data.to) == 1 else None
+    return verdict_of(bounce.reply, _BOUNCES.get(bounce.type or "", BLAMELESS), address=address)

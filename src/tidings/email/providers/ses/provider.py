@@ -26,7 +26,7 @@ from tidings.delivery.providers.http import (
 )
 from tidings.delivery.providers_file import ProviderConfig, Secret, Url
 from tidings.email.composed_email import ComposedEmail, OutboundEmail
-from tidings.email.mime import feedback_identifiers, write_email
+from tidings.email.mime.builder import feedback_identifiers, write_email
 from tidings.email.providers.http import HttpEmailProvider
 from tidings.email.providers.recipients import recipients, reference_of
 from tidings.email.providers.resources import EmailResources

@@ -69,7 +69,7 @@ def failed(provider: str, error: SmtpError, recipients: Sequence[str] = ()) -> R
         blame.owner,
         words(reply),
         retry_after=None if final else wait_asked_for(reply.code, reply.text),
-        dead=of_first and names_dead_mailbox(reply.code, reply.text, *recipients[:1]),
+        dead=of_first and names_dead_mailbox(reply.code, reply.text, next(iter(recipients), None), stage),
         provider_wide=not one_mailbox,
         sender_only=blame.affects is Affected.SENDER,
         elsewhere=blame.elsewhere,

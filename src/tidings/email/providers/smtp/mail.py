@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Self
 
 from tidings.email.composed_email import OutboundEmail, copies_of, reader_of
-from tidings.email.mime import addresses
+from tidings.email.mime.builder import addresses
 from tidings.email.return_path import ReturnPath
 from tidings.kit.mail.addresses import ascii_address
 

@@ -10,7 +10,7 @@ from tidings.delivery.channel import Proven, Provider, Turn
 from tidings.delivery.outcome import Answer, Refused
 from tidings.delivery.providers.http import REJECTED_LOGIN_SECONDS
 from tidings.email.composed_email import ComposedEmail, have_large_files
-from tidings.email.mime import write_emails
+from tidings.email.mime.builder import write_emails
 from tidings.email.providers.resources import EmailResources
 from tidings.email.providers.smtp.answers import failed, words
 from tidings.email.providers.smtp.config import SmtpConfig

@@ -51,17 +51,19 @@ class Stage(Enum):
 
 def blame_for(code: int, text: str, stage: Stage) -> Blame:
     """The owner and the scope of the problem in a 4yz or 5yz reply."""
-    cause = cause_of(text)
+    cause = cause_of(text, after_body=stage is Stage.BODY)
     if code in _CREDENTIAL_CODES:
         # Postal uses 530 for senders, too: https://github.com/postalserver/postal/issues/1346
         return (Cause.SENDER if cause is Cause.SENDER and stage is Stage.BODY else Cause.ACCOUNT).blame
     return (_of_temporary if code < PERMANENT else _of_permanent)(code, text, cause, stage)
 
 
-def names_dead_mailbox(code: int, text: str, address: str | None = None) -> bool:
-    """Whether the mailbox certainly does not exist: an enhanced code says so, and the text agrees."""
+def names_dead_mailbox(
+    code: int, text: str, address: str | None = None, stage: Stage = Stage.RECIPIENT
+) -> bool:
+    """Whether the mailbox certainly does not exist: an enhanced code says so, and text and stage agree."""
     sure = code >= PERMANENT and cause_of_code(code_in(text)) is Cause.GONE
-    refusal = RemoteRefusal(f"{code} {text}", address=address)
+    refusal = RemoteRefusal(f"{code} {text}", address=address, after_body=stage is Stage.BODY)
     return sure and refusal.cause is Cause.GONE and not refusal.is_about_us
 
 
@@ -115,8 +117,6 @@ def _of_permanent(code: int, text: str, cause: Cause | None, stage: Stage) -> Bl
         return cause.blame if cause and ours else Cause.ACCOUNT.blame
     if cause is Cause.SYSTEM:
         return Blame(ErrorOwner.CONTENT, Affected.EMAIL, elsewhere=True)
-    if cause is not Cause.GONE and cause_of_code(code_in(text)) is Cause.GONE:
-        return (
-            Cause.UNAVAILABLE.blame
-        )  # such as 5.1.1 with the text of another server, which refused to relay
+    if stage is not Stage.BODY and cause_of_code(code_in(text)) is Cause.GONE:
+        return Cause.UNAVAILABLE.blame  # also with the text of another server, which refused to relay
     return (cause or (Cause.UNAVAILABLE if stage is Stage.RECIPIENT else Cause.CONTENT)).blame

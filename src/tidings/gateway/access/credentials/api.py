@@ -19,8 +19,8 @@ from tidings.contracts.keys import (
 )
 from tidings.contracts.scopes import Scope
 from tidings.gateway.access.credentials.management import KeyManagement, issued
+from tidings.gateway.access.credentials.sessions.checks import SessionChecks
 from tidings.gateway.access.credentials.store import KeyStore
-from tidings.gateway.access.credentials.verification import KeyOrSessionChecks
 from tidings.kit.auth import AuthenticatedRequest, authenticated, only_services, requires
 from tidings.kit.errors import NotFound
 from tidings.kit.http.examples import example_of
@@ -165,11 +165,9 @@ internal_routes = Routes(
 
 
 @internal_routes.post(status_code=200)
-async def check_key(
-    data: JSONBody[KeyCheck], credential_checks: NamedDependency[KeyOrSessionChecks]
-) -> KeyOwner:
+async def check_key(data: JSONBody[KeyCheck], session_checks: NamedDependency[SessionChecks]) -> KeyOwner:
     """For our own services: whose key a caller showed them."""
-    principal = await credential_checks.check(data.key)
+    principal = await session_checks.check(data.key)
     if principal is None:
         raise NotFound("This API key does not exist or was revoked", code="unknown_api_key")
     return KeyOwner(

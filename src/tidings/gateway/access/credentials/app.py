@@ -1,6 +1,5 @@
 """Puts the checks and the management of credentials together."""
 
-from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from datetime import timedelta
 from functools import partial
@@ -23,35 +22,25 @@ from tidings.gateway.access.credentials.sessions.store import SessionStore
 from tidings.gateway.access.credentials.signing_keys import SigningKeys, SigningStore
 from tidings.gateway.access.credentials.store import KeyStore
 from tidings.gateway.access.credentials.token_api import TokenExchange
-from tidings.gateway.access.credentials.verification import (
-    KeyChecks,
-    KeyOrSessionChecks,
-    LivingTokens,
-    refuse_first_keys_in_use,
-)
+from tidings.gateway.access.credentials.verification import KeyChecks, LivingTokens
+from tidings.gateway.parts import Connections, Parts
 from tidings.gateway.settings import GatewaySettings
 from tidings.kit.access_tokens import AccessTokens, KeyRing
-from tidings.kit.auth import KeyCheck, ServiceTokens, TokenCheck
-from tidings.kit.database import Database
+from tidings.kit.auth import Authenticator
+from tidings.kit.http.service import Check
+from tidings.kit.jobs import Job
 from tidings.kit.openid import OpenIdProvider
 
 
-@dataclass(frozen=True, slots=True)
-class Credentials:
-    """The checks of credentials, and the dependencies of the routes that manage them."""
-
-    api_keys: KeyChecks
-    check_key: KeyCheck
-    check_token: TokenCheck
-    recipients: RecipientChecks
-    check_first_keys: Callable[[], Awaitable[None]]
-    provides: list[object]
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CredentialParts(Parts):
+    authenticator: Authenticator
+    check_first_keys: Check
 
 
-async def build_credentials(
-    settings: GatewaySettings, session: aiohttp.ClientSession, database: Database, tokens: ServiceTokens
-) -> Credentials:
+async def build_credentials(connections: Connections) -> CredentialParts:
     """Register the first keys from the environment, and put the checks together."""
+    settings, database, tokens = connections.settings, connections.database, connections.tokens
     store = KeyStore(database)
     api_keys = KeyChecks(store)
     for key in (settings.bootstrap_api_key, settings.bootstrap_test_api_key):
@@ -62,19 +51,18 @@ async def build_credentials(
     session_store, lifetime = SessionStore(database), timedelta(hours=settings.session_hours)
     people = PeopleStore(database)
     sessions = SessionChecks(session_store, people, store, api_keys, lifetime=lifetime)
-    checks = KeyOrSessionChecks(api_keys, sessions.check)
-    access_tokens = AccessTokens(trusted := KeyRing(signing_keys.trusted))
-    users = UsersClient(ServiceHttp(session, settings.users_url, partial(tokens.sign, "users")))
-    return Credentials(
-        api_keys=api_keys,
-        check_key=checks.check,
-        check_token=LivingTokens(access_tokens, api_keys, secrets).check,
-        recipients=RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
-        check_first_keys=partial(refuse_first_keys_in_use, store),
+    trusted = KeyRing(signing_keys.trusted)
+    access_tokens = LivingTokens(AccessTokens(trusted), api_keys, secrets)
+    users = UsersClient(ServiceHttp(connections.session, settings.users_url, partial(tokens.sign, "users")))
+    store_uses = api_keys.store_uses
+    return CredentialParts(
+        authenticator=Authenticator(tokens, sessions.check, access_tokens.check),
+        check_first_keys=api_keys.refuse_first_keys_in_use,
+        jobs=[Job("key_uses", store_uses, every=60, flush=store_uses, waits="key_uses_not_stored")],
         provides=[
-            checks,
+            RecipientChecks(AccessTokens(trusted, RECIPIENT_AUDIENCE), api_keys, secrets, users),
             sessions,
-            _id_tokens(settings, session),
+            _id_tokens(settings, connections.session),
             session_store,
             people,
             store,

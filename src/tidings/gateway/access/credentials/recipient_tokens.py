@@ -21,6 +21,7 @@ from tidings.contracts.scopes import Scope
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.access.credentials.management import refuse_missing
 from tidings.gateway.access.credentials.secrets import ANY_PREFIX, SECRET_CLAIM, SecretSeal
+from tidings.gateway.access.credentials.store import Holder
 from tidings.gateway.access.credentials.verification import KeyChecks
 from tidings.kit.access_tokens import AccessTokens
 from tidings.kit.auth import Principal
@@ -150,7 +151,8 @@ class RecipientChecks:
                 code="invalid_token",
             )
         claims = await self._tokens.claims(token)
-        if not await self._is_key_valid(self._digest_in(claims), claims):
+        key = await self._key(self._digest_in(claims), claims)
+        if key is None:
             raise Unauthenticated(
                 "The API key behind this token was revoked or rotated, or has expired", code="invalid_token"
             )
@@ -160,6 +162,7 @@ class RecipientChecks:
             scopes=frozenset(str(claims["scope"]).split()),
             sandbox=claims.get("sandbox") is True,
             ends_at=datetime.fromtimestamp(claims["exp"], UTC),
+            senders=key.senders,
         )
 
     async def permission(self, header: str | None) -> Callable[[], Awaitable[bool]]:
@@ -186,6 +189,9 @@ class RecipientChecks:
         return self._secrets.open(claims["jti"], claims.get(SECRET_CLAIM, ""))
 
     async def _is_key_valid(self, digest: bytes | None, claims: Mapping[str, Any]) -> bool:
+        return await self._key(digest, claims) is not None
+
+    async def _key(self, digest: bytes | None, claims: Mapping[str, Any]) -> Holder | None:
         if digest is None:  # sealed with a service secret that was replaced
-            return await self._api_keys.holder(UUID(claims[_KEY_CLAIM])) is not None
-        return await self._api_keys.holder_of_secret(digest) is not None
+            return await self._api_keys.holder(UUID(claims[_KEY_CLAIM]))
+        return await self._api_keys.holder_of_secret(digest)

@@ -4,15 +4,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, auto
+from typing import Literal
 from uuid import UUID
 
 import asyncpg
+import msgspec
 
-from tidings.contracts.codes import Priority
 from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import Secret
 from tidings.kit.audit.store import record
+from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now
 
@@ -26,6 +28,17 @@ class Holder:
     sandbox: bool
     ends_at: datetime | None
     senders: tuple[str, ...]
+
+    def principal(self, kind: Literal["api_key", "session"]) -> Principal:
+        """The caller who shows this key, or a session of it."""
+        return Principal(
+            owner=str(self.id),
+            kind=kind,
+            scopes=self.scopes,
+            sandbox=self.sandbox,
+            ends_at=self.ends_at,
+            senders=self.senders,
+        )
 
 
 class Revocation(Enum):
@@ -42,15 +55,17 @@ class KeyStore:
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def holders(self, digests: Sequence[bytes]) -> dict[bytes, Holder]:
-        """The valid keys with these digests, without revoked and expired ones."""
+    async def holders(self, digests: Sequence[bytes]) -> list[Holder | None]:
+        """The key for each digest; None if it is unknown, revoked or expired."""
         rows = await self._database.fetch(_HOLDERS, list(digests), now())
-        return {row["digest"]: _holder(row) for row in rows}
+        found = {row["digest"]: _holder(row) for row in rows}
+        return [found.get(digest) for digest in digests]
 
-    async def holders_by_id(self, ids: Sequence[UUID]) -> dict[UUID, Holder]:
-        """The valid keys with these ids, without revoked and expired ones."""
+    async def holders_by_id(self, ids: Sequence[UUID]) -> list[Holder | None]:
+        """The key for each id; None if it is unknown, revoked or expired."""
         rows = await self._database.fetch(_HOLDERS_BY_ID, list(ids), now())
-        return {row["id"]: _holder(row) for row in rows}
+        found = {row["id"]: _holder(row) for row in rows}
+        return [found.get(key_id) for key_id in ids]
 
     async def note_uses(self, uses: Mapping[UUID, datetime]) -> None:
         """Store when keys were last used, unless a later time is stored."""
@@ -170,24 +185,9 @@ def _holder(row: asyncpg.Record) -> Holder:
 
 
 def _key(row: asyncpg.Record) -> ApiKey:
-    return ApiKey(
-        id=row["id"],
-        name=row["name"],
-        prefix=row["prefix"],
-        scopes=_scopes(row),
-        role=Role(row["role"]) if row["role"] else None,
-        mode="test" if row["sandbox"] else "live",
-        created_at=row["created_at"],
-        created_by=row["created_by"],
-        creator_active=row["creator_active"],
-        last_used_at=row["last_used_at"],
-        expires_at=row["expires_at"],
-        revoked_at=row["revoked_at"],
-        senders=row["senders"] or None,
-        smtp_category=row["smtp_category"],
-        smtp_priority=Priority(row["smtp_priority"]) if row["smtp_priority"] else None,
-        smtp_confidential=row["smtp_confidential"],
-    )
+    mode = "test" if row["sandbox"] else "live"
+    fields = {**row, "scopes": _scopes(row), "mode": mode, "senders": row["senders"] or None}
+    return msgspec.convert(fields, ApiKey)
 
 
 def _scopes(row: asyncpg.Record) -> list[str]:

@@ -1,6 +1,5 @@
 """Checks API keys and access tokens."""
 
-from collections.abc import Sequence
 from datetime import datetime
 from uuid import UUID
 
@@ -10,14 +9,13 @@ from cachetools import TTLCache
 
 from tidings.gateway.access.credentials.secrets import (
     SECRET_CLAIM,
-    SESSION_PREFIX,
     SecretSeal,
     digest_of,
     secret_of,
 )
 from tidings.gateway.access.credentials.store import Holder, KeyStore
 from tidings.kit.access_tokens import AccessTokens, Claims, principal_of
-from tidings.kit.auth import KeyCheck, Principal
+from tidings.kit.auth import Principal
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unauthenticated, Unavailable
 from tidings.kit.ids import new_id, now
@@ -37,8 +35,8 @@ class KeyChecks:
         self._store = store
         self._by_digest: TTLCache[bytes, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
         self._by_id: TTLCache[UUID, Holder] = TTLCache(10_000, REMEMBERED_SECONDS)
-        self._digests: Batcher[bytes, Holder | None] = Batcher(self._look_up)
-        self._ids: Batcher[UUID, Holder | None] = Batcher(self._look_up_ids)
+        self._digests: Batcher[bytes, Holder | None] = Batcher(store.holders)
+        self._ids: Batcher[UUID, Holder | None] = Batcher(store.holders_by_id)
         self._uses: dict[UUID, datetime] = {}
 
     async def check(self, key: str) -> Principal | None:
@@ -48,16 +46,7 @@ class KeyChecks:
             Unavailable: the database is not responding, and the key was not checked recently.
         """
         holder = await self.holder_of_secret(digest_of(key))
-        if holder is None:
-            return None
-        return Principal(
-            owner=str(holder.id),
-            kind="api_key",
-            scopes=holder.scopes,
-            sandbox=holder.sandbox,
-            ends_at=holder.ends_at,
-            senders=holder.senders,
-        )
+        return None if holder is None else holder.principal("api_key")
 
     async def holder_of_secret(self, digest: bytes) -> Holder | None:
         """The key with this secret; None if the secret is unknown or replaced, or the key has ended."""
@@ -83,6 +72,14 @@ class KeyChecks:
         """Register a first key with all scopes. Its prefix tells whether it is a test key."""
         await self._store.add_first(new_id(), secret_of(key))
 
+    async def refuse_first_keys_in_use(self) -> None:
+        """Raise if callers still use a key from the environment a week after it was made."""
+        if await self._store.first_key_in_use():
+            raise ValueError(
+                "the first API key, which may do everything, is still in use. Give each caller a key of its "
+                "own, with a role, and revoke this one"
+            )
+
     def forget(self) -> None:
         """Clear the cache, so that a change through this gateway applies here immediately."""
         self._by_digest.clear()
@@ -105,41 +102,6 @@ class KeyChecks:
             return None
         self._uses[holder.id] = moment
         return holder
-
-    async def _look_up(self, digests: list[bytes]) -> Sequence[Holder | None]:
-        found = await self._store.holders(digests)
-        return [found.get(digest) for digest in digests]
-
-    async def _look_up_ids(self, ids: list[UUID]) -> Sequence[Holder | None]:
-        found = await self._store.holders_by_id(ids)
-        return [found.get(key_id) for key_id in ids]
-
-
-class KeyOrSessionChecks:
-    """Checks credentials that begin like an API key: API keys, and the tokens of sessions."""
-
-    def __init__(self, api_keys: KeyChecks, check_session: KeyCheck) -> None:
-        self._api_keys = api_keys
-        self._check_session = check_session
-
-    async def check(self, credential: str) -> Principal | None:
-        """The caller; None if the credential is unknown or has ended.
-
-        Raises:
-            Unavailable: the database is not responding, and the credential was not seen lately.
-        """
-        if credential.startswith(SESSION_PREFIX):
-            return await self._check_session(credential)
-        return await self._api_keys.check(credential)
-
-
-async def refuse_first_keys_in_use(store: KeyStore) -> None:
-    """Raise if callers still use a key from the environment a week after it was made."""
-    if await store.first_key_in_use():
-        raise ValueError(
-            "the first API key, which may do everything, is still in use. Give each caller a key of its own, "
-            "with a role, and revoke this one"
-        )
 
 
 class LivingTokens:

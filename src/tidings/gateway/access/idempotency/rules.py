@@ -35,11 +35,9 @@ def may_see(caller: Principal, first: FirstCaller | None, *, holds_secret: bool)
         first = FirstCaller("api_key", frozenset(), None)
     if caller.kind != first.kind or not all(map(caller.may, first.scopes)):
         return False
-    return not holds_secret or caller.ends_at is None or _lasts(caller.ends_at, first.ends_at)
-
-
-def _lasts(ends_at: datetime, first_ends_at: datetime | None) -> bool:
-    return first_ends_at is not None and ends_at >= first_ends_at
+    if not holds_secret or caller.ends_at is None:
+        return True
+    return first.ends_at is not None and caller.ends_at >= first.ends_at
 
 
 def fingerprint_of_write(method: str, path: bytes, query: bytes, body: bytes) -> bytes:

@@ -3,18 +3,16 @@
 import asyncio
 from collections.abc import Awaitable, Sequence
 from operator import attrgetter
-from typing import Any
 
 import msgspec
 import structlog
 from prometheus_client import Counter
 from redis.asyncio import Redis
-from redis.exceptions import RedisError
 
 from tidings.gateway.access.limits.rules import Limit
 from tidings.kit.batching import Batcher
 from tidings.kit.breaker import CallBreaker
-from tidings.kit.redis_servers import redis_reason
+from tidings.kit.redis_servers import UNREACHABLE, redis_reason
 
 REST_SECONDS = 1.0
 """How long Redis is skipped after a timeout. It is also how often that is logged."""
@@ -106,7 +104,7 @@ class Counters:
             reply = await self._within_patience(
                 self._script(keys=[PREFIX + key for key in keys], args=[msgspec.json.encode(asked)])
             )
-        except (RedisError, OSError, TimeoutError) as error:
+        except UNREACHABLE as error:
             self._breaker.failed()
             UNCHECKED.inc(len(batch))
             log.warning("limits_unchecked", seconds_without=REST_SECONDS, error=redis_reason(error))
@@ -115,13 +113,13 @@ class Counters:
         answers = msgspec.json.decode(reply, type=list[list[int]])
         return [_verdict(charges, answer) for charges, answer in zip(batch, answers, strict=True)]
 
-    async def _within_patience(self, call: Awaitable[Any]) -> bytes:
+    async def _within_patience(self, call: Awaitable[bytes]) -> bytes:
         """Wait for half of the patience, because a request may also have to wait for an earlier call.
 
         Raises:
             TimeoutError: no response in time.
         """
-        task = asyncio.ensure_future(_awaited(call))
+        task = asyncio.ensure_future(call)
         # In two steps: if this process was blocked, the first one may time out although the response has
         # arrived.
         for _ in range(2):
@@ -133,11 +131,7 @@ class Counters:
         raise TimeoutError(f"no answer within {self._patience / 2:g} s")
 
 
-async def _awaited(call: Awaitable[Any]) -> bytes:
-    return bytes(await call)
-
-
-def _forget(task: asyncio.Task[bytes]) -> None:
+def _forget(task: asyncio.Future[bytes]) -> None:
     if not task.cancelled():
         task.exception()
 

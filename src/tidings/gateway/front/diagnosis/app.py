@@ -1,6 +1,6 @@
 """Puts the gateway's diagnosis together."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 from tidings.client.internal.templates import TemplatesClient
 from tidings.contracts.codes import Channel
@@ -17,8 +17,8 @@ from tidings.gateway.history.explain.outages import OutageFinder
 from tidings.gateway.history.providers.client import ProviderReader
 from tidings.gateway.parts import Connections
 from tidings.kit.diagnosis.configuration import look_at_settings
-from tidings.kit.diagnosis.examination import DiagnosticCheck, Examination
-from tidings.kit.diagnosis.findings import Area, Finding, Subject
+from tidings.kit.diagnosis.examination import Examination, known_finding
+from tidings.kit.diagnosis.findings import Area, Subject
 from tidings.kit.diagnosis.postgresql import look_at_database
 from tidings.kit.diagnosis.queues import look_at_broker, look_at_queues
 from tidings.kit.http.service import Check
@@ -50,7 +50,9 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
         api, broker_url = settings.rabbitmq_api_url, settings.broker_url
         own.append(look_at_rabbitmq(session, api, broker_url, queues))
     elif settings.broker_url.startswith("amqp"):
-        own.append(_unseen_rabbitmq())
+        detail = "Its policies, free disk and copies of queues were not checked"
+        remedy = "Set TIDINGS_GATEWAY_RABBITMQ_API_URL"
+        own.append(known_finding(Subject(Area.BROKER, "rabbitmq").unknown(detail, remedy)))
     if "email" in services:
         own.append(look_at_senders(services["users"], services["email"]))
     if INBOX in services and settings.public_url:
@@ -59,13 +61,3 @@ def diagnoses(connections: Connections, concerns: Mapping[str, Check]) -> Diagno
     names = (*SERVICES, *settings.front_end_urls)
     others = {name: known.get(name) for name in names if name not in settings.absent_channels}
     return Diagnoses(Examination("gateway", own), others, settings.cache_url)
-
-
-def _unseen_rabbitmq() -> DiagnosticCheck:
-    subject = Subject(Area.BROKER, "rabbitmq")
-
-    async def examine() -> Iterable[Finding]:
-        detail = "Its policies, free disk and copies of queues were not checked"
-        return [subject.unknown(detail, "Set TIDINGS_GATEWAY_RABBITMQ_API_URL")]
-
-    return DiagnosticCheck(subject, examine)

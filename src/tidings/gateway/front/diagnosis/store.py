@@ -4,6 +4,8 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import Final
 
+import msgspec
+
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.kit.database import Database
 
@@ -41,17 +43,7 @@ class ExpectedStore:
     async def by_queue(self, grace: timedelta) -> list[Expected]:
         """The counts for each queue, without notifications that are due within `grace` of now."""
         rows = await self._database.fetch(_EXPECTED, grace, OLDEST, NEWEST, list(Reason))
-        return [
-            Expected(
-                Channel(row["channel"]),
-                Priority(row["priority"]),
-                row["overdue"],
-                row["held_again"],
-                row["later"],
-                row["overtaken"],
-            )
-            for row in rows
-        ]
+        return [msgspec.convert(dict(row), Expected) for row in rows]
 
 
 _EXPECTED = """

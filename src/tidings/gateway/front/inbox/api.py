@@ -1,26 +1,30 @@
-"""Forwards requests with the token of a recipient."""
+"""Forwards requests about inboxes: those with a recipient's token, the bell's files, and closures."""
 
+from collections.abc import Callable
+from http import HTTPStatus
 from typing import Any
+from urllib.parse import quote
+from uuid import UUID
 
 import aiohttp
 import msgspec
-from litestar import get, route
+from litestar import Request, get, post, route
 from litestar.connection import ASGIConnection
 from litestar.di import NamedDependency
-from litestar.handlers import BaseRouteHandler
-from litestar.params import FromQuery
+from litestar.handlers import BaseRouteHandler, HTTPRouteHandler
+from litestar.params import FromPath, FromQuery
 from litestar.response import Stream
 from litestar.response.base import ASGIResponse
+from litestar.types import Method
 
 from tidings.contracts.inboxes import InboxPart
 from tidings.contracts.scopes import RECIPIENT_SCOPE, Scope
 from tidings.gateway.access.credentials.recipient_tokens import INBOX, PREFERENCES, RecipientChecks
 from tidings.gateway.front.inbox.browsers import PATH
-from tidings.gateway.front.inbox.component import forward_module
 from tidings.gateway.front.inbox.feed import CountFeed
 from tidings.gateway.front.inbox.streams import stream_of
 from tidings.gateway.front.proxy.forwarding import Forwarder, ForwardingPolicy, query_of
-from tidings.kit.auth import AuthenticatedRequest, Principal, ServiceTokens
+from tidings.kit.auth import AuthenticatedRequest, Principal, ServiceTokens, only_services, requires
 from tidings.kit.errors import Forbidden, Unprocessable
 from tidings.kit.http.collaborators import collaborator
 
@@ -28,6 +32,14 @@ TIMEOUT = aiohttp.ClientTimeout(total=20, sock_connect=2)
 MAX_BODY_BYTES = 64 * 1024
 REQUEST_HEADERS = ("if-match", "if-none-match", "accept", "accept-language")
 RESPONSE_HEADERS = ("content-type", "retry-after", "etag", "cache-control", "vary")
+MODULE_TIMEOUT = aiohttp.ClientTimeout(total=10)
+MODULE_HEADERS = (
+    "access-control-allow-origin",
+    "cache-control",
+    "content-type",
+    "etag",
+    "x-content-type-options",
+)
 
 
 async def is_recipient(connection: ASGIConnection[Any, Any, Any, Any], _: BaseRouteHandler) -> None:
@@ -78,55 +90,85 @@ async def follow_counts(
     return stream_of(caller, part, count_feed, permission)
 
 
-@route(
-    f"{PATH}/preferences",
-    http_method=["GET", "PATCH"],
-    guards=[is_recipient, may_change_preferences],
-    status_code=200,
+@get("/inbox/{name:str}", include_in_schema=False)
+async def forward_module(
+    name: FromPath[str], request: Request[Any, Any, Any], forwarder: NamedDependency[Forwarder]
+) -> ASGIResponse:
+    """Forward the bell for web pages, `/inbox/tidings-inbox.js`, whose files need no credential."""
+    known = request.headers.get("if-none-match")
+    policy = ForwardingPolicy(
+        service=INBOX,
+        path=f"/inbox/{quote(name, safe='')}",
+        headers={"If-None-Match": known} if known else {},
+        response_headers=MODULE_HEADERS,
+        timeout=MODULE_TIMEOUT,
+    )
+    return await forwarder.forward(request, policy)
+
+
+@post(
+    "/internal/inboxes/{user_id:uuid}/closure",
+    guards=[requires("inboxes:close"), only_services],
     include_in_schema=False,
-    request_max_body_size=MAX_BODY_BYTES,
 )
-async def forward_preferences(
+async def close_inbox(
+    user_id: FromPath[UUID],
     request: AuthenticatedRequest,
     forwarder: NamedDependency[Forwarder],
     tokens: NamedDependency[ServiceTokens],
 ) -> ASGIResponse:
+    """Close an inbox for the user service, which does not know the address of the inbox service."""
+    if INBOX not in forwarder.urls:
+        return ASGIResponse(status_code=HTTPStatus.NO_CONTENT)
+    policy = ForwardingPolicy(
+        service=INBOX,
+        path=f"/inboxes/{user_id}/closure",
+        headers={"Authorization": f"Bearer {tokens.sign(INBOX)}"},
+        response_headers=("content-type",),
+        timeout=TIMEOUT,
+    )
+    return await forwarder.forward(request, policy)
+
+
+def _to_users(
+    part: str, methods: list[Method], query: Callable[[AuthenticatedRequest], str]
+) -> HTTPRouteHandler:
+    """The route to a part of the recipient's own data in the user service."""
+
+    @route(
+        f"{PATH}/{part}",
+        http_method=methods,
+        guards=[is_recipient, may_change_preferences],
+        status_code=200,
+        include_in_schema=False,
+        request_max_body_size=MAX_BODY_BYTES,
+    )
+    async def forward_to_users(
+        request: AuthenticatedRequest,
+        forwarder: NamedDependency[Forwarder],
+        tokens: NamedDependency[ServiceTokens],
+    ) -> ASGIResponse:
+        caller, scopes = request.user, [Scope.USERS_READ, Scope.USERS_WRITE]
+        token = tokens.sign(
+            "users", scopes, on_behalf_of="recipient", sandbox=caller.sandbox, senders=caller.senders
+        )
+        path = f"/users/{caller.owner}/{part}{query(request)}"
+        return await forwarder.forward(request, _policy(request, "users", path, token))
+
+    return forward_to_users
+
+
+def _by_recipient(request: AuthenticatedRequest) -> str:
     # As in the preference centre, only these changes can end an opt-out.
-    query = "?by=recipient" if request.method == "PATCH" else ""
-    return await forwarder.forward(request, _to_users(request, f"preferences{query}", tokens))
-
-
-@get(f"{PATH}/choices", guards=[is_recipient, may_change_preferences], include_in_schema=False)
-async def forward_choices(
-    request: AuthenticatedRequest,
-    forwarder: NamedDependency[Forwarder],
-    tokens: NamedDependency[ServiceTokens],
-) -> ASGIResponse:
-    return await forwarder.forward(request, _to_users(request, f"choices{query_of(request)}", tokens))
-
-
-@route(
-    f"{PATH}/mutes",
-    http_method=["GET", "POST"],
-    guards=[is_recipient, may_change_preferences],
-    status_code=200,
-    include_in_schema=False,
-    request_max_body_size=MAX_BODY_BYTES,
-)
-async def forward_mutes(
-    request: AuthenticatedRequest,
-    forwarder: NamedDependency[Forwarder],
-    tokens: NamedDependency[ServiceTokens],
-) -> ASGIResponse:
-    return await forwarder.forward(request, _to_users(request, f"mutes{query_of(request)}", tokens))
+    return "?by=recipient" if request.method == "PATCH" else ""
 
 
 INBOX_ROUTES = [
     forward_module,
     follow_counts,
-    forward_preferences,
-    forward_choices,
-    forward_mutes,
+    _to_users("preferences", ["GET", "PATCH"], _by_recipient),
+    _to_users("choices", ["GET"], query_of),
+    _to_users("mutes", ["GET", "POST"], query_of),
     forward_inbox,
 ]
 
@@ -134,12 +176,6 @@ INBOX_ROUTES = [
 def token_of(caller: Principal, tokens: ServiceTokens) -> str:
     """The token with which the inbox service recognises the person."""
     return tokens.sign(INBOX, [RECIPIENT_SCOPE], on_behalf_of=caller.owner, sandbox=caller.sandbox)
-
-
-def _to_users(request: AuthenticatedRequest, part: str, tokens: ServiceTokens) -> ForwardingPolicy:
-    scopes = [Scope.USERS_READ, Scope.USERS_WRITE]
-    token = tokens.sign("users", scopes, on_behalf_of="recipient", sandbox=request.user.sandbox)
-    return _policy(request, "users", f"/users/{request.user.owner}/{part}", token)
 
 
 def _policy(request: AuthenticatedRequest, service: str, path: str, token: str) -> ForwardingPolicy:

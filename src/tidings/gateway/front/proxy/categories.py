@@ -29,7 +29,7 @@ class TemplateCategories:
     async def warn(self, request: Request[Any, Any, Any], response: ASGIResponse) -> ASGIResponse:
         """The response, with a further warning if it contains a stored template with an unknown category."""
         is_stored = response.status_code in {HTTPStatus.OK, HTTPStatus.CREATED}
-        if not is_stored or not _STORES.fullmatch(f"{request.method} {request.url.path}"):
+        if not is_stored or not _STORES.fullmatch(f"{request.method} {request.scope['path']}"):
             return response
         try:
             template = msgspec.json.decode(response.body, type=dict[str, msgspec.Raw])

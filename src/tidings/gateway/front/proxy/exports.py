@@ -54,7 +54,7 @@ class UserExports:
         Responses other than an export do not change. The notifications are read while they are sent, page by
         page.
         """
-        is_export = request.method == "GET" and _EXPORT.fullmatch(request.url.path)
+        is_export = request.method == "GET" and _EXPORT.fullmatch(request.scope["path"])
         if not is_export or answer.status_code != HTTPStatus.OK or not request.user.may("notifications:read"):
             return answer
         export = msgspec.json.decode(answer.body, type=_Fields)

@@ -74,7 +74,7 @@ class Forwarder:
                 timeout=policy.timeout,
                 allow_redirects=False,
             )
-            return await _passed_on(response, request.url.path, policy.response_headers)
+            return await _passed_on(response, request.scope["path"], policy.response_headers)
         except (aiohttp.ClientError, TimeoutError, OSError) as error:
             if upload.fault is not None:
                 raise upload.fault from None

@@ -35,9 +35,8 @@ async def cancel_for_removed(
     Raises:
         Unavailable: PostgreSQL or Redis is not responding, so some may still be sent.
     """
-    if response.status_code != HTTPStatus.OK or not _REMOVAL.fullmatch(
-        f"{request.method} {request.url.path}"
-    ):
+    is_removal = _REMOVAL.fullmatch(f"{request.method} {request.scope['path']}")
+    if response.status_code != HTTPStatus.OK or not is_removal:
         return response
     changed = msgspec.json.decode(response.body, type=ChangedFollowers)
     if not changed.user_ids:

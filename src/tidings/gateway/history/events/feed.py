@@ -11,6 +11,7 @@ from tidings.contracts.events import NotificationStep
 from tidings.gateway.history.events.store import EventStore, PlacedStep, Position
 from tidings.kit.errors import TooManyRequests
 from tidings.kit.jobs import Wakeup
+from tidings.kit.timeouts import is_set_within
 
 CHANNEL: Final = "tidings_events"
 BUFFER: Final = 1_000
@@ -64,10 +65,7 @@ class StreamSubscription:
 
     async def take(self, *, within: float) -> list[PlacedStep]:
         """All events since the last call; empty if none arrives within that many seconds."""
-        try:
-            async with asyncio.timeout(within):
-                await self._woken.wait()
-        except TimeoutError:
+        if not await is_set_within(self._woken, within):
             return []
         if self.end is None:
             self._woken.clear()

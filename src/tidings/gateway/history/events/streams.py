@@ -1,9 +1,9 @@
 """Streams of server-sent events, for one notification or for all (WHATWG HTML, section 9.2)."""
 
-import asyncio
 import re
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
+from time import monotonic
 from typing import Final
 from uuid import UUID
 
@@ -86,7 +86,7 @@ async def follow_one(
 
     The stream ends when the notification is finished, or never if it is followed `to_the_end`.
     """
-    deadline = _now() + STREAM_SECONDS
+    deadline = monotonic() + STREAM_SECONDS
     with feed.subscribed(lambda step: step.notification_id == notification_id, permission) as subscription:
         await feed.present()
         while True:
@@ -96,7 +96,7 @@ async def follow_one(
             for chunk in _news(life, cursor):
                 yield chunk
             if life.status.settled and not to_the_end:
-                yield _event("settled", msgspec.json.encode({"status": life.status}), None)
+                yield _event("settled", {"status": life.status})
                 return
             if not await subscription.take(within=_patience(life)):
                 yield _HEARTBEAT
@@ -113,17 +113,17 @@ async def follow_all(
     permission: Permission | None = None,
 ) -> AsyncGenerator[bytes, None]:
     """Stream the matching events after `position`, or from now on."""
-    deadline = _now() + STREAM_SECONDS
+    deadline = monotonic() + STREAM_SECONDS
     with feed.subscribed(wants, permission) as subscription:
         present = await feed.present()
         done = position or present
-        yield _event("open", b"{}", _text(done))
+        yield _event("open", {}, _text(done))
         while position is not None:
             read = await store.after(done, limit=PAGE)
             for placed in read.steps:
                 done = placed.position
                 if wants(placed.step):
-                    yield _event("step", msgspec.json.encode(placed.step), _text(done))
+                    yield _event("step", placed.step, _text(done))
             if len(read.steps) < PAGE:
                 break
         while True:
@@ -131,7 +131,7 @@ async def follow_all(
             for placed in taken:
                 if placed.position > done:
                     done = placed.position
-                    yield _event("step", msgspec.json.encode(placed.step), _text(done))
+                    yield _event("step", placed.step, _text(done))
             if not taken:
                 yield _HEARTBEAT
             if end := _end(subscription, deadline):
@@ -166,24 +166,24 @@ def _news(life: TimelineSlice, cursor: LifeCursor) -> list[bytes]:
     chunks = []
     if cursor.number < 0:
         cursor.number = 0
-        chunks.append(_event("step", msgspec.json.encode(life.accepted), cursor.text))
+        chunks.append(_event("step", life.accepted, cursor.text))
         if life.send_at is not None:
             scheduled = msgspec.structs.replace(
                 life.accepted, status=Status.SCHEDULED, next_attempt_at=life.send_at
             )
-            chunks.append(_event("step", msgspec.json.encode(scheduled), cursor.text))
+            chunks.append(_event("step", scheduled, cursor.text))
     if life.queued_at is not None and not cursor.queued:
         cursor.queued = True
         queued = msgspec.structs.replace(life.accepted, status=Status.QUEUED, at=life.queued_at)
-        chunks.append(_event("step", msgspec.json.encode(queued), cursor.text))
+        chunks.append(_event("step", queued, cursor.text))
     for number, step in life.steps:
         cursor.number = number
-        chunks.append(_event("step", msgspec.json.encode(step), cursor.text))
+        chunks.append(_event("step", step, cursor.text))
     return chunks
 
 
 def _end(subscription: StreamSubscription, deadline: float) -> StreamEnd | None:
-    return subscription.end or (StreamEnd.RENEW if _now() >= deadline else None)
+    return subscription.end or (StreamEnd.RENEW if monotonic() >= deadline else None)
 
 
 _WORDS = {
@@ -196,20 +196,16 @@ _WORDS = {
 
 
 def _ended(end: StreamEnd) -> bytes:
-    return _event("end", msgspec.json.encode({"code": end, "detail": _WORDS[end]}), None)
+    return _event("end", {"code": end, "detail": _WORDS[end]})
 
 
-def _event(kind: str, data: bytes, event_id: str | None) -> bytes:
+def _event(kind: str, data: object, event_id: str | None = None) -> bytes:
     id_line = b"" if event_id is None else b"id: %s\n" % event_id.encode()
-    return b"%sevent: %s\ndata: %s\n\n" % (id_line, kind.encode(), data)
+    return b"%sevent: %s\ndata: %s\n\n" % (id_line, kind.encode(), msgspec.json.encode(data))
 
 
 def _text(position: Position) -> str:
     return f"{position.transaction}-{position.number}"
-
-
-def _now() -> float:
-    return asyncio.get_running_loop().time()
 
 
 def _foreign(last_event_id: str) -> Malformed:

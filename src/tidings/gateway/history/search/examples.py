@@ -20,23 +20,10 @@ SUMMARY = {
     "template_id": "welcome",
     "template_version": 3,
     "priority": "normal",
-    "locale": None,
-    "metadata": {},
     "status": "delivered",
     "settled": True,
-    "reason": None,
     "accepted_at": AT,
     "updated_at": "2026-01-31T12:00:03Z",
-    "expires_at": None,
-    "sandbox": False,
-    "replay_of": None,
-    "send_at": None,
-    "schedule_id": None,
-    "broadcast_id": None,
-    "group_id": None,
-    "fallback_of": None,
-    "fallback_id": None,
-    "timeline": [],
 }
 NOTIFICATION = SUMMARY | {
     "timeline": [

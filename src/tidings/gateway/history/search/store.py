@@ -195,7 +195,7 @@ def _place(step: TimelineEvent, tries: Sequence[TimelineEvent]) -> tuple[Any, ..
 _SHOWN = f"""
 id, request_id, status, reason, accepted_at, queued_at, updated_at, replay_of, send_at, schedule_id,
 broadcast_id, group_id, fallback_of, fallback_id, topic, actor_id, digest_id, redacted_at,
-{WHOLE_MESSAGE.format(row="page")} - '{{variables, email}}'::text[] as message,
+{WHOLE_MESSAGE.format(row="page")} - '{{variables, key_order, email}}'::text[] as message,
 {RECIPIENT.format(row="page")} as recipient,
 (
     select decision ->> 2

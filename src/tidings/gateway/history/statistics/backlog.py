@@ -1,11 +1,11 @@
 """How many notifications are waiting now, for how long, and why."""
 
 import asyncio
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from typing import Final
 
 from litestar.di import NamedDependency
+from msgspec.structs import replace
 
 from tidings.contracts.codes import Channel, Priority, Reason
 from tidings.contracts.statistics import Backlog, ChannelBacklog
@@ -34,25 +34,16 @@ _EXAMPLE: Final = Backlog(
 )
 
 
-@dataclass(frozen=True, slots=True)
-class WaitingCount:
-    """The number of waiting notifications on a channel, and the time at which the first was due."""
-
-    count: int
-    more: bool
-    oldest_due_at: datetime
-
-
 class BacklogStore:
     """Counts notifications that are due, but not sent."""
 
     def __init__(self, database: Database) -> None:
         self._database = database
 
-    async def read(self, *, sandbox: bool) -> dict[str, WaitingCount]:
+    async def read(self, *, sandbox: bool) -> dict[str, ChannelBacklog]:
         """The counts by channel, of notifications sent with test keys or of the others."""
         rows = await self._database.fetch(_statement(sandbox=sandbox))
-        return {row["channel"]: WaitingCount(row["count"], row["more"], row["oldest_due_at"]) for row in rows}
+        return {row["channel"]: ChannelBacklog(**row) for row in rows}
 
 
 routes = Routes("/v1/statistics/backlog", guards=[requires("notifications:read")], tags=["notifications"])
@@ -87,15 +78,9 @@ async def read_backlog(
     )
 
 
-def _of_channel(channel: Channel, counted: WaitingCount | None, outage: Outage | None) -> ChannelBacklog:
-    return ChannelBacklog(
-        channel=channel,
-        waiting=counted.count if counted else 0,
-        more=counted.more if counted else False,
-        oldest_due_at=counted.oldest_due_at if counted else None,
-        cause=outage.cause if outage else None,
-        next_try_at=outage.until if outage else None,
-    )
+def _of_channel(channel: Channel, counted: ChannelBacklog | None, outage: Outage | None) -> ChannelBacklog:
+    backlog = counted or ChannelBacklog(channel=channel, waiting=0)
+    return replace(backlog, cause=outage.cause, next_try_at=outage.until) if outage else backlog
 
 
 _REASONS: Final = ",".join(reason for reason in Reason if reason is not Reason.QUIET_HOURS)
@@ -128,7 +113,7 @@ with waiting as (
         where status in ('parked', 'retrying') and reason = reasons.reason order by id limit {MOST}
     ) held
 )
-select channel, count(*)::int as count, count(*) >= {MOST} as more,
+select channel, count(*)::int as waiting, count(*) >= {MOST} as more,
     min(coalesce(send_at, accepted_at)) as oldest_due_at
 from waiting where coalesce((message ->> 'sandbox')::boolean, false) = {sandbox} group by channel
 """  # noqa: S608 - constants of ours

@@ -57,7 +57,7 @@ class PastRequests:
         read = checked = rejected = 0
         causes, sent = Counter[str](), Counter[str]()
         while read < MOST and monotonic() < ends_at:
-            batch = await self._batch(draft.id, before, sandbox=sandbox)
+            batch = await self._database.fetch(_READ, draft.id, before, BATCH, LARGE, sandbox)
             rows = [row for row in batch if row["checkable"]]
             found = await asyncio.to_thread(_faults_of, rows, draft)
             read += len(batch)
@@ -78,12 +78,6 @@ class PastRequests:
                 for field, count in causes.most_common(MOST_CAUSES)
             ],
         )
-
-    async def _batch(self, template_id: str, before: UUID, *, sandbox: bool) -> Sequence[asyncpg.Record]:
-        rows: Sequence[asyncpg.Record] = await self._database.fetch(
-            _READ, template_id, before, BATCH, LARGE, sandbox
-        )
-        return rows
 
 
 routes = Routes("/v1/statistics/rejections", guards=[requires("notifications:read")], tags=["notifications"])

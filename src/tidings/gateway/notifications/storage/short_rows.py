@@ -17,6 +17,7 @@ import msgspec
 
 from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Step
+from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
@@ -54,7 +55,8 @@ async def short_rows(
     Their messages may differ from `common` in the ids of notification and user, and in the variable `person`.
     """
     ids = [row.message.notification_id for row in rows]
-    part = await connection.fetchval(_SHARE, min(ids), max(ids), common) if len(rows) > 1 else None
+    shared = with_key_order(common)
+    part = await connection.fetchval(_SHARE, min(ids), max(ids), shared) if len(rows) > 1 else None
     if part is None:
         return rows
     return [msgspec.structs.replace(row, body=_own(row.message, common), shared_part=part) for row in rows]

@@ -45,7 +45,7 @@ class PlainAccepts:
         """Whether the head of a request is plain."""
         if scope["path"] != PATH or scope["method"] != "POST" or scope["query_string"]:
             return False
-        headers = dict(scope["headers"])
+        headers = dict(reversed(list(scope["headers"])))  # the framework reads the first of two with one name
         return (
             _UNUSUAL.isdisjoint(headers)
             and int(headers.get(b"content-length", MOST_BYTES + 1)) <= MOST_BYTES

@@ -13,6 +13,7 @@ from prometheus_client import Counter
 
 from tidings.contracts.broadcasts import BroadcastStatus
 from tidings.contracts.callbacks import BroadcastNews
+from tidings.contracts.key_order import with_key_order
 from tidings.gateway.notifications.callbacks.recorder import CallbackRecorder
 from tidings.gateway.sending.broadcasts.store import (
     BY_ID,
@@ -74,7 +75,7 @@ class BroadcastStates:
 
     async def create(self, planned: PlannedBroadcast, caller: Principal) -> tuple[StoredBroadcast, bool]:
         """Store a scheduled broadcast; the second value is False if an earlier request had the same key."""
-        request, message = stored_request(planned.request), msgspec.to_builtins(planned.message)
+        request, message = stored_request(planned.request), with_key_order(planned.message)
         async with self._database.transaction() as connection:
             if created := await read_broadcasts(
                 connection,

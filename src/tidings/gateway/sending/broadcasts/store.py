@@ -6,9 +6,10 @@ from typing import Any, Final
 from uuid import UUID
 
 import msgspec
+from msgspec.structs import replace
 
 from tidings.contracts.base import given
-from tidings.contracts.broadcasts import Broadcast, BroadcastStatus, NewBroadcast
+from tidings.contracts.broadcasts import PERSON, Broadcast, BroadcastStatus, NewBroadcast
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.broadcasts.counts import read_counts
@@ -63,6 +64,7 @@ class _Row(msgspec.Struct, frozen=True):
     fingerprint: bytes
     sandbox: bool
     request: NewBroadcast
+    ordered_message: DeliveryMessage | None
     status: BroadcastStatus
     status_because: str | None
     created_at: datetime
@@ -122,6 +124,12 @@ def stored_request(request: NewBroadcast) -> dict[str, Any]:
     return stored
 
 
+def ordered_like(message: DeliveryMessage, request: NewBroadcast) -> NewBroadcast:
+    """A stored request with the variables of its message, because only those keep the order of their keys."""
+    variables = {name: value for name, value in message.variables.items() if name != PERSON}
+    return replace(request, notification=replace(request.notification, variables=variables))
+
+
 async def read_broadcasts(connection: Connection, statement: str, *values: object) -> list[StoredBroadcast]:
     """Run a statement that returns `SHOWN`, and add the progress of each broadcast."""
     rows = [msgspec.convert(dict(row), _Row) for row in await connection.fetch(statement, *values)]
@@ -130,7 +138,7 @@ async def read_broadcasts(connection: Connection, statement: str, *values: objec
 
 
 def _broadcast(row: _Row, counts: Counts) -> Broadcast:
-    request = row.request
+    request = ordered_like(row.ordered_message, row.request) if row.ordered_message else row.request
     progress = progress_of(
         counts, status=row.status, complete=row.complete, seconds=row.seconds, last_due_at=row.last_due_at
     )
@@ -166,6 +174,7 @@ def _broadcast(row: _Row, counts: Counts) -> Broadcast:
 SHOWN: Final = """
 id, owner, key, fingerprint, sandbox, request, status, status_because, created_at, started_at, finished_at,
 warm_up_period, warnings, revision, (message ->> 'template_version')::integer as template_version,
+case when message ? 'key_order' then message end as ordered_message,
 started_at is not null and (listing_at is null or looked_again) as complete,
 (active_seconds + coalesce(extract(epoch from clock_timestamp() - active_since), 0))::float8 as seconds,
 (select max(due_at) from broadcast_recipients r where r.broadcast_id = broadcasts.id and due_at is not null)

@@ -7,6 +7,7 @@ from typing import Final
 import msgspec
 
 from tidings.contracts.audiences import MAX_DETAILS
+from tidings.contracts.broadcasts import PERSON
 from tidings.contracts.codes import Channel
 from tidings.contracts.contents import SHORT, InlineContent
 from tidings.contracts.notifications import NewNotification
@@ -16,8 +17,9 @@ from tidings.contracts.users import Category
 from tidings.contracts.warm_up import WarmUp
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.broadcasts.warm_up import periods_for
-from tidings.rendering.readings import details_used, hides_details
+from tidings.rendering.expressions import ITEM, VALUE
 from tidings.rendering.source import BODIES, PREFERENCE_LINKS, TemplateReader, uses_partials
+from tidings.rendering.usage import uses_in
 
 MOST_QUOTED: Final = 5
 _ANY_TAG: Final = re.compile(r"\{\{[^{}]{1,200}\}\}|\{%[^{}]{1,200}%\}")
@@ -145,15 +147,18 @@ def details_in(template: CompiledTemplate, channel: Channel) -> tuple[dict[str, 
     if any(map(uses_partials, sources)):
         sources += template.partials.values()
     needs: dict[str, bool] = {}
+    hides_details = False
     for source in sources:
-        uses = details_used(source)
-        allowed = {
-            one.name for one in uses if one.allows_missing or (one.allows_null and one.name in _NULLABLE)
-        }
-        for use in uses:
-            needs[use.name] = needs.get(use.name, False) or use.name not in allowed
+        uses = [use for use in uses_in(source) if use.path[0] == PERSON]
+        named = [(use.path[1], use) for use in uses if use.path[1:2] not in {(), (ITEM,), (VALUE,)}]
+        hides_details |= sum(
+            bool(use.path[1:]) or not (use.is_tested or use.has_fallback) for use in uses
+        ) > len(named)
+        allowed = {name for name, use in named if use.has_fallback or (use.is_tested and name in _NULLABLE)}
+        for name, _ in named:
+            needs[name] = needs.get(name, False) or name not in allowed
     counted = dict(list(needs.items())[:MAX_DETAILS])
-    if any(map(hides_details, sources)):
+    if hides_details:
         cause = "uses `person` as a whole, as in `set p = person`. Write `person.plan` for each detail"
     elif len(needs) > MAX_DETAILS:
         cause = f"reads more than {MAX_DETAILS} details. Give each one a `default`"

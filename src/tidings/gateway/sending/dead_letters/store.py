@@ -13,6 +13,7 @@ import msgspec
 from tidings.contracts.codes import Channel, Reason, Status
 from tidings.contracts.dead_letters import DeadLetter, DeadLetterEdits, DeadLetterFilter, DeadLetterGroup
 from tidings.contracts.decoding import known
+from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage, StatusEvent
 from tidings.gateway.notifications.states import NotificationStates, lock
 from tidings.gateway.notifications.storage.id_spans import PLAN_ONCE, span_of
@@ -153,7 +154,7 @@ class DeadLetterStore:
         False if the dead letter was edited or replayed since it was read.
         """
         async with self._database.transaction() as connection:
-            fields = (msgspec.to_builtins(edits), expires_at)
+            fields = (with_key_order(edits), expires_at)
             done = await connection.fetchval(_EDIT, letter.summary.id, letter.revision, *fields)
             if done is None:
                 return False
@@ -186,7 +187,7 @@ def _summary(row: asyncpg.Record) -> DeadLetter:
 
 
 def _kept(row: asyncpg.Record) -> StoredDeadLetter:
-    edits = None if row["edits"] is None else msgspec.convert(row["edits"], DeadLetterEdits)
+    edits = None if row["edits"] is None else DeadLetterEdits.from_stored(row["edits"])
     status = None if row["status"] is None else Status(row["status"])
     return StoredDeadLetter(
         _summary(row), row["body"], edits, row["revision"], row["owner"], status, row["address"]

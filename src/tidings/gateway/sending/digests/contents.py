@@ -75,6 +75,7 @@ async def add_singles(
             notification_id=copy_id,
             request_id=f"digest-{copy_id}",
             variables=msgspec.Raw(found["variables"]),  # they may be the reason why no digest can be built
+            key_order=found["key_order"] or msgspec.UNSET,
             accepted_at=now(),
             due_at=None,
             of_events=EventFacts(some_have_fallbacks=event.fallback_id is not None),
@@ -190,6 +191,7 @@ select place, owner, headers, digest_key, message::text from (
 where bytes <= $5 or number = 1 order by number desc
 """  # noqa: S608 - the same
 _SINGLES = """
-select id, owner, headers, (message - 'variables')::text as rest, (message -> 'variables')::text as variables
+select id, owner, headers, (message - 'variables')::text as rest, (message -> 'variables')::text as variables,
+    message ->> 'key_order' as key_order
 from notifications where id = any($1::uuid[]) and id between $2 and $3 order by id
 """

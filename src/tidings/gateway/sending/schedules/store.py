@@ -12,6 +12,7 @@ import msgspec
 
 from tidings.contracts.base import given
 from tidings.contracts.contents import INLINE_ID
+from tidings.contracts.key_order import in_order, key_order_of
 from tidings.contracts.schedules import NewSchedule, Schedule, ScheduleStatus
 from tidings.gateway.sending.schedules.occurrences import Occurrence, Recurrence, beginning
 from tidings.gateway.sending.schedules.rule import parse_rule
@@ -63,9 +64,10 @@ class ScheduleStore:
         began_at = beginning(new.start_at_local, ZoneInfo(zone))
         # Fields that were not given are left out, because older gateways reject fields that they do not know.
         notification = msgspec.to_builtins(given(new.notification))
+        times, key_order = (*first, now()), key_order_of(new.notification.variables, with_names=True)
         async with self._database.transaction() as connection:
             row = await connection.fetchrow(
-                _INSERT, new_id(), *fields, notification, zone, *first, now(), MOST_SCHEDULES, began_at
+                _INSERT, new_id(), *fields, notification, zone, *times, MOST_SCHEDULES, began_at, key_order
             )
             if row is None:
                 return None
@@ -145,8 +147,16 @@ async def _record_ends(connection: Connection, rows: Sequence[asyncpg.Record], a
         await record_audit(connection, actor, "schedule.ended", str(row["id"]), {"name": row["name"]})
 
 
-def _kept(row: asyncpg.Record) -> StoredSchedule:
+def ordered_fields(row: asyncpg.Record) -> dict[str, Any]:
+    """The columns of a schedule, with its `key_order` applied to the variables."""
     fields: dict[str, Any] = dict(row)
+    if key_order := fields.pop("key_order"):
+        fields["notification"]["variables"] = in_order(fields["notification"]["variables"], key_order)
+    return fields
+
+
+def _kept(row: asyncpg.Record) -> StoredSchedule:
+    fields = ordered_fields(row)
     zone, next_local, next_at, began_at = (fields.pop(name) for name in _PLANNED)
     fields["next_at"] = [] if next_at is None else [next_at]
     planned = None if next_at is None else Occurrence(next_local, next_at)
@@ -157,13 +167,14 @@ def _kept(row: asyncpg.Record) -> StoredSchedule:
 _PLANNED = ("zone", "next_local", "next_at", "began_at")
 _SHOWN = """
 id, name, rrule, start_at_local, time_zone, notification, status, paused_because, zone, next_local, next_at,
-began_at, made, skipped, last_problem, sandbox, created_at, updated_at, senders_of(owner) as senders
+began_at, made, skipped, last_problem, sandbox, created_at, updated_at, senders_of(owner) as senders,
+key_order
 """
 _INSERT = f"""
 insert into schedules
     (id, owner, sandbox, name, rrule, start_at_local, time_zone, notification, zone,
-     next_local, next_at, due_at, status, created_at, updated_at, began_at)
-select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $11, 'active', $12, $12, $14
+     next_local, next_at, due_at, status, created_at, updated_at, began_at, key_order)
+select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $11, 'active', $12, $12, $14, $15
 where (select count(*) from schedules where owner = $2 and status <> 'ended') < $13
 returning {_SHOWN}
 """
@@ -203,6 +214,7 @@ _OF_USER = "and notification ->> 'user_id' = any($2::text[])"
 _FORGOTTEN = """(notification - 'content') || '{"variables": {}, "metadata": {}, "email": null}'"""
 # Only once: erasures are repeated for days, and an ended schedule is kept for a time after its last change.
 _FORGET = f"""
-update schedules set name = null, notification = {_FORGOTTEN}, last_problem = null, updated_at = $1
+update schedules
+set name = null, notification = {_FORGOTTEN}, key_order = null, last_problem = null, updated_at = $1
 where (name is not null or last_problem is not null or notification <> {_FORGOTTEN})
 """

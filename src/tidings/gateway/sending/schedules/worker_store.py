@@ -14,6 +14,7 @@ from tidings.gateway.access.limits.usage import CountedNotifications
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
 from tidings.gateway.sending.schedules.occurrences import Occurrence
+from tidings.gateway.sending.schedules.store import ordered_fields
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 from tidings.kit.ids import now
@@ -100,7 +101,7 @@ class DueScheduleStore:
     async def lease_due(self, *, limit: int, lease: timedelta) -> list[DueSchedule]:
         """Schedules that are due. No other gateway gets them for the time of the `lease`."""
         rows = await self._database.fetch(_LEASE_DUE, now(), now() + lease, limit, limit=BACKGROUND_TIMEOUT)
-        return [DueSchedule(**row) for row in rows]
+        return [DueSchedule(**ordered_fields(row)) for row in rows]
 
     async def commit(self, steps: Sequence[ScheduleStep]) -> list[ScheduleStep]:
         """Store the notifications and move the schedules on; returns the steps that were committed.
@@ -164,7 +165,7 @@ where id = any(array(
     select id from schedules where due_at <= $1 order by due_at limit $3 for update skip locked
 ))
 returning id, owner, sandbox, rrule, start_at_local, time_zone, notification, zone, next_local, next_at,
-    due_at, began_at, refusals, senders_of(owner) as senders
+    due_at, began_at, refusals, key_order, senders_of(owner) as senders
 """
 _LOCK = """
 select id, next_local, next_at, due_at from schedules where id = any($1::uuid[]) and status = 'active'

@@ -4,12 +4,13 @@ from typing import Annotated
 from urllib.parse import unquote
 
 import msgspec
-from litestar import Router, delete, get
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
+from tidings.kit.http.routes import Routes
 from tidings.lab.simulator.chats.messages import ChatMessages, ChatProvider, ReceivedChat, read_chat
 from tidings.lab.simulator.chats.rates import ChatRates
+from tidings.lab.simulator.journal import Cursor, Limit
 from tidings.lab.simulator.phones.api import LONGEST_WAIT
 
 
@@ -26,19 +27,16 @@ class ChatPage(msgspec.Struct, frozen=True, kw_only=True):
     next_cursor: int | None
 
 
-def chat_list_routes() -> Router:
-    return Router(path="/api/chat", route_handlers=[list_chats, clear_chats], tags=["chat"], security=[{}])
+routes = Routes("/api/chat", tags=["chat"], security=[{}])
 
 
-@get("/", summary="Chat messages, newest first")
+@routes.get(summary="Chat messages, newest first")
 async def list_chats(
     *,
     chats: ChatMessages,
     rates: NamedDependency[ChatRates],
-    limit: Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")] = 100,
-    cursor: Annotated[
-        int | None, QueryParameter(ge=1, description="`next_cursor` of the page before")
-    ] = None,
+    limit: Limit = 100,
+    cursor: Cursor = None,
     address: Annotated[str | None, QueryParameter(description="Only to this URL or Telegram chat")] = None,
     match: Annotated[str, QueryParameter(description="Only if the path or chat id contains this")] = "",
     provider: Annotated[ChatProvider | None, QueryParameter(description="Only those of this service")] = None,
@@ -64,7 +62,7 @@ async def list_chats(
     )
 
 
-@delete("/", summary="Delete all chat messages")
+@routes.delete(summary="Delete all chat messages")
 async def clear_chats(chats: ChatMessages, rates: NamedDependency[ChatRates]) -> None:
     """Delete all chat messages, and reset the rate limits."""
     chats.clear()

@@ -6,20 +6,21 @@ from typing import Annotated, Any, Literal
 from uuid import UUID
 
 import msgspec
-from litestar import MediaType, Response, Router, get
+from litestar import MediaType, Request, Response, Router, get
 from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery, QueryParameter
 from litestar.response import Redirect
 
 from tidings.lab.simulator.chats.messages import ChatMessages
 from tidings.lab.simulator.emails import ArrivedEmail, Emails, MailProvider, read, summarise
-from tidings.lab.simulator.pages.chats import chat_page, chat_style
-from tidings.lab.simulator.pages.phones import phone_page, phone_script, phone_style
+from tidings.lab.simulator.pages.chats import chat_page
+from tidings.lab.simulator.pages.phones import phone_page
 from tidings.lab.simulator.pages.render import PER_PAGE, InboxPages, frame_of, source
 from tidings.lab.simulator.phones.messages import TextMessages
 from tidings.lab.simulator.pushes import ArrivedPush, Pushes
 
 MAX_RAW_SHOWN = 256 * 1024
+ASSETS = ("inbox.css", "inbox.js", "phones.css", "phones.js", "chats.css")
 
 View = Literal["html", "text", "raw", "headers"]
 Cursor = Annotated[int | None, QueryParameter(ge=1)]
@@ -35,22 +36,8 @@ PROVIDERS: dict[MailProvider, str] = {
 
 
 def page_routes() -> Router:
-    return Router(
-        path="/",
-        route_handlers=[
-            email_page,
-            push_page,
-            phone_page,
-            chat_page,
-            delivery_page,
-            style,
-            script,
-            phone_style,
-            phone_script,
-            chat_style,
-        ],
-        include_in_schema=False,
-    )
+    handlers = [email_page, push_page, phone_page, chat_page, delivery_page, asset]
+    return Router(path="/", route_handlers=handlers, include_in_schema=False)
 
 
 @get(["/", "/emails/{email_id:int}"])
@@ -107,33 +94,25 @@ async def delivery_page(
     name = str(notification_id).encode()
 
     def find() -> str:
-        if found := emails.page(limit=1, before=None, only=lambda one: name in one.raw).entries:
-            return f"/emails/{found[0][0]}"
-        found_pushes = pushes.page(
-            limit=1, before=None, only=lambda one: name in msgspec.json.encode(one.message)
-        ).entries
-        if found_pushes:
-            return f"/pushes/{found_pushes[0][0]}"
-        if in_chats := chats.page(limit=1, before=None, only=lambda one: name in one.body).entries:
-            return f"/chats/{in_chats[0][0]}"
-        on_phones = messages.page(
-            limit=1, before=None, only=lambda one: name in msgspec.json.encode(one.custom)
-        ).entries
-        return "/phones/{0}#message-{0}".format(on_phones[0][0]) if on_phones else "/"
+        if email := emails.newest(lambda one: name in one.raw):
+            return f"/emails/{email[0]}"
+        if push := pushes.newest(lambda one: name in msgspec.json.encode(one.message)):
+            return f"/pushes/{push[0]}"
+        if chat := chats.newest(lambda one: name in one.body):
+            return f"/chats/{chat[0]}"
+        if sms := messages.newest(lambda one: name in msgspec.json.encode(one.custom)):
+            return f"/phones/{sms[0]}#message-{sms[0]}"
+        return "/"
 
     return Redirect(await asyncio.to_thread(find), status_code=303)
 
 
-@get("/assets/inbox.css")
-async def style() -> Response[str]:
-    """The style sheet."""
-    return Response(source("inbox.css"), media_type=MediaType.CSS)
-
-
-@get("/assets/inbox.js")
-async def script() -> Response[str]:
-    """The script that refreshes the list."""
-    return Response(source("inbox.js"), media_type="text/javascript; charset=utf-8")
+@get([f"/assets/{name}" for name in ASSETS])
+async def asset(request: Request[Any, Any, Any]) -> Response[str]:
+    """A style sheet or a script."""
+    name = request.scope["path_template"].removeprefix("/assets/")
+    kind = MediaType.CSS if name.endswith(".css") else "text/javascript; charset=utf-8"
+    return Response(source(name), media_type=kind)
 
 
 def _shown_email(email_id: int, stored: ArrivedEmail, view: View | None) -> dict[str, object]:

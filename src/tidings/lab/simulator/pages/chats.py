@@ -3,12 +3,12 @@
 import json
 from typing import Annotated, Final
 
-from litestar import MediaType, Response, get
+from litestar import Response, get
 from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery, QueryParameter
 
 from tidings.lab.simulator.chats.messages import ArrivedChat, ChatMessages, ChatProvider
-from tidings.lab.simulator.pages.render import PER_PAGE, InboxPages, frame_of, source
+from tidings.lab.simulator.pages.render import PER_PAGE, InboxPages, frame_of
 from tidings.lab.simulator.providers.chat.telegram import BOT_TOKEN
 
 SERVICES: Final[dict[ChatProvider, str]] = {
@@ -41,12 +41,6 @@ async def chat_page(
         frame["chat"] = _row(chat_id, stored) | _details(stored)
     frame |= {"bot_token": BOT_TOKEN, "addresses": addresses}
     return pages.render("chats.html", frame, found=bool(stored or not chat_id))
-
-
-@get("/assets/chats.css")
-async def chat_style() -> Response[str]:
-    """The style sheet of chat messages."""
-    return Response(source("chats.css"), media_type=MediaType.CSS)
 
 
 def _row(chat_id: int, stored: ArrivedChat) -> dict[str, object]:

@@ -6,11 +6,11 @@ from datetime import datetime
 from typing import Final
 
 import msgspec
-from litestar import MediaType, Response, get
+from litestar import Response, get
 from litestar.di import NamedDependency
 from litestar.params import FromPath, FromQuery
 
-from tidings.lab.simulator.pages.render import InboxPages, source
+from tidings.lab.simulator.pages.render import InboxPages
 from tidings.lab.simulator.phones.messages import ArrivedSms, SmsJournal, TextMessages, digits, is_number
 from tidings.lab.simulator.phones.parts import SmsParts, parts_of
 from tidings.lab.simulator.phones.replies import ReplyJournal
@@ -68,27 +68,13 @@ async def phone_page(
     return pages.render(page, frame, found=bool(chosen or not sms_id))
 
 
-@get("/assets/phones.css")
-async def phone_style() -> Response[str]:
-    """The style sheet of phones."""
-    return Response(source("phones.css"), media_type=MediaType.CSS)
-
-
-@get("/assets/phones.js")
-async def phone_script() -> Response[str]:
-    """The script that refreshes the messages of a phone, and sends replies."""
-    return Response(source("phones.js"), media_type="text/javascript; charset=utf-8")
-
-
 def _row(sms_id: int, sms: ArrivedSms) -> dict[str, object]:
     return {"id": sms_id, "number": digits(sms.to), "text": sms.text, "received_at": sms.received_at}
 
 
 def _thread(messages: SmsJournal, replies: ReplyJournal, number: str) -> dict[str, object]:
-    received = messages.page(limit=MAX_SHOWN, before=None, only=lambda sms: digits(sms.to) == number).entries
-    sent = replies.page(
-        limit=MAX_SHOWN, before=None, only=lambda reply: digits(reply.phone) == number
-    ).entries
+    received = messages.page(limit=MAX_SHOWN, only=lambda sms: digits(sms.to) == number).entries
+    sent = replies.page(limit=MAX_SHOWN, only=lambda reply: digits(reply.phone) == number).entries
     bubbles = [
         Bubble(
             id=f"message-{key}",

@@ -6,10 +6,11 @@ from typing import Annotated
 from uuid import UUID
 
 import msgspec
-from litestar import Router, delete, get
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 
+from tidings.kit.http.routes import Routes
+from tidings.lab.simulator.journal import Cursor, Limit
 from tidings.lab.simulator.phones.messages import (
     ArrivedSms,
     ReceivedSms,
@@ -34,20 +35,15 @@ class SmsPage(msgspec.Struct, frozen=True, kw_only=True):
     next_cursor: int | None
 
 
-def phone_routes() -> Router:
-    return Router(
-        path="/api/sms", route_handlers=[list_sms, list_arrivals, clear_sms], tags=["sms"], security=[{}]
-    )
+routes = Routes("/api/sms", tags=["sms"], security=[{}])
 
 
-@get("/", summary="Text messages on phones, newest first")
+@routes.get(summary="Text messages on phones, newest first")
 async def list_sms(
     *,
     messages: TextMessages,
-    limit: Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")] = 100,
-    cursor: Annotated[
-        int | None, QueryParameter(ge=1, description="`next_cursor` of the page before")
-    ] = None,
+    limit: Limit = 100,
+    cursor: Cursor = None,
     to: Annotated[str | None, QueryParameter(description="Only text messages to this number")] = None,
     provider: Annotated[
         SmsProvider | None, QueryParameter(description="Only those sent through this API")
@@ -72,17 +68,17 @@ async def list_sms(
     )
 
 
-@get("/arrivals", summary="Arrival times of text messages, by notification")
+@routes.get("/arrivals", summary="Arrival times of text messages, by notification")
 async def list_arrivals(messages: TextMessages) -> dict[UUID, list[datetime]]:
     """The times at which text messages arrived, by notification. They show lost and repeated ones.
 
     The id of the notification is the first UUID in the data that the sender added to the message.
     """
-    page = messages.page(limit=len(messages), before=None)
+    page = messages.page(limit=len(messages))
     return await asyncio.to_thread(arrivals_of, page.entries)
 
 
-@delete("/", summary="Delete all text messages")
+@routes.delete(summary="Delete all text messages")
 async def clear_sms(
     messages: TextMessages, replies: NamedDependency[ReplyJournal], opt_outs: NamedDependency[OptOuts]
 ) -> None:

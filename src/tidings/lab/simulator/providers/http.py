@@ -68,6 +68,10 @@ class ApiError(Exception):
         return msgspec.json.decode(self.reply.body, type=dict)
 
 
+Refusal = Callable[[int, str], ApiError]
+"""Creates a provider's error from the status and the text of an error of the web framework."""
+
+
 def json_reply(status: int, body: object, headers: Mapping[str, str] | None = None) -> Reply:
     return Reply(status, msgspec.json.encode(body), headers or {})
 
@@ -80,15 +84,15 @@ def render_api_error(_request: Request[Any, Any, Any], error: ApiError) -> Respo
 def provider_api(
     path: str,
     handlers: Sequence[HTTPRouteHandler],
-    refusal: Callable[[HTTPException], ApiError],
+    refusal: Refusal,
     *,
     max_body_bytes: int | EmptyType = Empty,
     bearer: bool = False,
 ) -> Router:
-    """An API below `/<provider>`. `refusal` converts the errors of the web framework."""
+    """An API below `/<provider>`."""
 
     def render_refusal(_request: Request[Any, Any, Any], error: HTTPException) -> Response[bytes]:
-        return refusal(error).reply.response()
+        return refusal(error.status_code, error.detail).reply.response()
 
     return Router(
         path=path,

@@ -9,11 +9,10 @@ from uuid import uuid4
 import msgspec
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from litestar.params import FromQuery
 from msgspec import Meta
 
-from tidings.kit.ids import now, uuid_of
+from tidings.kit.ids import uuid_of
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.http import (
     API_KEY,
@@ -74,7 +73,7 @@ class SentBefore:
 
 
 def onesignal_routes() -> Router:
-    return provider_api("/onesignal", [create, view], _refusal)
+    return provider_api("/onesignal", [create, view], _error)
 
 
 @post("/notifications", status_code=200, summary="OneSignal: send a push")
@@ -135,12 +134,7 @@ def _send(asked: _Request, message: dict[str, Any], keep: Any) -> Reply:  # noqa
     notification_id = str(uuid4())
     for token in reached:
         stored = ArrivedPush(
-            provider="onesignal",
-            received_at=now(),
-            project=APP_ID,
-            token=token,
-            name=notification_id,
-            message=message,
+            provider="onesignal", project=APP_ID, token=token, name=notification_id, message=message
         )
         keep(stored)
     body: dict[str, Any] = {"id": notification_id, "external_id": asked.idempotency_key}
@@ -187,7 +181,3 @@ def _fault_error(fault: OneSignalFault, status: int) -> ApiError:
     headers = wait_header(fault.retry_after)
     message = "API rate limit exceeded" if status == 429 else phrase(status)  # noqa: PLR2004 - as in its documents
     return _error(status, message, headers)
-
-
-def _refusal(error: HTTPException) -> ApiError:
-    return _error(error.status_code, error.detail)

@@ -1,7 +1,8 @@
 """The HTTP APIs of all providers, and their stored data. SMTP and APNs have their own servers."""
 
-from litestar import Router
+from litestar.types import ControllerRouterHandler
 
+from tidings.lab.simulator.providers import replies
 from tidings.lab.simulator.providers.apns.faults import ApnsFault
 from tidings.lab.simulator.providers.aws_sms.api import AwsSmsFault, aws_sms_routes
 from tidings.lab.simulator.providers.chat.discord import DiscordFault, discord_routes
@@ -12,29 +13,27 @@ from tidings.lab.simulator.providers.chat.webhook import PlainWebhookFault, plai
 from tidings.lab.simulator.providers.expo.api import expo_routes
 from tidings.lab.simulator.providers.expo.errors import ExpoFault, ExpoReceiptsFault
 from tidings.lab.simulator.providers.expo.receipts import ExpoTickets
+from tidings.lab.simulator.providers.fcm import devices, oauth
 from tidings.lab.simulator.providers.fcm.api import FcmFault, fcm_routes
-from tidings.lab.simulator.providers.fcm.devices import Devices, device_routes
-from tidings.lab.simulator.providers.fcm.oauth import GoogleTokenFault, OAuthTokens, oauth_routes
 from tidings.lab.simulator.providers.fcm.service_account import ServiceAccount
 from tidings.lab.simulator.providers.mailgun.api import MailgunFault, mailgun_routes
 from tidings.lab.simulator.providers.onesignal import OneSignalFault, SentBefore, onesignal_routes
 from tidings.lab.simulator.providers.postmark.api import PostmarkFault, postmark_routes
-from tidings.lab.simulator.providers.replies import reply_routes
 from tidings.lab.simulator.providers.resend.api import IdempotencyKeys, ResendFault, resend_routes
 from tidings.lab.simulator.providers.sendgrid.api import SendGridFault, sendgrid_routes
 from tidings.lab.simulator.providers.ses.api import SesFault, ses_routes
 from tidings.lab.simulator.providers.sms_gateway.api import SmsGatewayFault, sms_gateway_routes
+from tidings.lab.simulator.providers.smtp import login
 from tidings.lab.simulator.providers.smtp.faults import SmtpFault
-from tidings.lab.simulator.providers.smtp.login import smtp_token_routes
 from tidings.lab.simulator.providers.twilio.api import TwilioFault, twilio_routes
 from tidings.lab.simulator.providers.twilio.messages import TwilioMessages
+from tidings.lab.simulator.providers.webpush import subscriptions
 from tidings.lab.simulator.providers.webpush.api import WebPushFault, webpush_routes
-from tidings.lab.simulator.providers.webpush.subscriptions import Browsers, subscription_routes
 
 Fault = (
     SmtpFault
     | FcmFault
-    | GoogleTokenFault
+    | oauth.GoogleTokenFault
     | SendGridFault
     | SesFault
     | PostmarkFault
@@ -57,26 +56,26 @@ Fault = (
 """A fault of any provider."""
 
 
-def provider_routes() -> list[Router]:
+def provider_routes() -> list[ControllerRouterHandler]:
     """All APIs, each below its provider's name."""
     return [
-        oauth_routes(),
+        *oauth.routes,
         fcm_routes(),
-        device_routes(),
-        smtp_token_routes(),
+        *devices.routes,
+        *login.routes,
         sendgrid_routes(),
         ses_routes(),
         postmark_routes(),
         mailgun_routes(),
         resend_routes(),
         webpush_routes(),
-        subscription_routes(),
+        *subscriptions.routes,
         onesignal_routes(),
         expo_routes(),
         sms_gateway_routes(),
         twilio_routes(),
         aws_sms_routes(),
-        reply_routes(),
+        *replies.routes,
         slack_routes(),
         teams_routes(),
         discord_routes(),
@@ -87,11 +86,11 @@ def provider_routes() -> list[Router]:
 
 def provider_memories(account: ServiceAccount) -> list[object]:
     return [
-        OAuthTokens(account),
-        Devices(),
+        oauth.OAuthTokens(account),
+        devices.Devices(),
         ExpoTickets(),
         IdempotencyKeys(),
         SentBefore(),
-        Browsers(),
+        subscriptions.Browsers(),
         TwilioMessages(),
     ]

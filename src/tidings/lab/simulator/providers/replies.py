@@ -4,12 +4,12 @@ from typing import Annotated
 from uuid import uuid4
 
 import msgspec
-from litestar import Router, post
 from litestar.di import NamedDependency
 from litestar.params import JSONBody
 from msgspec import Meta
 
 from tidings.kit.errors import Conflict, NotFound
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.lab.simulator.phones.messages import SmsProvider, TextMessages, digits, is_number
 from tidings.lab.simulator.phones.opt_outs import OptOuts
@@ -38,11 +38,10 @@ class SentReply(msgspec.Struct, frozen=True, kw_only=True):
     receiver: str | None
 
 
-def reply_routes() -> Router:
-    return Router(path="/api/sms/replies", route_handlers=[reply], tags=["sms"], security=[{}])
+routes = Routes("/api/sms/replies", tags=["sms"], security=[{}])
 
 
-@post("/", status_code=202, summary="Reply to a text message from its phone")
+@routes.post(status_code=202, summary="Reply to a text message from its phone")
 async def reply(
     *,
     data: JSONBody[NewReply],
@@ -54,17 +53,13 @@ async def reply(
 ) -> SentReply:
     """Send the reply in the background. Providers block numbers that send STOP, until they send START."""
     phone = digits(data.phone)
-    received = messages.page(
-        limit=1,
-        before=None,
-        only=lambda sms: digits(sms.to) == phone and data.to in {None, sms.sender},
-    ).entries
+    received = messages.newest(lambda sms: digits(sms.to) == phone and data.to in {None, sms.sender})
     if not received:
         message = (
             "This phone has no text message from this sender" if data.to else "This phone has no text message"
         )
         raise NotFound(message, code="unknown_phone")
-    answered = received[0][1]
+    answered = received[1]
     if not is_number(answered.sender):
         message = f"`{answered.sender}` is a name. A phone can only reply to a number"
         raise Conflict(message, code="no_number_to_answer")

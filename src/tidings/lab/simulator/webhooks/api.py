@@ -4,12 +4,12 @@ from datetime import datetime
 from typing import Annotated
 
 import msgspec
-from litestar import Router
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody, QueryParameter
 
 from tidings.kit.errors import FieldFault, NotFound, Unprocessable
 from tidings.kit.http.routes import Routes
+from tidings.lab.simulator.journal import Cursor, Limit
 from tidings.lab.simulator.providers.aws.sns import Sns
 from tidings.lab.simulator.providers.events import EventPosting, EventSource
 from tidings.lab.simulator.providers.sendgrid.webhook import SendGridKey
@@ -66,21 +66,17 @@ class DeliveryPage(msgspec.Struct, frozen=True, kw_only=True):
     next_cursor: int | None
 
 
-routes = Routes()
+routes = Routes("/api/webhooks", tags=["webhooks"], security=[{}])
 
 
-def webhook_routes() -> Router:
-    return Router(path="/api/webhooks", route_handlers=[*routes], tags=["webhooks"], security=[{}])
-
-
-@routes.get("/", summary="Receivers of events")
+@routes.get(summary="Receivers of events")
 async def show_receivers(sender: NamedDependency[WebhookSender]) -> ReceiverList:
     """The current receivers."""
     receivers = [Receiver(target, sender.is_ready(target)) for target in sender.targets]
     return ReceiverList(receivers=receivers, waiting=sender.waiting, dropped=sender.dropped)
 
 
-@routes.put("/", summary="Replace the receivers of events")
+@routes.put(summary="Replace the receivers of events")
 async def replace_receivers(
     data: JSONBody[list[Target]], sender: NamedDependency[WebhookSender]
 ) -> ReceiverList:
@@ -96,7 +92,7 @@ async def replace_receivers(
     return ReceiverList(receivers=receivers, waiting=sender.waiting, dropped=sender.dropped)
 
 
-@routes.delete("/", summary="Remove all receivers of events")
+@routes.delete(summary="Remove all receivers of events")
 async def clear_receivers(sender: NamedDependency[WebhookSender], storms: NamedDependency[Storms]) -> None:
     """Remove every receiver, and stop a storm."""
     await storms.end()
@@ -116,10 +112,8 @@ async def show_keys(sendgrid_key: NamedDependency[SendGridKey], sns: NamedDepend
 @routes.get("/deliveries", summary="Requests to receivers, newest first")
 async def list_deliveries(
     sender: NamedDependency[WebhookSender],
-    limit: Annotated[int, QueryParameter(ge=1, le=1000, description="How many at most")] = 100,
-    cursor: Annotated[
-        int | None, QueryParameter(ge=1, description="`next_cursor` of the page before")
-    ] = None,
+    limit: Limit = 100,
+    cursor: Cursor = None,
     provider: Annotated[
         EventSource | None, QueryParameter(description="Only events of this provider")
     ] = None,
@@ -155,7 +149,7 @@ async def replay(sender: NamedDependency[WebhookSender], delivery_id: FromPath[i
     again = await sender.post(
         sent.provider, sent.url, EventPosting(sent.body, sent.headers), sent.events, attempt=1
     )
-    newest = sender.deliveries.page(limit=1, before=None).entries[0][0]
+    newest = sender.deliveries.page(limit=1).entries[0][0]
     return _report(newest, again)
 
 
@@ -181,17 +175,8 @@ def _find(sender: WebhookSender, delivery_id: int) -> EventDelivery:
 
 
 def _report(delivery_id: int, sent: EventDelivery, *, whole: bool = False) -> DeliveryReport:
-    return DeliveryReport(
-        id=delivery_id,
-        sent_at=sent.sent_at,
-        provider=sent.provider,
-        url=sent.url,
-        events=sent.events,
-        attempt=sent.attempt,
-        status=sent.status,
-        error=sent.error,
-        answer=sent.answer,
-        ms=sent.ms,
-        headers=sent.headers if whole else msgspec.UNSET,
-        body=sent.body.decode() if whole else msgspec.UNSET,
-    )
+    fields = msgspec.structs.asdict(sent)
+    headers, body = fields.pop("headers"), fields.pop("body")
+    if whole:
+        fields |= {"headers": headers, "body": body.decode()}
+    return DeliveryReport(id=delivery_id, **fields)

@@ -103,7 +103,7 @@ class WebhookSender:
         self._targets: dict[EventSource, Target] = {}
         self._waiting: asyncio.Queue[Callable[[], Awaitable[object]]] = asyncio.Queue(MAX_WAITING)
         self._session: aiohttp.ClientSession | None = None
-        self.events: Journal[Event] = Journal(max_entries=MAX_EVENTS, max_bytes=MAX_EVENTS, size=lambda _: 1)
+        self.events: Journal[Event] = Journal(max_entries=MAX_EVENTS)
         self.deliveries: Journal[EventDelivery] = Journal(
             max_entries=MAX_DELIVERIES, max_bytes=MAX_DELIVERY_BYTES, size=lambda sent: len(sent.body)
         )

@@ -86,7 +86,7 @@ class Storms:
     def _chosen(self, order: StormOrder) -> list[Event]:
         wanted = -(-order.events // (1 + order.duplicates))
         page = self._sender.events.page(
-            limit=wanted, before=None, only=lambda event: event.email.provider == order.provider
+            limit=wanted, only=lambda event: event.email.provider == order.provider
         )
         known = [event for _, event in page.entries]
         events = list(itertools.islice(itertools.cycle(known), order.events))

@@ -2,7 +2,6 @@
 
 import asyncio
 from datetime import UTC, datetime, timedelta
-from email.utils import parsedate_to_datetime
 from functools import lru_cache
 from http import HTTPStatus
 from pathlib import Path
@@ -18,6 +17,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from tidings.delivery.providers.http import (
     ApiReply,
 )
+from tidings.kit.diagnosis.clocks import clock_in
 from tidings.kit.ids import now
 from tidings.kit.text_files import decode_text
 
@@ -175,10 +175,10 @@ class GoogleAccessTokens:
 
         From now on, Google's is used.
         """
-        try:
-            ahead = parsedate_to_datetime(reply.headers.get("Date", "")) - now()
-        except (ValueError, TypeError):  # there is no date, or it has no time zone
+        theirs = clock_in(reply.headers)
+        if theirs is None:
             return False
+        ahead = theirs - now()
         if abs(ahead - self._ahead) < CLOCK_TOLERANCE:
             return False
         log.warning("clock_differs_from_google", seconds=round(ahead.total_seconds()))

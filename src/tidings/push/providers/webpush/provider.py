@@ -106,19 +106,16 @@ class WebPushProvider(PushProvider):
             return Refused(self.name, ErrorOwner.RECIPIENT, detail, dead=True, provider_wide=False)
         try:
             plaintext = push.fitted(outbound, self._payload, MAX_PLAINTEXT_BYTES)
+            body = encrypt(plaintext, receiver)
+            await before_body()
+            reply = await self._post(outbound.target.token, headers, body)
+            is_cuttable = outbound.content.manner.shorten and len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
+            if _is_too_large(reply) and is_cuttable:
+                # The endpoint does not show which browser it belongs to. Only the error does.
+                plaintext = push.fitted(outbound, self._payload, MAX_BRIDGED_PLAINTEXT_BYTES)
+                reply = await self._post(outbound.target.token, headers, encrypt(plaintext, receiver))
         except push.PushTooLarge as error:
             return Refused(self.name, ErrorOwner.CONTENT, str(error), provider_wide=False)
-        body = encrypt(plaintext, receiver)
-        await before_body()
-        reply = await self._post(outbound.target.token, headers, body)
-        is_cuttable = outbound.content.manner.shorten and len(plaintext) > MAX_BRIDGED_PLAINTEXT_BYTES
-        if _is_too_large(reply) and is_cuttable:
-            # The endpoint does not show which browser it belongs to. Only the error does.
-            try:
-                plaintext = push.fitted(outbound, self._payload, MAX_BRIDGED_PLAINTEXT_BYTES)
-            except push.PushTooLarge as error:
-                return Refused(self.name, ErrorOwner.CONTENT, str(error), provider_wide=False)
-            reply = await self._post(outbound.target.token, headers, encrypt(plaintext, receiver))
         return reply if isinstance(reply, Refused) else self._answer(reply)
 
     async def prove(self) -> Proven | Refused:

@@ -28,7 +28,7 @@ from tidings.sms.answers import ReplyReader
 from tidings.sms.providers.gateway.conditions import as_text, listed, texts_at
 from tidings.sms.providers.gateway.config import FieldIs, GatewayConfig, Replies, Reports
 from tidings.sms.providers.gateway.references import References
-from tidings.sms.providers.gateway.reports import NOTIFICATION, PHONE_PROOF, TOKEN, proof_for, token_for
+from tidings.sms.providers.gateway.reports import NOTIFICATION, TOKEN, proof_for, proofs_of, token_for
 from tidings.sms.providers.resources import SmsResources
 
 Report = Mapping[str, Any]
@@ -107,7 +107,7 @@ class GatewayWebhook:
             or _uuid(_first(report, reports.id))
             or known.get(_first(report, reports.message_id) or "")
         )
-        receipts = [self._receipt(report, about, status)] if about and status is not None else []
+        receipts = [self._receipt(report, about, status, certain)] if about and status is not None else []
         if replies is None or not (_fits(report, replies.when) if replies.when else not receipts):
             return receipts if status is not None else [self._unrecognised]
         phone = next(filter(None, (_first(report, path) for path in listed(replies.from_))), "").strip()
@@ -116,23 +116,24 @@ class GatewayWebhook:
         is_foreign_report = status is not None and not replies.when
         return events if is_complete or is_foreign_report else [*events, self._unrecognised]
 
-    def _receipt(self, report: Report, notification_id: UUID, status: str) -> Receipt:
+    def _receipt(self, report: Report, notification_id: UUID, status: str, certain: UUID | None) -> Receipt:
         reports = self._reports
         details = [_first(report, path) for path in (reports.status, *reports.details)]
+        address = next(iter(self._reader.numbers(_first(report, reports.to) or "")), None)
         return Receipt(
             event_id=f"{notification_id}:{status}",
             kind=self._kind(status),
             notification_id=notification_id,
             at=now(),
             provider=self._name,
-            address=next(iter(self._reader.numbers(_first(report, reports.to) or "")), None),
+            address=address if address and self._speaks_for(address, report, certain) else None,
             detail=words(*(_without_text(one) for one in details if one)),
         )
 
     def _reply(
         self, report: Report, replies: Replies, phone: str, certain: UUID | None, arrived: datetime
     ) -> Sequence[WebhookEvent]:
-        """The events of a reply. At the address of one text message, START only counts for its number."""
+        """The events of a reply. At the address of one text message, only its number can opt out or in."""
         text, to = _text_of(report, replies), _first(report, replies.to)
         # Some reports repeat our sender and our text, which may contain a secret.
         if not text or phone.removeprefix("+") in self._own:
@@ -141,14 +142,22 @@ class GatewayWebhook:
         event_id = f"{phone}:{text}:{_first(report, replies.id) or format(arrived, '%Y%m%dT%H%M')}"
         at = _time_of(_first(report, replies.time), arrived)
         events = self._reader.events(text, event_id=event_id, phone=phone, to=to, at=at)
-        allowed = [one for one in events if certain is None or self._is_allowed(one, report, certain)]
+        allowed = [
+            one
+            for one in events
+            if not isinstance(one, SubscriptionChange)
+            or self._speaks_for(one.address, report, certain, exactly=one.wanted)
+        ]
         return allowed or (events and [self._reader.kept(text, event_id=event_id, phone=phone, to=to)])
 
-    def _is_allowed(self, event: WebhookEvent, report: Report, notification_id: UUID) -> bool:
-        if not isinstance(event, SubscriptionChange) or not event.wanted:
-            return True
-        expected = proof_for(self._reports.secret, notification_id, event.address)
-        return hmac.compare_digest((_first(report, PHONE_PROOF) or "").encode(), expected.encode())
+    def _speaks_for(self, phone: str, report: Report, certain: UUID | None, *, exactly: bool = False) -> bool:
+        """Whether the address of a request allows it to suppress a number, or with `exactly` to end that."""
+        return certain is None or any(
+            hmac.compare_digest(
+                (_first(report, name) or "").encode(), proof_for(self._reports.secret, certain, text).encode()
+            )
+            for name, text in proofs_of(phone, exactly=exactly)
+        )
 
     def _kind(self, status: str) -> ReceiptKind:
         """The kind of a report. Any other state still shows that the gateway has the text message."""

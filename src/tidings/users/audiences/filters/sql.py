@@ -7,6 +7,7 @@ from tidings.contracts.channels import CHANNELS
 from tidings.contracts.codes import Channel
 from tidings.kit.ids import now
 from tidings.users.audiences.filters.attributes import Attribute
+from tidings.users.audiences.filters.locales import locale_pattern
 from tidings.users.audiences.filters.nodes import Condition, Field, Group, Node, Not, Operator
 from tidings.users.validation import DOMAIN
 
@@ -143,8 +144,8 @@ class _Compiler:
         if condition.operator is Operator.EXISTS:
             return f"{column} is {'not ' if condition.value else ''}null"
         if condition.field is Field.LOCALE:
-            # `de` also means `de-AT`. A locale only has letters, digits and hyphens.
-            tags = "|".join(condition.value)
+            # `de` also means `de-AT`.
+            tags = "|".join(map(locale_pattern, condition.value))
             return f"{column} ~ {self._value(f'^({tags})(-|$)', 'text')}"
         return f"{column} = any({self._value(condition.value, 'text[]')})"
 

@@ -5,6 +5,7 @@ from datetime import timedelta
 from uuid import UUID
 
 from cachetools import TTLCache
+from msgspec.structs import asdict
 
 from tidings.contracts.scopes import ROLE_SCOPES
 from tidings.contracts.sessions import IssuedSession, Session
@@ -78,29 +79,24 @@ class SessionChecks:
             SignedIn(new_id(), person.name, person.owner, None, None, role=identity.role, ends_at=ends_at)
         )
 
-    async def check(self, token: str) -> Principal | None:
-        """The caller whose session this is; None if the session or the secret behind it has ended.
+    async def check(self, credential: str) -> Principal | None:
+        """The caller with this session or API key, which look alike; None if it is unknown or has ended.
+
+        A session also ends with the secret behind it.
 
         Raises:
-            Unavailable: the database is not responding, and the session was not checked recently.
+            Unavailable: the database is not responding, and the credential was not checked recently.
         """
-        signed_in = await self._holder(token)
+        if not credential.startswith(SESSION_PREFIX):
+            return await self._api_keys.check(credential)
+        signed_in = await self._holder(credential)
         if signed_in is None:
             return None
         if signed_in.secret is None:
             scopes = ROLE_SCOPES[signed_in.role] if signed_in.role else frozenset[str]()
             return Principal(owner=signed_in.owner, kind="session", scopes=frozenset(scopes))
         key = await self._api_keys.holder_of_secret(signed_in.secret)
-        if key is None:
-            return None
-        return Principal(
-            owner=str(key.id),
-            kind="session",
-            scopes=key.scopes,
-            sandbox=key.sandbox,
-            ends_at=key.ends_at,
-            senders=key.senders,
-        )
+        return None if key is None else key.principal("session")
 
     async def current(self, token: str) -> Session:
         """The session of a token.
@@ -132,9 +128,7 @@ class SessionChecks:
         token = f"{SESSION_PREFIX}{secrets.token_urlsafe(32)}"
         await self._store.add(signed_in, digest_of(token))
         session = SESSION.found(await self._store.session(signed_in.id), signed_in.id)
-        return IssuedSession(
-            token=token, **{name: getattr(session, name) for name in Session.__struct_fields__}
-        )
+        return IssuedSession(token=token, **asdict(session))
 
     async def _holder(self, token: str) -> SignedIn | None:
         if not token.startswith(SESSION_PREFIX):

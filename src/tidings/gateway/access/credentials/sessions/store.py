@@ -5,6 +5,7 @@ from datetime import datetime
 from uuid import UUID
 
 import asyncpg
+import msgspec
 
 from tidings.contracts.scopes import ROLE_SCOPES, Role
 from tidings.contracts.sessions import Session
@@ -57,18 +58,7 @@ class SessionStore:
     async def holder(self, digest: bytes) -> SignedIn | None:
         """The session with this digest; None if it has ended."""
         row = await self._database.fetchrow(_HOLDER, digest, now())
-        if row is None:
-            return None
-        role = Role(row["role"]) if row["role"] else None
-        return SignedIn(
-            row["id"],
-            row["person"],
-            row["owner"],
-            row["api_key_id"],
-            row["secret_digest"],
-            role,
-            row["ends_at"],
-        )
+        return None if row is None else msgspec.convert(dict(row), SignedIn)
 
     async def session(self, session_id: UUID) -> Session | None:
         """A session that has not ended."""
@@ -88,17 +78,8 @@ class SessionStore:
 
 
 def _session(row: asyncpg.Record) -> Session:
-    role = Role(row["role"]) if row["role"] else None
-    return Session(
-        id=row["id"],
-        person=row["person"],
-        scopes=sorted(ROLE_SCOPES[role] if role else row["scopes"]),
-        role=role,
-        sandbox=bool(row["sandbox"]),
-        api_key_id=row["api_key_id"],
-        started_at=row["started_at"],
-        ends_at=row["ends_at"],
-    )
+    scopes = ROLE_SCOPES[Role(row["role"])] if row["role"] else row["scopes"]
+    return msgspec.convert({**row, "scopes": sorted(scopes), "sandbox": bool(row["sandbox"])}, Session)
 
 
 _INSERT = """
@@ -107,8 +88,8 @@ values ($1, $2, $3, $4, $5, $6, $7, $8, $9)
 """
 # The previous release stored people's data under their names.
 _HOLDER = """
-select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_id, secret_digest, role,
-    ends_at
+select id, person, coalesce(owner, api_key_id::text, person) as owner, api_key_id,
+    secret_digest as secret, role, ends_at
 from sessions where digest = $1 and ends_at > $2
 """
 # A session of an API key has the key's current permissions.

@@ -9,12 +9,13 @@ from msgspec.structs import asdict, replace
 
 from tidings.contracts.broadcast_changes import MAX_REVISIONS, BroadcastPatch
 from tidings.contracts.broadcasts import BroadcastStatus, NewBroadcast
+from tidings.contracts.key_order import with_key_order
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.sending.accept.fingerprints import storable
 from tidings.gateway.sending.broadcasts.corrections.retrying import check_can_send
 from tidings.gateway.sending.broadcasts.planner import BroadcastPlanner, check_warm_up
 from tidings.gateway.sending.broadcasts.states import has_ended
-from tidings.gateway.sending.broadcasts.store import stored_request
+from tidings.gateway.sending.broadcasts.store import ordered_like, stored_request
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
@@ -55,7 +56,7 @@ class BroadcastEditor:
         row = await _editable(self._database, _READ, broadcast_id)
         if patch.revision not in {UNSET, row.revision}:
             raise _changed(broadcast_id)
-        old, message = row.request, row.message
+        old, message = ordered_like(row.message, row.request), row.message
         if caller.senders:
             await self._planner.check_sender(message, caller)
         changes = {name: value for name, value in asdict(patch).items() if value is not UNSET}
@@ -68,7 +69,8 @@ class BroadcastEditor:
         if revised is None:
             edited = [name for name in edited if name != "notification"]
         elif "notification" not in edited:
-            edited.append("template_version" if new.notification.template_id else "notification")
+            is_same_version = revised[0]["template_version"] == message.template_version
+            edited.append("notification" if is_same_version else "template_version")
         if edited:
             await self._store(row, new, revised, edited, actor=caller.owner)
 
@@ -84,12 +86,12 @@ class BroadcastEditor:
         if caller.senders:
             await self._planner.check_sender(message, caller)
         message = replace(message, notification_id=old.notification_id, accepted_at=old.accepted_at)
-        if message == old:
+        if with_key_order(message) == with_key_order(old):
             return None
         if row.revision >= MAX_REVISIONS:
             text = f"A broadcast can have up to {MAX_REVISIONS} revisions. Stop it, and send another one"
             raise Conflict(text, code="too_many_revisions")
-        return msgspec.to_builtins(message), msgspec.to_builtins(warnings)
+        return with_key_order(message), msgspec.to_builtins(warnings)
 
     async def _store(
         self,

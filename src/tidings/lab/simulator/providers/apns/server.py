@@ -8,7 +8,6 @@ from uuid import uuid4
 
 from cryptography.hazmat.primitives.asymmetric import ec
 
-from tidings.kit.ids import now
 from tidings.kit.settings import SettingsError
 from tidings.lab.simulator.faults import Faults
 from tidings.lab.simulator.journal import Journal
@@ -81,7 +80,6 @@ class _Responder:
         apns_id = push.apns_id or str(uuid4()).upper()
         stored = ArrivedPush(
             provider="apns",
-            received_at=now(),
             project=push.headers["apns-topic"],
             token=push.token,
             name=apns_id,

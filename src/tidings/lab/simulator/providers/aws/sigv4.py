@@ -60,7 +60,7 @@ class SignedRequest:
 
 
 async def signed_body(request: Request[Any, Any, Any], *, service: str) -> bytes:
-    """The body of a request that was signed for `service`.
+    """The body of a request that was signed for `service`, in any region, with the simulator's key.
 
     Raises:
         NotSigned: the signature is invalid, with AWS's name and text.
@@ -76,16 +76,11 @@ async def signed_body(request: Request[Any, Any, Any], *, service: str) -> bytes
         ],
         body=body,
     )
-    verify(signed, service=service, key_id=ACCESS_KEY_ID, secret=SECRET_ACCESS_KEY)
+    _verify(signed, service)
     return body
 
 
-def verify(request: SignedRequest, *, service: str, key_id: str, secret: str) -> None:
-    """Check that a request was signed for `service`, in any region, with this key.
-
-    Raises:
-        NotSigned: the signature is invalid, with AWS's name and text.
-    """
+def _verify(request: SignedRequest, service: str) -> None:
     authorization = request.first("authorization")
     if not authorization:
         raise NotSigned("MissingAuthenticationTokenException", "Missing Authentication Token")
@@ -97,7 +92,7 @@ def verify(request: SignedRequest, *, service: str, key_id: str, secret: str) ->
         )
         raise NotSigned("IncompleteSignatureException", message)
     # A session token belongs to temporary credentials, and this key is not temporary.
-    if found["key"] != key_id or request.first("x-amz-security-token"):
+    if found["key"] != ACCESS_KEY_ID or request.first("x-amz-security-token"):
         message = "The security token included in the request is invalid."
         raise NotSigned("UnrecognizedClientException", message)
     if found["service"] != service:
@@ -107,7 +102,7 @@ def verify(request: SignedRequest, *, service: str, key_id: str, secret: str) ->
     signed = found["headers"].split(";")
     _check_signed_headers(request, signed)
     scope = f"{found['date']}/{found['region']}/{service}/aws4_request"
-    expected = _signature(request, signed, scope, secret)
+    expected = _signature(request, signed, scope)
     if not hmac.compare_digest(expected, found["signature"]):
         raise NotSigned("InvalidSignatureException", _MISMATCH)
 
@@ -140,7 +135,7 @@ def _check_signed_headers(request: SignedRequest, signed: Sequence[str]) -> None
         raise NotSigned("InvalidSignatureException", message)
 
 
-def _signature(request: SignedRequest, signed: Sequence[str], scope: str, secret: str) -> str:
+def _signature(request: SignedRequest, signed: Sequence[str], scope: str) -> str:
     canonical = "\n".join(
         [
             request.method,
@@ -155,7 +150,7 @@ def _signature(request: SignedRequest, signed: Sequence[str], scope: str, secret
     )
     digest = hashlib.sha256(canonical.encode()).hexdigest()
     to_sign = "\n".join([ALGORITHM, request.first("x-amz-date"), scope, digest])
-    key = f"AWS4{secret}".encode()
+    key = f"AWS4{SECRET_ACCESS_KEY}".encode()
     for part in scope.split("/"):
         key = hmac.digest(key, part.encode(), "sha256")
     return hmac.digest(key, to_sign.encode(), "sha256").hex()

@@ -18,11 +18,12 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import padding, rsa
 from cryptography.x509.oid import NameOID
-from litestar import Response, Router, get
+from litestar import Response
 from litestar.di import NamedDependency
 from litestar.params import QueryParameter
 from msgspec import Meta
 
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.lab.simulator.providers.events import EventPosting, EventTarget, zulu
 
@@ -44,11 +45,7 @@ class SnsTarget(EventTarget, frozen=True, kw_only=True):
 class SnsKey:
     """The RSA key that signs messages, and its certificate."""
 
-    def __init__(self, pem: str) -> None:
-        # The key protects nothing, and testing its primes takes 50 ms.
-        key = serialization.load_pem_private_key(pem.encode(), None, unsafe_skip_rsa_key_validation=True)
-        if not isinstance(key, rsa.RSAPrivateKey):
-            raise TypeError("SNS signs with RSA")
+    def __init__(self, key: rsa.RSAPrivateKey) -> None:
         self._key = key
 
     def sign(self, data: bytes) -> str:
@@ -148,18 +145,17 @@ class Sns:
         return EventPosting(msgspec.json.encode(whole), headers)
 
 
-def sns_routes() -> Router:
-    """The certificate, and the address that confirms a subscription."""
-    return Router(path="/sns", route_handlers=[certificate, confirm], tags=["ses"], security=[{}])
+routes = Routes("/sns", tags=["ses"], security=[{}])
+"""The certificate, and the address that confirms a subscription."""
 
 
-@get("/certificate.pem", summary="SNS: the certificate that checks signatures")
+@routes.get("/certificate.pem", summary="SNS: the certificate that checks signatures")
 async def certificate(sns: NamedDependency[Sns]) -> Response[bytes]:
     """The certificate in PEM."""
     return Response(sns.key.certificate, media_type="application/x-pem-file")
 
 
-@get("/", summary="SNS: confirm a subscription")
+@routes.get(summary="SNS: confirm a subscription")
 async def confirm(
     sns: NamedDependency[Sns],
     action: Annotated[str, QueryParameter(name="Action")] = "",

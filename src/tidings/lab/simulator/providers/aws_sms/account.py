@@ -1,8 +1,8 @@
 """The operations that read and change the account: its numbers and its opt-out list."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from datetime import datetime
-from typing import Any, Final, Literal, cast
+from typing import Any, Final
 
 from tidings.kit.ids import now
 from tidings.lab.simulator.phones.messages import OWN_NUMBER
@@ -19,15 +19,28 @@ from tidings.lab.simulator.providers.aws_sms.webhook import OPT_OUT_LIST
 _ARN: Final = "arn:aws:sms-voice:us-east-1:000000000000"
 _LIST: Final = {"OptOutListArn": f"{_ARN}:opt-out-list/{OPT_OUT_LIST}", "OptOutListName": OPT_OUT_LIST}
 _CREATED_AT: Final = int(now().timestamp())
-
-Operation = Literal[
-    "DescribeAccountAttributes",
-    "DescribePhoneNumbers",
-    "DescribeOptOutLists",
-    "DescribeOptedOutNumbers",
-    "PutOptedOutNumber",
-    "DeleteOptedOutNumber",
-]
+_NUMBER: Final = {
+    "PhoneNumberArn": f"{_ARN}:phone-number/phone-simulator",
+    "PhoneNumberId": "phone-simulator",
+    "PhoneNumber": OWN_NUMBER,
+    "Status": "ACTIVE",
+    "IsoCountryCode": "US",
+    "MessageType": "TRANSACTIONAL",
+    "NumberCapabilities": ["SMS"],
+    "NumberType": "TEN_DLC",
+    "MonthlyLeasingPrice": "1.00",
+    "TwoWayEnabled": True,
+    "SelfManagedOptOutsEnabled": False,
+    "OptOutListName": OPT_OUT_LIST,
+    "DeletionProtectionEnabled": False,
+    "CreatedTimestamp": _CREATED_AT,
+}
+_DESCRIPTIONS: Final[dict[str, dict[str, Any]]] = {
+    "DescribeAccountAttributes": {"AccountAttributes": [{"Name": "ACCOUNT_TIER", "Value": "PRODUCTION"}]},
+    "DescribePhoneNumbers": {"PhoneNumbers": [_NUMBER]},
+    "DescribeOptOutLists": {"OptOutLists": [{**_LIST, "CreatedTimestamp": _CREATED_AT}]},
+}
+"""The operations whose results never change."""
 
 
 def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
@@ -36,45 +49,20 @@ def answer(operation: str, body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
     Raises:
         ApiError: the simulator does not know the operation, or a parameter is not valid.
     """
-    handler = _OPERATIONS.get(cast("Operation", operation))
-    if handler is None:
-        raise aws_sms_error("UnknownOperationException", f"The simulator does not imitate {operation}")
-    return handler(body, opt_outs)
+    if operation in _DESCRIPTIONS:
+        read(body, NoParameters)
+        return _DESCRIPTIONS[operation]
+    match operation:
+        case "DescribeOptedOutNumbers":
+            return _opted_out(read(body, OptedOutNumbers), opt_outs)
+        case "PutOptedOutNumber":
+            return _opt_out(read(body, OptedOutNumber), opt_outs)
+        case "DeleteOptedOutNumber":
+            return _opt_in(read(body, OptedOutNumber), opt_outs)
+    raise aws_sms_error("UnknownOperationException", f"The simulator does not imitate {operation}")
 
 
-def _attributes(body: bytes, _opt_outs: OptOuts) -> dict[str, Any]:
-    read(body, NoParameters)
-    return {"AccountAttributes": [{"Name": "ACCOUNT_TIER", "Value": "PRODUCTION"}]}
-
-
-def _phone_numbers(body: bytes, _opt_outs: OptOuts) -> dict[str, Any]:
-    read(body, NoParameters)
-    number = {
-        "PhoneNumberArn": f"{_ARN}:phone-number/phone-simulator",
-        "PhoneNumberId": "phone-simulator",
-        "PhoneNumber": OWN_NUMBER,
-        "Status": "ACTIVE",
-        "IsoCountryCode": "US",
-        "MessageType": "TRANSACTIONAL",
-        "NumberCapabilities": ["SMS"],
-        "NumberType": "TEN_DLC",
-        "MonthlyLeasingPrice": "1.00",
-        "TwoWayEnabled": True,
-        "SelfManagedOptOutsEnabled": False,
-        "OptOutListName": OPT_OUT_LIST,
-        "DeletionProtectionEnabled": False,
-        "CreatedTimestamp": _CREATED_AT,
-    }
-    return {"PhoneNumbers": [number]}
-
-
-def _lists(body: bytes, _opt_outs: OptOuts) -> dict[str, Any]:
-    read(body, NoParameters)
-    return {"OptOutLists": [{**_LIST, "CreatedTimestamp": _CREATED_AT}]}
-
-
-def _opted_out(body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
-    asked = read(body, OptedOutNumbers)
+def _opted_out(asked: OptedOutNumbers, opt_outs: OptOuts) -> dict[str, Any]:
     blocked = opt_outs.blocked("aws-sms", _known(asked.opt_out_list_name))
     for phone in asked.opted_out_numbers:
         if phone not in blocked:
@@ -85,15 +73,13 @@ def _opted_out(body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
     }
 
 
-def _opt_out(body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
-    asked = read(body, OptedOutNumber)
+def _opt_out(asked: OptedOutNumber, opt_outs: OptOuts) -> dict[str, Any]:
     blocked = opt_outs.blocked("aws-sms", _known(asked.opt_out_list_name))
     blocked.setdefault(asked.opted_out_number, now())
     return {**_LIST, **_entry(blocked, asked.opted_out_number)}
 
 
-def _opt_in(body: bytes, opt_outs: OptOuts) -> dict[str, Any]:
-    asked = read(body, OptedOutNumber)
+def _opt_in(asked: OptedOutNumber, opt_outs: OptOuts) -> dict[str, Any]:
     blocked = opt_outs.blocked("aws-sms", _known(asked.opt_out_list_name))
     if asked.opted_out_number not in blocked:
         raise _not_found("opted-out-number", asked.opted_out_number)
@@ -115,13 +101,3 @@ def _not_found(kind: str, name: str) -> Exception:
 def _entry(blocked: Mapping[str, datetime], phone: str) -> dict[str, Any]:
     since = int(blocked[phone].timestamp())
     return {"OptedOutNumber": phone, "OptedOutTimestamp": since, "EndUserOptedOut": True}
-
-
-_OPERATIONS: Final[dict[Operation, Callable[[bytes, OptOuts], dict[str, Any]]]] = {
-    "DescribeAccountAttributes": _attributes,
-    "DescribePhoneNumbers": _phone_numbers,
-    "DescribeOptOutLists": _lists,
-    "DescribeOptedOutNumbers": _opted_out,
-    "PutOptedOutNumber": _opt_out,
-    "DeleteOptedOutNumber": _opt_in,
-}

@@ -8,7 +8,6 @@ from uuid import uuid4
 
 from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import SmsFault
@@ -21,7 +20,7 @@ from tidings.lab.simulator.providers.aws_sms.account import answer
 from tidings.lab.simulator.providers.aws_sms.errors import AwsSmsError, aws_sms_error
 from tidings.lab.simulator.providers.aws_sms.request import SendTextMessage, read
 from tidings.lab.simulator.providers.aws_sms.webhook import OPT_OUT_LIST, PRICE_OF_PART, aws_sms_events
-from tidings.lab.simulator.providers.http import ApiError, Reply, json_reply, provider_api, wait_header
+from tidings.lab.simulator.providers.http import ApiError, json_reply, provider_api, wait_header
 from tidings.lab.simulator.providers.sms import SmsResponder
 
 _TARGET: Final = "PinpointSMSVoiceV2."
@@ -83,16 +82,12 @@ async def operate(
     reply = json_reply(200, {"MessageId": sms.reference})
     if asked.dry_run:
         return reply.response()
-
-    def take() -> Reply:
-        return reply
-
     return await sms_responder.serve(
         request,
         AwsSmsFault,
         sms,
         refuse=_fault_error,
-        take=take,
+        take=lambda: reply,
         events=lambda: list(aws_sms_events(sms, sns)) if asked.configuration_set_name else [],
     )
 
@@ -121,6 +116,6 @@ def _fault_error(fault: AwsSmsFault, status: int) -> ApiError:
     return aws_sms_error(name, status=status, headers=wait_header(fault.retry_after), **more)
 
 
-def _refusal(error: HTTPException) -> ApiError:
-    name = _BY_STATUS.get(error.status_code, "ValidationException")
-    return aws_sms_error(name, error.detail, status=error.status_code)
+def _refusal(status: int, text: str) -> ApiError:
+    name = _BY_STATUS.get(status, "ValidationException")
+    return aws_sms_error(name, text, status=status)

@@ -37,7 +37,7 @@ class DiscordFault(ChatFault, frozen=True, kw_only=True, tag_field="provider", t
     """A fault of Discord. `gone` responds with 404 and the code 10015, as for a deleted webhook."""
 
 
-class _Embed(msgspec.Struct, frozen=True):
+class _Embed(msgspec.Struct, frozen=True, omit_defaults=True):
     title: Annotated[str, Meta(max_length=256)] | None = None
     description: Annotated[str, Meta(max_length=4096)] | None = None
     url: _Url | None = None
@@ -107,7 +107,7 @@ _SERVICE = ChatService(provider="discord", fault=DiscordFault, refuse=_refuse, t
 
 
 def discord_routes() -> Router:
-    return chat_api("discord/api", [send], lambda error: _error(error.status_code))
+    return chat_api("discord/api", [send], lambda status, _: _error(status))
 
 
 @post(
@@ -192,7 +192,7 @@ def _created(message_id: int, webhook_id: str, message: _Message, display: Displ
             "bot": True,
         },
         "content": message.content or "",
-        "embeds": [{"type": "rich", **_present(embed)} for embed in message.embeds],
+        "embeds": [{"type": "rich", **msgspec.to_builtins(embed)} for embed in message.embeds],
         "timestamp": now(),
         "edited_timestamp": None,
         "mention_everyone": any(mention.startswith("@") for mention in display.mentions),
@@ -204,7 +204,3 @@ def _created(message_id: int, webhook_id: str, message: _Message, display: Displ
         "pinned": False,
         "tts": False,
     }
-
-
-def _present(embed: _Embed) -> dict[str, str]:
-    return {name: value for name, value in msgspec.structs.asdict(embed).items() if value is not None}

@@ -6,7 +6,6 @@ from typing import Annotated, Any
 
 import msgspec
 from litestar import Request, Response, Router
-from litestar.exceptions import HTTPException
 from litestar.handlers import HTTPRouteHandler
 from msgspec import Meta
 
@@ -15,7 +14,7 @@ from tidings.kit.ids import now
 from tidings.lab.simulator.chats.messages import ArrivedChat, ChatJournal, ChatProvider, Display
 from tidings.lab.simulator.chats.rates import ChatRates, RateLimit
 from tidings.lab.simulator.faults import ApiFault, Faults
-from tidings.lab.simulator.providers.http import ApiError, Reply, provider_api, respond
+from tidings.lab.simulator.providers.http import ApiError, Refusal, Reply, provider_api, respond
 
 
 class ChatFault(ApiFault, frozen=True, kw_only=True):
@@ -66,9 +65,7 @@ class ChatService(msgspec.Struct, frozen=True, kw_only=True):
     throttle: Callable[[float], ApiError] | None = None
 
 
-def chat_api(
-    path: str, handlers: Sequence[HTTPRouteHandler], refusal: Callable[[HTTPException], ApiError]
-) -> Router:
+def chat_api(path: str, handlers: Sequence[HTTPRouteHandler], refusal: Refusal) -> Router:
     """A provider's API below `/chat`. Its paths contain secrets, so the log only has their patterns."""
     api = provider_api(f"/{path}", handlers, refusal)
     return Router(path="/chat", route_handlers=[api], opt={UNLOGGED_PATH: True})

@@ -146,7 +146,7 @@ _SERVICE = ChatService(
 
 
 def slack_routes() -> Router:
-    return chat_api("slack", [send], lambda error: _error(error.status_code, "invalid_payload"))
+    return chat_api("slack", [send], lambda status, _: _error(status, "invalid_payload"))
 
 
 @post(

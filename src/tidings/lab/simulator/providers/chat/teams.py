@@ -99,7 +99,7 @@ _SERVICE = ChatService(provider="teams", fault=TeamsFault, refuse=_refuse)
 
 
 def teams_routes() -> Router:
-    return chat_api("teams", [send], lambda error: _error(error.status_code))
+    return chat_api("teams", [send], lambda status, _: _error(status))
 
 
 @post(

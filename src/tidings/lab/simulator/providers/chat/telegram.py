@@ -109,7 +109,7 @@ _SERVICE = ChatService(provider="telegram", fault=TelegramFault, refuse=_refuse,
 
 
 def telegram_routes() -> Router:
-    return chat_api("telegram", [send, get_me], lambda error: _error(error.status_code))
+    return chat_api("telegram", [send, get_me], lambda status, _: _error(status))
 
 
 @post(

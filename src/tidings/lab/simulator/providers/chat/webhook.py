@@ -31,7 +31,7 @@ _SERVICE = ChatService(
 
 
 def plain_webhook_routes() -> Router:
-    return chat_api("webhook", [receive], lambda error: _error(error.status_code))
+    return chat_api("webhook", [receive], lambda status, _: _error(status))
 
 
 @post("/{name:path}", status_code=200, operation_id="postToWebhook", summary="A customer's webhook")

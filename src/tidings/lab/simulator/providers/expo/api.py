@@ -12,20 +12,18 @@ from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
 from msgspec import Meta
 
-from tidings.kit.ids import now
 from tidings.lab.simulator.journal import Journal
 from tidings.lab.simulator.providers.expo.errors import (
     ExpoFault,
     check_key,
-    expo_error,
     fault_error,
+    invalid,
     push_error,
-    refusal,
+    read,
     refused,
 )
 from tidings.lab.simulator.providers.expo.receipts import ExpoTickets, get_receipts
 from tidings.lab.simulator.providers.http import ApiResponder, Reply, json_reply, provider_api
-from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 from tidings.lab.simulator.pushes import ArrivedPush, Pushes
 
 MAX_PAYLOAD_BYTES = 4096
@@ -52,7 +50,7 @@ _MESSAGES: Any = _Message | Annotated[list[_Message], Meta(min_length=1, max_len
 
 
 def expo_routes() -> Router:
-    return provider_api("/expo/--/api/v2", [send, get_receipts], refusal)
+    return provider_api("/expo/--/api/v2", [send, get_receipts], invalid)
 
 
 @post("/push/send", status_code=200, operation_id="sendWithExpo", summary="Expo: send pushes")
@@ -66,7 +64,7 @@ async def send(
     """Send push notifications. Each accepted one gets a ticket."""
     check_key(request)
     body = await request.body()
-    asked, sent = _read(body), msgspec.json.decode(body)
+    asked, sent = read(body, _MESSAGES), msgspec.json.decode(body)
     alone = isinstance(asked, _Message)
     messages = [asked] if isinstance(asked, _Message) else asked
 
@@ -94,24 +92,7 @@ def _ticket(
     if message.payload_bytes() > MAX_PAYLOAD_BYTES:
         return refused("MessageTooBig", "The total notification payload is more than 4096 bytes")
     ticket_id = str(uuid4())
-    stored = ArrivedPush(
-        provider="expo",
-        received_at=now(),
-        project="expo",
-        token=message.to,
-        name=ticket_id,
-        message=raw,
-    )
+    stored = ArrivedPush(provider="expo", project="expo", token=message.to, name=ticket_id, message=raw)
     pushes.add(stored)
     tickets.keep(ticket_id, message.to)
     return {"status": "ok", "id": ticket_id}
-
-
-def _read(body: bytes) -> _Message | list[_Message]:
-    try:
-        messages: _Message | list[_Message] = read_json(body, _MESSAGES)
-    except UnreadableBody as error:
-        raise expo_error(400, "VALIDATION_ERROR", "The request body is not valid JSON") from error
-    except MisshapenBody as error:
-        raise expo_error(400, "VALIDATION_ERROR", f'"{error.path}" {error.words}') from error
-    return messages

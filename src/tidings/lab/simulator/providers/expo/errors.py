@@ -1,12 +1,14 @@
 """Expo's errors for a whole request, and for a single push."""
 
-from typing import Any
+from typing import Any, TypeVar
 
 from litestar import Request
-from litestar.exceptions import HTTPException
 
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.http import API_KEY, ApiError, json_reply, phrase, wait_header
+from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
+
+T = TypeVar("T")
 
 PUSH_ERRORS = {
     "dead": ("DeviceNotRegistered", '"{token}" is not a registered push notification recipient'),
@@ -59,6 +61,15 @@ def fault_error(fault: ExpoFault | ExpoReceiptsFault, status: int) -> ApiError:
     return expo_error(status, codes.get(status, "INTERNAL_SERVER_ERROR"), phrase(status), headers)
 
 
-def refusal(error: HTTPException) -> ApiError:
-    """An error of the web framework, in Expo's format."""
-    return expo_error(error.status_code, "VALIDATION_ERROR", error.detail)
+def invalid(status: int, message: str) -> ApiError:
+    return expo_error(status, "VALIDATION_ERROR", message)
+
+
+def read(body: bytes, shape: type[T]) -> T:
+    """The body as a value of `shape`. Raises `ApiError` if it has another format."""
+    try:
+        return read_json(body, shape)
+    except UnreadableBody as error:
+        raise invalid(400, "The request body is not valid JSON") from error
+    except MisshapenBody as error:
+        raise invalid(400, f'"{error.path}" {error.words}') from error

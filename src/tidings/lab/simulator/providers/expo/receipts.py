@@ -16,9 +16,9 @@ from tidings.lab.simulator.providers.expo.errors import (
     expo_error,
     fault_error,
     push_error,
+    read,
 )
 from tidings.lab.simulator.providers.http import ApiResponder, Reply, json_reply
-from tidings.lab.simulator.providers.requests import MisshapenBody, UnreadableBody, read_json
 
 MAX_IDS = 1000
 MAX_REMEMBERED = 100_000
@@ -81,7 +81,10 @@ async def get_receipts(
 ) -> Response[bytes]:
     """Receipts by ticket. Unknown tickets are left out."""
     check_key(request)
-    asked = _read(await request.body())
+    asked = read(await request.body(), _Asked)
+    if len(asked.ids) > MAX_IDS:
+        message = f"The maximum number of push receipts per request is {MAX_IDS}"
+        raise expo_error(400, "PUSH_TOO_MANY_RECEIPTS", message)
 
     def take() -> Reply:
         return json_reply(200, {"data": expo_tickets.receipts(asked.ids)})
@@ -89,16 +92,3 @@ async def get_receipts(
     return await responder.serve(
         request, ExpoReceiptsFault, expo_tickets.tokens(asked.ids), refuse=fault_error, take=take
     )
-
-
-def _read(body: bytes) -> _Asked:
-    try:
-        asked = read_json(body, _Asked)
-    except UnreadableBody as error:
-        raise expo_error(400, "VALIDATION_ERROR", "The request body is not valid JSON") from error
-    except MisshapenBody as error:
-        raise expo_error(400, "VALIDATION_ERROR", f'"{error.path}" {error.words}') from error
-    if len(asked.ids) > MAX_IDS:
-        message = f"The maximum number of push receipts per request is {MAX_IDS}"
-        raise expo_error(400, "PUSH_TOO_MANY_RECEIPTS", message)
-    return asked

@@ -6,7 +6,6 @@ from typing import Any, Literal
 
 from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from litestar.params import FromPath
 
 from tidings.kit.ids import now
@@ -16,19 +15,15 @@ from tidings.lab.simulator.providers.fcm.devices import Devices
 from tidings.lab.simulator.providers.fcm.errors import (
     OF_ONE_DEVICE,
     DeviceError,
-    FrontEndError,
-    GoogleError,
     device_error,
     fcm_error,
     quota_exceeded,
-    render_front_end_error,
-    render_google_error,
-    render_refusal,
+    refusal,
     unauthenticated,
 )
 from tidings.lab.simulator.providers.fcm.oauth import OAuthTokens
 from tidings.lab.simulator.providers.fcm.request import FcmRequest, read_request
-from tidings.lab.simulator.providers.http import ApiResponder, Reply, json_reply
+from tidings.lab.simulator.providers.http import ApiResponder, Reply, json_reply, provider_api
 from tidings.lab.simulator.pushes import ArrivedPush, Pushes
 
 
@@ -50,17 +45,7 @@ class FcmFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", tag="f
 
 def fcm_routes() -> Router:
     """FCM HTTP v1 below `/fcm`. Every error has Google's format."""
-    return Router(
-        path="/fcm/v1",
-        route_handlers=[send],
-        exception_handlers={
-            GoogleError: render_google_error,
-            FrontEndError: render_front_end_error,
-            HTTPException: render_refusal,
-        },
-        tags=["fcm"],
-        security=[{"bearer": []}],
-    )
+    return provider_api("/fcm/v1", [send], refusal, bearer=True)
 
 
 @post(

@@ -5,11 +5,11 @@ import secrets
 from typing import Annotated
 
 import msgspec
-from litestar import Router, delete, post
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
 from msgspec import Meta
 
+from tidings.kit.http.routes import Routes
 from tidings.lab.simulator.providers.fcm.errors import fcm_error
 
 _TOKEN = re.compile(r"[A-Za-z0-9_:-]{20,4096}")
@@ -43,17 +43,12 @@ class Devices:
         """Reject a token in the same way as FCM.
 
         Raises:
-            GoogleError: 404 UNREGISTERED, or 400 INVALID_ARGUMENT if the text cannot be a token.
+            ApiError: 404 UNREGISTERED, or 400 INVALID_ARGUMENT if the text cannot be a token.
         """
         if token in self._gone or token.startswith(UNREGISTERED_PREFIX):
             raise fcm_error(404)
-        if not is_token(token):
+        if not _TOKEN.fullmatch(token):
             raise fcm_error(400, "The registration token is not a valid FCM registration token")
-
-
-def is_token(text: str) -> bool:
-    """Whether `text` has the format of a registration token."""
-    return _TOKEN.fullmatch(text) is not None
 
 
 class DeviceToken(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -62,17 +57,11 @@ class DeviceToken(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     token: Annotated[str, Meta(pattern=r"^[A-Za-z0-9_:-]{20,4096}$")] | None = None
 
 
-def device_routes() -> Router:
-    """Replaces the app on a device, for tests and people: registers and unregisters tokens."""
-    return Router(
-        path="/api/fcm/tokens",
-        route_handlers=[register_token, unregister_token],
-        tags=["fcm"],
-        security=[{}],
-    )
+routes = Routes("/api/fcm/tokens", tags=["fcm"], security=[{}])
+"""Replaces the app on a device, for tests and people: registers and unregisters tokens."""
 
 
-@post("/", summary="Issue a registration token, or register one again")
+@routes.post(summary="Issue a registration token, or register one again")
 async def register_token(
     devices: NamedDependency[Devices], data: JSONBody[DeviceToken | None] = None
 ) -> DeviceToken:
@@ -82,7 +71,7 @@ async def register_token(
     return DeviceToken(token)
 
 
-@delete("/{token:str}", summary="Unregister a token")
+@routes.delete("/{token:str}", summary="Unregister a token")
 async def unregister_token(devices: NamedDependency[Devices], token: FromPath[str]) -> None:
     """Unregister a token. FCM then responds to sends with UNREGISTERED."""
     devices.unregister(token)

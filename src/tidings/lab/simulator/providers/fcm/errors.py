@@ -4,14 +4,11 @@ https://firebase.google.com/docs/reference/fcm/rest/v1/ErrorCode, https://cloud.
 """
 
 from collections.abc import Sequence
-from http import HTTPStatus
 from typing import Any, Literal
 
 import msgspec
-from litestar import Request, Response
-from litestar.exceptions import HTTPException
 
-from tidings.lab.simulator.providers.http import wait_header
+from tidings.lab.simulator.providers.http import ApiError, Reply, json_reply, phrase, wait_header
 
 _FCM_ERROR = "type.googleapis.com/google.firebase.fcm.v1.FcmError"
 _BAD_REQUEST = "type.googleapis.com/google.rpc.BadRequest"
@@ -45,53 +42,38 @@ class FieldViolation(msgspec.Struct, frozen=True):
     description: str
 
 
-class GoogleError(Exception):
-    """An error response of a Google API."""
-
-    def __init__(
-        self,
-        code: int,
-        status: str,
-        message: str,
-        details: Sequence[dict[str, Any]] = (),
-        *,
-        headers: dict[str, str] | None = None,
-    ) -> None:
-        super().__init__(message)
-        self.code = code
-        self.headers = headers or {}
-        self.body: dict[str, Any] = {"code": code, "message": message, "status": status}
-        if details:
-            self.body["details"] = list(details)
+def _google_error(
+    code: int,
+    status: str,
+    message: str,
+    details: Sequence[dict[str, Any]] = (),
+    *,
+    headers: dict[str, str] | None = None,
+) -> ApiError:
+    error = {"code": code, "message": message, "status": status, **({"details": details} if details else {})}
+    return ApiError(json_reply(code, {"error": error}, headers))
 
 
-class FrontEndError(Exception):
-    """The response of Google's front end if no server behind it responds: HTML instead of JSON."""
-
-    def __init__(self, code: int, headers: dict[str, str]) -> None:
-        super().__init__(f"{code}")
-        self.code = code
-        self.headers = headers
-
-
-def fcm_error(code: int, message: str | None = None, *, retry_after: int | None = None) -> Exception:
+def fcm_error(code: int, message: str | None = None, *, retry_after: int | None = None) -> ApiError:
     """FCM's usual response with this HTTP status. 502 and 504 come from the front end."""
     headers = wait_header(retry_after)
     if code not in _PLAIN:
-        return FrontEndError(code, headers)
+        # If no server behind Google's front end responds, the response is HTML instead of JSON.
+        page = f"<!DOCTYPE html><html lang=en><title>Error {code}</title><p>{code}. This is an error."
+        return ApiError(Reply(code, page.encode(), headers, "text/html"))
     status, error_code, text = _PLAIN[code]
     detail = {"@type": _FCM_ERROR, "errorCode": error_code}
-    return GoogleError(code, status, message or text, [detail], headers=headers)
+    return _google_error(code, status, message or text, [detail], headers=headers)
 
 
-def device_error(error: DeviceError, *, retry_after: int | None = None) -> GoogleError:
+def device_error(error: DeviceError, *, retry_after: int | None = None) -> ApiError:
     """FCM's response if Apple's or a browser's push service rejects its key, or a device gets too much."""
     code, status, message = OF_ONE_DEVICE[error]
     detail = {"@type": _FCM_ERROR, "errorCode": error}
-    return GoogleError(code, status, message, [detail], headers=wait_header(retry_after))
+    return _google_error(code, status, message, [detail], headers=wait_header(retry_after))
 
 
-def quota_exceeded(project: str, *, retry_after: int | None = None) -> GoogleError:
+def quota_exceeded(project: str, *, retry_after: int | None = None) -> ApiError:
     """The 429 for a whole project. It comes from Google's front end, without an FCM error code.
 
     https://github.com/firebase/firebase-admin-go/issues/719
@@ -113,30 +95,30 @@ def quota_exceeded(project: str, *, retry_after: int | None = None) -> GoogleErr
         "Quota exceeded for quota metric 'Send requests' and limit 'Send requests per minute' of service "
         f"'fcm.googleapis.com' for consumer 'project_number:{project}'."
     )
-    return GoogleError(429, "RESOURCE_EXHAUSTED", message, [info], headers=wait_header(retry_after))
+    return _google_error(429, "RESOURCE_EXHAUSTED", message, [info], headers=wait_header(retry_after))
 
 
-def malformed(violations: Sequence[FieldViolation]) -> GoogleError:
+def malformed(violations: Sequence[FieldViolation]) -> ApiError:
     """The 400 for a request with an unknown format, which is rejected before FCM reads it."""
     message = "\n".join(violation.description for violation in violations)
-    return GoogleError(400, "INVALID_ARGUMENT", message, [_bad_request(violations)])
+    return _google_error(400, "INVALID_ARGUMENT", message, [_bad_request(violations)])
 
 
-def invalid_message(field: str, message: str) -> GoogleError:
+def invalid_message(field: str, message: str) -> ApiError:
     """The 400 for a message with the right format that FCM rejects."""
     details = [
         {"@type": _FCM_ERROR, "errorCode": "INVALID_ARGUMENT"},
         _bad_request([FieldViolation(field, message)]),
     ]
-    return GoogleError(400, "INVALID_ARGUMENT", message, details)
+    return _google_error(400, "INVALID_ARGUMENT", message, details)
 
 
-def unreadable(message: str) -> GoogleError:
+def unreadable(message: str) -> ApiError:
     """The 400 for a body that is not valid JSON."""
-    return GoogleError(400, "INVALID_ARGUMENT", f"Invalid JSON payload received. {message}")
+    return _google_error(400, "INVALID_ARGUMENT", f"Invalid JSON payload received. {message}")
 
 
-def unauthenticated(reason: str, *, retry_after: int | None = None) -> GoogleError:
+def unauthenticated(reason: str, *, retry_after: int | None = None) -> ApiError:
     """The 401. `reason` is a value of google.api.ErrorReason, such as ACCESS_TOKEN_EXPIRED."""
     missing = reason == "CREDENTIALS_MISSING"
     first = "Request is missing required" if missing else "Request had invalid"
@@ -148,10 +130,10 @@ def unauthenticated(reason: str, *, retry_after: int | None = None) -> GoogleErr
     info = {"@type": _ERROR_INFO, "reason": reason, "domain": "googleapis.com", "metadata": metadata}
     challenge = 'Bearer realm="https://accounts.google.com/"' + ("" if missing else ', error="invalid_token"')
     headers = {"WWW-Authenticate": challenge, **wait_header(retry_after)}
-    return GoogleError(401, "UNAUTHENTICATED", message, [info], headers=headers)
+    return _google_error(401, "UNAUTHENTICATED", message, [info], headers=headers)
 
 
-def wrong_project(project: str) -> GoogleError:
+def wrong_project(project: str) -> ApiError:
     """The 403 for a project that the credential does not belong to."""
     resource = f"//cloudresourcemanager.googleapis.com/projects/{project}"
     permission = "cloudmessaging.messages.create"
@@ -162,22 +144,12 @@ def wrong_project(project: str) -> GoogleError:
         "metadata": {"permission": permission, "resource": f"projects/{project}"},
     }
     message = f"Permission '{permission}' denied on resource '{resource}' (or it may not exist)."
-    return GoogleError(403, "PERMISSION_DENIED", message, [info])
+    return _google_error(403, "PERMISSION_DENIED", message, [info])
 
 
-def render_google_error(_request: Request[Any, Any, Any], error: GoogleError) -> Response[dict[str, Any]]:
-    return Response({"error": error.body}, status_code=error.code, headers=error.headers)
-
-
-def render_front_end_error(_request: Request[Any, Any, Any], error: FrontEndError) -> Response[str]:
-    page = f"<!DOCTYPE html><html lang=en><title>Error {error.code}</title><p>{error.code}. This is an error."
-    return Response(page, status_code=error.code, headers=error.headers, media_type="text/html")
-
-
-def render_refusal(request: Request[Any, Any, Any], error: HTTPException) -> Response[dict[str, Any]]:
+def refusal(code: int, _text: str) -> ApiError:
     """An error of the web framework (a body that is too large), in Google's format."""
-    message = HTTPStatus(error.status_code).phrase
-    return render_google_error(request, GoogleError(error.status_code, "INVALID_ARGUMENT", message))
+    return _google_error(code, "INVALID_ARGUMENT", phrase(code))
 
 
 def _bad_request(violations: Sequence[FieldViolation]) -> dict[str, Any]:

@@ -8,9 +8,10 @@ from datetime import timedelta
 from typing import Any
 
 import jwt
-from litestar import Request, Response, Router, post
+from litestar import Request, Response
 from litestar.di import NamedDependency
 
+from tidings.kit.http.routes import Routes
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.fcm.errors import unauthenticated, wrong_project
@@ -46,15 +47,6 @@ class GoogleTokenFault(ApiFault, frozen=True, kw_only=True, tag_field="provider"
     """A fault of Google's token endpoint. It has no use for `match`."""
 
 
-class GrantRefused(Exception):
-    """An error response of the token endpoint."""
-
-    def __init__(self, error: str, description: str) -> None:
-        super().__init__(description)
-        self.error = error
-        self.description = description
-
-
 class OAuthTokens:
     """Access tokens for one service account, in memory. After a restart, clients need new ones."""
 
@@ -67,11 +59,11 @@ class OAuthTokens:
         """Create an access token for an assertion that was signed with the account's key.
 
         Raises:
-            GrantRefused: the assertion is invalid, with Google's text.
+            ApiError: the assertion is invalid, with Google's text.
         """
         claims = self._claims(assertion)
         if not SCOPES.intersection(str(claims.get("scope", "")).split()):
-            raise GrantRefused("invalid_scope", "Invalid OAuth scope or ID token audience provided.")
+            raise _refused("invalid_scope", "Invalid OAuth scope or ID token audience provided.")
         moment = now()
         self._ends = {token: end for token, end in self._ends.items() if end > moment}
         token = f"ya29.c.{secrets.token_urlsafe(60)}"
@@ -82,7 +74,7 @@ class OAuthTokens:
         """Check that an `Authorization` header gives permission to send for `project`.
 
         Raises:
-            GoogleError: 401, or 403 for another project.
+            ApiError: 401, or 403 for another project.
         """
         scheme, _, token = (header or "").partition(" ")
         if scheme.lower() != "bearer" or not token:
@@ -108,9 +100,9 @@ class OAuthTokens:
                 leeway=CLOCK_SKEW,
             )
         except jwt.InvalidTokenError as error:
-            raise GrantRefused("invalid_grant", self._why(error)) from error
+            raise _refused("invalid_grant", self._why(error)) from error
         if claims["exp"] - claims["iat"] > MAX_ASSERTION_LIFETIME.total_seconds():
-            raise GrantRefused("invalid_grant", _TIMEFRAME)
+            raise _refused("invalid_grant", _TIMEFRAME)
         return claims
 
     def _why(self, error: jwt.InvalidTokenError) -> str:
@@ -128,18 +120,11 @@ class OAuthTokens:
                 return f"Invalid JWT: {error}"
 
 
-def oauth_routes() -> Router:
-    """The token endpoint, at the `token_uri` of the service account."""
-    return Router(
-        path="/oauth",
-        route_handlers=[exchange],
-        exception_handlers={GrantRefused: _render_refusal, ApiError: render_api_error},
-        tags=["fcm"],
-        security=[{}],
-    )
+routes = Routes("/oauth", exception_handlers={ApiError: render_api_error}, tags=["fcm"], security=[{}])
+"""The token endpoint, at the `token_uri` of the service account."""
 
 
-@post("/token", status_code=200, summary="Exchange a signed assertion for an access token")
+@routes.post("/token", status_code=200, summary="Exchange a signed assertion for an access token")
 async def exchange(
     request: Request[Any, Any, Any],
     access_tokens: NamedDependency[OAuthTokens],
@@ -149,9 +134,9 @@ async def exchange(
     form = await request.form()
     grant_type, assertion = form.get("grant_type"), form.get("assertion")
     if grant_type != GRANT_TYPE:
-        raise GrantRefused("unsupported_grant_type", f"Invalid grant_type: {grant_type or ''}")
+        raise _refused("unsupported_grant_type", f"Invalid grant_type: {grant_type or ''}")
     if not isinstance(assertion, str) or not assertion:
-        raise GrantRefused("invalid_request", "Missing required parameter: assertion")
+        raise _refused("invalid_request", "Missing required parameter: assertion")
 
     def grant() -> Reply:
         token = access_tokens.grant(assertion)
@@ -167,6 +152,5 @@ def _fault_error(fault: GoogleTokenFault, status: int) -> Exception:
     return ApiError(json_reply(status, body, headers))
 
 
-def _render_refusal(_request: Request[Any, Any, Any], error: GrantRefused) -> Response[dict[str, str]]:
-    body = {"error": error.error, "error_description": error.description}
-    return Response(body, status_code=400)
+def _refused(error: str, description: str) -> ApiError:
+    return ApiError(json_reply(400, {"error": error, "error_description": description}))

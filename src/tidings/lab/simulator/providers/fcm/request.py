@@ -9,13 +9,7 @@ from typing import Any
 import msgspec
 
 from tidings.lab.simulator.providers.fcm import protobuf
-from tidings.lab.simulator.providers.fcm.errors import (
-    FieldViolation,
-    GoogleError,
-    invalid_message,
-    malformed,
-    unreadable,
-)
+from tidings.lab.simulator.providers.fcm.errors import FieldViolation, invalid_message, malformed, unreadable
 from tidings.lab.simulator.providers.fcm.protobuf import (
     boolean,
     duration,
@@ -29,6 +23,7 @@ from tidings.lab.simulator.providers.fcm.protobuf import (
     struct,
     timestamp,
 )
+from tidings.lab.simulator.providers.http import ApiError
 
 MAX_PAYLOAD_BYTES = 4096
 MAX_TOPIC_PAYLOAD_BYTES = 2048
@@ -140,7 +135,7 @@ def read_request(body: bytes) -> FcmRequest:
     """Read and check the body of `messages:send`.
 
     Raises:
-        GoogleError: 400 INVALID_ARGUMENT, with the invalid fields.
+        ApiError: 400 INVALID_ARGUMENT, with the invalid fields.
     """
     try:
         sent = msgspec.json.decode(body)
@@ -175,7 +170,7 @@ def _target(fields: dict[str, Any]) -> tuple[str, str]:
     return named[0], fields[named[0]]
 
 
-def _two_targets(second: str) -> GoogleError:
+def _two_targets(second: str) -> ApiError:
     text = f"Invalid value at 'message' (oneof), oneof field 'target' is already set. Cannot set '{second}'"
     return malformed([FieldViolation("message", text)])
 

@@ -14,7 +14,6 @@ from typing import Any
 from litestar import Request, Response, Router, post
 from litestar.datastructures import FormMultiDict, UploadFile
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from litestar.params import FromPath
 
 from tidings.kit.ids import now
@@ -45,7 +44,7 @@ class MailgunFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", ta
 
 
 def mailgun_routes() -> Router:
-    return provider_api("/mailgun/v3", [send, send_mime], _refusal, max_body_bytes=MAX_BYTES)
+    return provider_api("/mailgun/v3", [send, send_mime], _error, max_body_bytes=MAX_BYTES)
 
 
 @post(
@@ -210,7 +209,3 @@ def _fault_error(fault: MailgunFault, status: int) -> ApiError:
     if status == 401:  # noqa: PLR2004 - the only body that is not JSON
         return ApiError(Reply(401, b"Forbidden", {}, "text/plain; charset=utf-8"))
     return _error(status, phrase(status), retry_after=fault.retry_after)
-
-
-def _refusal(error: HTTPException) -> ApiError:
-    return _error(error.status_code, error.detail)

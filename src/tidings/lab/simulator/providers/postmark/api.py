@@ -6,13 +6,13 @@ https://postmarkapp.com/developer/api/email-api, error codes: https://postmarkap
 import asyncio
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Annotated, Any, TypeVar
 from uuid import uuid4
 
 import msgspec
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from msgspec import Meta
 
 from tidings.kit.ids import now
@@ -316,19 +316,8 @@ def _composed(asked: _Request, mail: Mail, message_id: str) -> bytes:
     # https://postmarkapp.com/support/article/965-can-i-customize-the-message-id-header
     left_out = {"x-pm-keepid"} if keeps else {"x-pm-keepid", "message-id"}
     headers = [(name, value) for name, value in mail.headers if name.lower() not in left_out]
-    composed = Mail(
-        sender=mail.sender,
-        to=mail.to,
-        cc=mail.cc,
-        reply_to=mail.reply_to,
-        subject=mail.subject,
-        text=mail.text,
-        html=mail.html,
-        headers=headers,
-        files=mail.files,
-    )
     try:
-        return compose(composed, f"<{message_id}@mtasv.net>")
+        return compose(replace(mail, headers=headers), f"<{message_id}@mtasv.net>")
     except ValueError as error:
         raise _error(300, 422, str(error)) from error
 
@@ -346,5 +335,5 @@ def _fault_error(fault: PostmarkFault, status: int) -> ApiError:
     return _error(code, status, retry_after=fault.retry_after)
 
 
-def _refusal(error: HTTPException) -> ApiError:
-    return _error(_BY_STATUS.get(error.status_code, 300), error.status_code, error.detail)
+def _refusal(status: int, text: str) -> ApiError:
+    return _error(_BY_STATUS.get(status, 300), status, text)

@@ -17,7 +17,6 @@ from uuid import uuid4
 import msgspec
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 
 from tidings.kit.ids import now
 from tidings.lab.simulator.faults import ApiFault
@@ -173,7 +172,7 @@ class IdempotencyKeys:
 
 def resend_routes() -> Router:
     return provider_api(
-        "/resend", [send, send_batch, domains], _refusal, max_body_bytes=MAX_BYTES, bearer=True
+        "/resend", [send, send_batch, domains], _invalid, max_body_bytes=MAX_BYTES, bearer=True
     )
 
 
@@ -395,7 +394,3 @@ def _fault_error(fault: ResendFault, status: int) -> ApiError:
     if (name, status) == ("validation_error", 403):
         message = _UNVERIFIED
     return _error(name, status, message, retry_after=fault.retry_after)
-
-
-def _refusal(error: HTTPException) -> ApiError:
-    return _error("validation_error", error.status_code, error.detail)

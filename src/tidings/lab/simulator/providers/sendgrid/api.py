@@ -10,7 +10,6 @@ from typing import Any
 
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.http import (
@@ -61,7 +60,13 @@ class SendGridFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", t
 
 
 def sendgrid_routes() -> Router:
-    return provider_api("/sendgrid/v3", [send, scopes], _refusal, max_body_bytes=MAX_BYTES, bearer=True)
+    return provider_api(
+        "/sendgrid/v3",
+        [send, scopes],
+        lambda status, _: _error(status),
+        max_body_bytes=MAX_BYTES,
+        bearer=True,
+    )
 
 
 @post("/mail/send", status_code=202, operation_id="sendWithSendGrid", summary="SendGrid: send an email")
@@ -167,7 +172,3 @@ def _error(status: int, retry_after: int | None = None) -> ApiError:
 
 def _fault_error(fault: SendGridFault, status: int) -> ApiError:
     return _error(status, fault.retry_after)
-
-
-def _refusal(error: HTTPException) -> ApiError:
-    return _error(error.status_code)

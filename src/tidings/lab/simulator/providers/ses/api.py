@@ -8,16 +8,14 @@ https://docs.aws.amazon.com/ses/latest/APIReference-V2/API_SendEmail.html
 import asyncio
 import re
 import secrets
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from email import message_from_bytes
-from email.message import Message
 from email.utils import getaddresses
 from typing import Any, Literal
 from uuid import uuid4
 
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 
 from tidings.lab.simulator.faults import ApiFault
 from tidings.lab.simulator.providers.aws.sigv4 import NotSigned, signed_body
@@ -29,6 +27,7 @@ from tidings.lab.simulator.providers.http import (
     json_reply,
     phrase,
     provider_api,
+    wait_header,
 )
 from tidings.lab.simulator.providers.mime import Mail, MailFile, compose
 from tidings.lab.simulator.providers.requests import (
@@ -50,22 +49,21 @@ MAX_HEADER_VALUE = 870
 _TAG_NAME = re.compile(r"ses:feedback-id-[ab]|[A-Za-z0-9_-]{1,256}")
 _TAG_VALUE = re.compile(r"[A-Za-z0-9_.@-]{1,256}")
 
-# name -> (status, text)
 _ERRORS = {
-    "AccessDeniedException": (400, "You do not have sufficient access to perform this action."),
-    "AccountSuspendedException": (400, "Sending is disabled for this account."),
-    "BadRequestException": (400, "The input you provided is invalid."),
-    "IncompleteSignature": (400, "The request signature does not conform to AWS standards."),
-    "InternalServiceErrorException": (500, "The request processing has failed because of an unknown error."),
-    "LimitExceededException": (400, "Daily message quota exceeded."),
-    "MailFromDomainNotVerifiedException": (400, "The MAIL FROM domain is not verified."),
-    "MessageRejected": (400, "Email address is not verified."),
-    "NotAuthorized": (400, "You do not have permission to perform this action."),
-    "NotFoundException": (404, "The resource you attempted to access doesn't exist."),
-    "RequestExpired": (400, "The request is more than 15 minutes old."),
-    "SendingPausedException": (400, "Email sending is disabled for your account."),
-    "ServiceUnavailableException": (503, "The request has failed due to a temporary failure of the server."),
-    "TooManyRequestsException": (429, "Maximum sending rate exceeded."),
+    "AccessDeniedException": "You do not have sufficient access to perform this action.",
+    "AccountSuspendedException": "Sending is disabled for this account.",
+    "BadRequestException": "The input you provided is invalid.",
+    "IncompleteSignature": "The request signature does not conform to AWS standards.",
+    "InternalServiceErrorException": "The request processing has failed because of an unknown error.",
+    "LimitExceededException": "Daily message quota exceeded.",
+    "MailFromDomainNotVerifiedException": "The MAIL FROM domain is not verified.",
+    "MessageRejected": "Email address is not verified.",
+    "NotAuthorized": "You do not have permission to perform this action.",
+    "NotFoundException": "The resource you attempted to access doesn't exist.",
+    "RequestExpired": "The request is more than 15 minutes old.",
+    "SendingPausedException": "Email sending is disabled for your account.",
+    "ServiceUnavailableException": "The request has failed due to a temporary failure of the server.",
+    "TooManyRequestsException": "Maximum sending rate exceeded.",
 }
 _BY_STATUS = {
     401: "UnrecognizedClientException",
@@ -204,18 +202,8 @@ def _raw(asked: SesRequest, content: Raw) -> tuple[tuple[str, ...], bytes]:
             raise _bad(f"Duplicate header '{name}'.")
     if not (asked.from_email_address or message["From"]):
         raise _bad("Missing required header 'From'.")
-    return tuple(_addresses(asked.destination.recipients or list(_named_in(message)))), raw
-
-
-def _named_in(message: Message) -> Iterator[str]:
-    for name in ("To", "Cc", "Bcc"):
-        yield from map(str, message.get_all(name, []))
-
-
-def _addresses(texts: list[str]) -> Iterator[str]:
-    for text in texts:
-        for mailbox in _mailboxes([text]):
-            yield mailbox.address
+    in_headers = [str(text) for name in ("To", "Cc", "Bcc") for text in message.get_all(name, [])]
+    return tuple(mailbox.address for mailbox in _mailboxes(asked.destination.recipients or in_headers)), raw
 
 
 def _simple(asked: SesRequest, content: Simple, message_id: str) -> tuple[tuple[str, ...], bytes]:
@@ -274,9 +262,7 @@ def _request_id() -> dict[str, str]:
 
 
 def _error(name: str, status: int, message: str, *, retry_after: int | None = None) -> ApiError:
-    headers = {"x-amzn-ErrorType": name, **_request_id()}
-    if retry_after is not None:
-        headers["Retry-After"] = str(retry_after)
+    headers = {"x-amzn-ErrorType": name, **_request_id(), **wait_header(retry_after)}
     return ApiError(json_reply(status, {"message": message}, headers))
 
 
@@ -284,10 +270,9 @@ def _fault_error(fault: SesFault, status: int) -> ApiError:
     name = fault.error or _BY_STATUS.get(status)
     if name is None:
         name = "BadRequestException" if status < 500 else "ServiceUnavailableException"  # noqa: PLR2004 - server errors
-    _, message = _ERRORS.get(name, (status, phrase(status)))
-    return _error(name, status, message, retry_after=fault.retry_after)
+    return _error(name, status, _ERRORS.get(name, phrase(status)), retry_after=fault.retry_after)
 
 
-def _refusal(error: HTTPException) -> ApiError:
-    name = _BY_STATUS.get(error.status_code, "BadRequestException")
-    return _error(name, error.status_code, error.detail)
+def _refusal(status: int, text: str) -> ApiError:
+    name = _BY_STATUS.get(status, "BadRequestException")
+    return _error(name, status, text)

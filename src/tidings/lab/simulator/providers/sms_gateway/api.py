@@ -7,7 +7,6 @@ from uuid import uuid4
 import msgspec
 from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from msgspec import Meta
 
 from tidings.kit.ids import now
@@ -152,5 +151,5 @@ def _fault_error(request: Request[Any, Any, Any], fault: SmsGatewayFault, status
     return _error(request, fault.error or phrase(status), status=status, retry_after=fault.retry_after)
 
 
-def _refusal(error: HTTPException) -> ApiError:
-    return ApiError(json_reply(error.status_code, {"status": "error", "error": error.detail}))
+def _refusal(status: int, text: str) -> ApiError:
+    return ApiError(json_reply(status, {"status": "error", "error": text}))

@@ -6,7 +6,9 @@ from secrets import token_hex
 from typing import Any
 
 from aiosmtpd.smtp import SMTP, AuthResult, Envelope, LoginPassword, Session
-from litestar import Request, Response, Router, post
+from litestar import Request, Response
+
+from tidings.kit.http.routes import Routes
 
 USERNAME = "simulator"
 PASSWORD = "simulator-key"  # noqa: S105 - it opens nothing but the simulator
@@ -43,12 +45,11 @@ async def check_xoauth2(server: SMTP, args: list[str]) -> AuthResult:
     return AuthResult(success=False, handled=False)
 
 
-def smtp_token_routes() -> Router:
-    """The token endpoint for XOAUTH2."""
-    return Router(path="/oauth", route_handlers=[renew], tags=["smtp"], security=[{}])
+routes = Routes("/oauth", tags=["smtp"], security=[{}])
+"""The token endpoint for XOAUTH2."""
 
 
-@post("/smtp-token", status_code=200, summary="Exchange a refresh token for an access token")
+@routes.post("/smtp-token", status_code=200, summary="Exchange a refresh token for an access token")
 async def renew(request: Request[Any, Any, Any]) -> Response[dict[str, Any]]:
     """RFC 6749, section 6; form-encoded. As at Microsoft, each request returns a new refresh token.
 

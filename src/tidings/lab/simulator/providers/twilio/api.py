@@ -11,7 +11,6 @@ from typing import Annotated, Any, Final
 import msgspec
 from litestar import Request, Response, Router, get, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from litestar.params import FromPath
 from msgspec import Meta
 
@@ -143,10 +142,10 @@ async def fetch(
 ) -> dict[str, Any]:
     """One message with its current status."""
     _check(request, account_sid)
-    message = twilio_messages.find(file.removesuffix(".json"))
-    if message is None:
+    found = twilio_messages.newest(lambda message: message.sid == file.removesuffix(".json"))
+    if found is None:
         raise _not_found(request)
-    return message.resource()
+    return found[1].resource()
 
 
 @get("/{account_sid:str}/Messages.json", operation_id="listTwilioMessages", summary="Twilio: list messages")
@@ -223,8 +222,8 @@ def _fault_error(fault: TwilioFault, status: int) -> ApiError:
     return twilio_error(code, status=status, headers=wait_header(fault.retry_after))
 
 
-def _refusal(error: HTTPException) -> ApiError:
-    return twilio_error(_BY_STATUS.get(error.status_code, 20001), status=error.status_code)
+def _refusal(status: int, _text: str) -> ApiError:
+    return twilio_error(_BY_STATUS.get(status, 20001), status=status)
 
 
 async def _read_message(request: Request[Any, Any, Any]) -> TwilioRequest:

@@ -66,13 +66,9 @@ class TwilioMessages(Journal[TwilioMessage]):
     """The newest messages."""
 
     def __init__(self) -> None:
-        super().__init__(max_entries=MAX_REMEMBERED, max_bytes=MAX_REMEMBERED, size=lambda _: 1)
-
-    def find(self, sid: str) -> TwilioMessage | None:
-        found = self.page(limit=1, before=None, only=lambda message: message.sid == sid).entries
-        return found[0][1] if found else None
+        super().__init__(max_entries=MAX_REMEMBERED)
 
 
-def new_sid(prefix: str = "SM") -> str:
+def new_sid() -> str:
     """An id of 34 characters, as Twilio's are."""
-    return f"{prefix}{uuid4().hex}"
+    return f"SM{uuid4().hex}"

@@ -20,7 +20,6 @@ import msgspec
 from cryptography.hazmat.primitives.asymmetric import ec
 from litestar import Request, Response, Router, post
 from litestar.di import NamedDependency
-from litestar.exceptions import HTTPException
 from litestar.params import FromPath
 
 from tidings.kit.ids import now
@@ -56,7 +55,7 @@ class WebPushFault(ApiFault, frozen=True, kw_only=True, tag_field="provider", ta
 
 def webpush_routes() -> Router:
     """The push resources below `/webpush`."""
-    return provider_api("/webpush", [push], _refusal)
+    return provider_api("/webpush", [push], lambda status, text: _error(status, _UNKNOWN, text))
 
 
 @post("/{name:str}", status_code=201, summary="Push a message to a browser")
@@ -73,7 +72,9 @@ async def push(
     origin = "{0.scheme}://{0.netloc}".format(urlsplit(endpoint))
     headers = request.headers
     browser = _browser(name, subscriptions)
-    _check_sender(headers.get("authorization", ""), origin, browser)
+    key = _check_vapid(headers.get("authorization", ""), origin)
+    if browser.application_server_key not in {None, key}:
+        raise _error(HTTPStatus.FORBIDDEN, _UNIDENTIFIED, "VAPID public key mismatch")
     ttl = _check_headers(headers)
     body = await request.body()
     if len(body) > MAX_BODY_BYTES:
@@ -90,14 +91,7 @@ async def push(
             "encrypted_bytes": len(body),
         }
         pushes.add(
-            ArrivedPush(
-                provider="webpush",
-                received_at=now(),
-                project=origin,
-                token=endpoint,
-                name=message_id,
-                message=message,
-            )
+            ArrivedPush(provider="webpush", project=origin, token=endpoint, name=message_id, message=message)
         )
         return Reply(201, b"", {"Location": f"{origin}/webpush/m/{message_id}", "TTL": str(ttl)})
 
@@ -111,16 +105,6 @@ def _browser(name: str, subscriptions: Browsers) -> Browser:
     if browser is None:
         raise _error(HTTPStatus.GONE, _GONE, "No such subscription")
     return browser
-
-
-def _check_sender(authorization: str, origin: str, browser: Browser) -> None:
-    try:
-        key = _check_vapid(authorization, origin)
-    except Misidentified as error:
-        raise _error(HTTPStatus.UNAUTHORIZED, _UNIDENTIFIED, str(error)) from error
-    if browser.application_server_key not in {None, key}:
-        message = "VAPID public key mismatch"
-        raise _error(HTTPStatus.FORBIDDEN, _UNIDENTIFIED, message)
 
 
 def _check_headers(headers: Mapping[str, str]) -> int:
@@ -170,25 +154,21 @@ def _fault_error(fault: WebPushFault, status: int) -> ApiError:
     return _error(status, errno, phrase(status), headers)
 
 
-def _refusal(error: HTTPException) -> ApiError:
-    return _error(error.status_code, _UNKNOWN, error.detail)
-
-
-class Misidentified(Exception):
-    """The sender did not identify itself according to the standard."""
+def _misidentified(message: str) -> ApiError:
+    return _error(HTTPStatus.UNAUTHORIZED, _UNIDENTIFIED, message)
 
 
 def _check_vapid(authorization: str, origin: str) -> str:
     """The sender's public key in base64url, if the `Authorization` header is valid.
 
     Raises:
-        Misidentified: the header is invalid, with the reason.
+        ApiError: the header is invalid, with the reason.
     """
     scheme, _, rest = authorization.partition(" ")
     found = [_PARAMETER.fullmatch(part) for part in rest.split(",")]
     parameters = {each[1]: each[2] for each in found if each}
     if scheme.lower() != "vapid" or not {"t", "k"} <= set(parameters):
-        raise Misidentified("Missing or malformed VAPID Authorization header")
+        raise _misidentified("Missing or malformed VAPID Authorization header")
     key = str(parameters["k"]).rstrip("=")
     try:
         point = base64.urlsafe_b64decode(key + "=" * (-len(key) % 4))
@@ -202,9 +182,9 @@ def _check_vapid(authorization: str, origin: str) -> str:
             leeway=CLOCK_SKEW,
         )
     except (ValueError, jwt.InvalidTokenError) as error:
-        raise Misidentified(f"Invalid VAPID claims: {error}") from error
+        raise _misidentified(f"Invalid VAPID claims: {error}") from error
     if claims["exp"] > (now() + MAX_LIFETIME + CLOCK_SKEW).timestamp():
-        raise Misidentified("Invalid VAPID claims: exp is more than 24 hours away")
+        raise _misidentified("Invalid VAPID claims: exp is more than 24 hours away")
     if not _SUBJECT.fullmatch(str(claims["sub"])):
-        raise Misidentified("Invalid VAPID claims: sub is neither mailto: nor https:")
+        raise _misidentified("Invalid VAPID claims: sub is neither mailto: nor https:")
     return key

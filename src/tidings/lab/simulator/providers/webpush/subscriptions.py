@@ -8,10 +8,12 @@ from typing import Annotated, Any
 import msgspec
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-from litestar import Request, Router, delete, post
+from litestar import Request
 from litestar.di import NamedDependency
 from litestar.params import FromPath, JSONBody
 from msgspec import Meta
+
+from tidings.kit.http.routes import Routes
 
 MAX_SUBSCRIPTIONS = 100_000
 SECRET_BYTES = 16
@@ -85,17 +87,11 @@ class Browsers:
         return self._browsers.get(name)
 
 
-def subscription_routes() -> Router:
-    """Replaces a browser, for tests and pages: subscribes and unsubscribes."""
-    return Router(
-        path="/api/webpush/subscriptions",
-        route_handlers=[subscribe, unsubscribe],
-        tags=["webpush"],
-        security=[{}],
-    )
+routes = Routes("/api/webpush/subscriptions", tags=["webpush"], security=[{}])
+"""Replaces a browser, for tests and pages: subscribes and unsubscribes."""
 
 
-@post("/", summary="Subscribe, as a browser does")
+@routes.post(summary="Subscribe, as a browser does")
 async def subscribe(
     request: Request[Any, Any, Any],
     subscriptions: NamedDependency[Browsers],
@@ -108,7 +104,7 @@ async def subscribe(
     return PushSubscription(endpoint=endpoint, keys=browser.public_keys())
 
 
-@delete("/{name:str}", summary="Unsubscribe")
+@routes.delete("/{name:str}", summary="Unsubscribe")
 async def unsubscribe(name: FromPath[str], subscriptions: NamedDependency[Browsers]) -> None:
     """End a subscription. Pushes to its endpoint get a 410 from now on."""
     subscriptions.end(name)

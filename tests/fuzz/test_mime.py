@@ -7,15 +7,19 @@ from email import message_from_bytes
 from email.policy import default
 from uuid import uuid4
 
+import msgspec
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from support.damaged_emails import CHARSETS, damaged
 from support.senders import email_sender
+from tidings.contracts.batches import NewBatch
 from tidings.contracts.email import MAX_FILES
 from tidings.email.composed_email import AttachedFile, ComposedEmail
 from tidings.email.mime.entities import content_entity, head_of
 from tidings.intake.mime.parts import UnreadableEmail
 from tidings.intake.requests import read_email
+from tidings.kit.mail.headers import check_content_type, check_filename, check_headers
 
 TEXTS = ("text/plain", "text/html", None)
 FILES = (
@@ -110,7 +114,7 @@ def as_sent(raw):
     return b"".join([head_of(entity.headers).encode(), *entity.body])
 
 
-@settings(max_examples=200, deadline=None)
+@settings(max_examples=max(200, settings().max_examples))  # few trees have the rare shapes that lose a part
 @given(TREES)
 def test_any_tree_comes_out_whole_or_is_rejected(tree):
     """The content of each part is in the email that is sent. Only a limit is a reason to reject it."""
@@ -125,3 +129,33 @@ def test_any_tree_comes_out_whole_or_is_rejected(tree):
     # Forwarded emails and reports are not encoded, so they are found in the email itself.
     found = [sent, *(part.get_payload(decode=True) or b"" for part in parts)]
     assert [one for one in writer.contents if not any(one in content for content in found)] == []
+
+
+NAMES = "From To Cc Reply-To Subject Message-ID References List-Id X-Tag Idempotency-Key X-Tidings-Category"
+PIECES = ["Ada", "<a@example.com>", "é", "山", "\0", "\x85", " ", ",", '"', "(", "\r\n ", "x" * 950]
+WORDS = st.builds("=?{}?q?{}?=".format, CHARSETS, st.sampled_from(["a", "=C3", "+2D0-", "=0A", "=00", ""]))
+HEADERS = st.builds(
+    "{}: {}\r\n".format,
+    st.sampled_from(NAMES.split()),
+    st.lists(st.sampled_from(PIECES) | WORDS, max_size=5).map("".join),
+)
+EMAILS = st.builds(
+    lambda headers, tree: "".join(headers).encode() + Writer().write(tree),
+    st.lists(HEADERS, max_size=6),
+    TREES,
+)
+
+
+@given(damaged(EMAILS))
+def test_damaged_email_is_valid_request_or_is_rejected(raw):
+    """The program gets a reason, or the API gets a request that passes its checks."""
+    try:
+        email = read_email(raw)
+    except UnreadableEmail:
+        return
+    request = msgspec.json.encode(email.batch(["ada@example.com"], "shop"))
+    options = msgspec.json.decode(request, type=NewBatch).defaults.email
+    assert check_headers(options.headers) == {}
+    for file in options.attachments:
+        check_filename(file.filename)
+        check_content_type(file.content_type or "a/b")

@@ -1,17 +1,51 @@
-"""Servers that a killed `tidings up` may have left running."""
+"""The process of a server: starts it, checks whether it responds, and ends one that was left running."""
 
 import asyncio
 import signal
 from collections.abc import Sequence
+from contextlib import closing
 from pathlib import Path
+from typing import Any
 
 import psutil
 
 from tidings.cli.errors import CannotContinue
+from tidings.cli.ports import LOOPBACK
+from tidings.cli.processes.prctl import dies_with_parent
+
+
+async def spawn(
+    *command: str | Path,
+    log: Path,
+    tie: signal.Signals,
+    **options: Any,  # noqa: ANN401 - those of `Popen`
+) -> asyncio.subprocess.Process:
+    """Start a program that appends its output to `log`, and gets the signal `tie` when this process ends."""
+    with log.open("ab") as output:
+        return await asyncio.create_subprocess_exec(
+            *command,
+            stdin=asyncio.subprocess.DEVNULL,
+            stdout=output,
+            stderr=output,
+            start_new_session=True,
+            preexec_fn=dies_with_parent(tie),
+            **options,
+        )
+
+
+async def reply_to(request: bytes, port: int, *, size: int = -1) -> bytes:
+    """The reply of a server on loopback, by default until it closes the connection. Empty after an error."""
+    try:
+        reader, writer = await asyncio.open_connection(LOOPBACK, port)
+        with closing(writer):
+            writer.write(request)
+            return await reader.read(size)
+    except OSError:
+        return b""
 
 
 async def stop_leftover(pid_file: Path, data: Path, signals: Sequence[tuple[signal.Signals, float]]) -> None:
-    """End the server that still uses `data`, if there is one.
+    """End the server that still uses `data`, if a killed `tidings up` has left one running.
 
     Its pid is in the pid file. Because pids are reused, only a process with `data` as its working directory
     is ended, which both PostgreSQL and Valkey have. `signals` are tried in turn, each with its time limit in

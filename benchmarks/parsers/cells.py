@@ -1,0 +1,65 @@
+"""CSV files, and the cells of one column."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+from contextlib import suppress
+
+from tidings.users.imports.batches import Report
+from tidings.users.imports.columns import OtherColumns
+from tidings.users.imports.formats import Options, read_csv
+from tidings.users.imports.lines import UnreadableImport
+from tidings.users.imports.phones import ImportedPhones
+from tidings.users.imports.uploads import csv_lines
+
+Shape = Callable[[int], Callable[[], object]]
+
+
+def _file(text: Callable[[int], str]) -> Shape:
+    async def read(content: bytes) -> None:
+        async def chunks() -> AsyncIterator[bytes]:
+            for begin in range(0, len(content), 65_536):
+                yield content[begin : begin + 65_536]
+
+        options = Options(ImportedPhones(), OtherColumns.ATTRIBUTES)
+        with suppress(UnreadableImport):
+            async for _ in read_csv(csv_lines(chunks(), None), options, Report()):
+                pass
+
+    def build(scale: int) -> Callable[[], object]:
+        content = text(scale).encode()
+        return lambda: asyncio.run(read(content))
+
+    return build
+
+
+def _cell(column: str, piece: str, before: str = "") -> Shape:
+    """Two rows whose cell repeats a piece, up to almost the longest line."""
+    quoted = piece.replace('"', '""')
+    count = 15_000 // len(quoted)
+    return _file(lambda scale: f"external_id,{column}\n" + f'c-1,"{before}{quoted * count * scale}x"\n' * 2)
+
+
+def _wide(name: str) -> Shape:
+    return _file(lambda scale: ",".join(["email", *map(name.format, range(500 * scale))]) + "\na@example.com")
+
+
+SHAPES: dict[str, Shape] = {
+    "ordinary rows": _file(lambda scale: "email,total\n" + "ada@example.com,14.30\n" * 200 * scale),
+    "empty rows": _file(lambda scale: "email,name\n" + ",\n" * 3_000 * scale),
+    "empty lines above the header": _file(lambda scale: "\n" * 2_000 * scale + "email\n"),
+    "unclosed quotation marks": _file(lambda scale: "email\n" + 'a,"x\n' * 500 * scale),
+    "different columns": _wide("c{}"),
+    "columns with one name": _wide("c"),
+    "columns for phone numbers": _wide("phone"),
+    "columns about consent": _wide("newsletter"),
+    "long name of a column": _file(lambda scale: "email," + "a" * 15_000 * scale + "\na@example.com,1"),
+    "line breaks in a cell": _cell("note", "a line of text\n"),
+    "digits": _cell("total", "1"),
+    "spaces": _cell("total", " ", "1"),
+    "quoted tags": _cell("tags", '"a",'),
+    "brackets": _cell("tags", "["),
+    "addresses": _cell("email", "a@"),
+    "details of a language": _cell("language", "(US)", "English"),
+    "channels": _cell("unsubscribed", "email,", "["),
+    "reasons": _cell("unsubscribed", '"reason": "x"'),
+}

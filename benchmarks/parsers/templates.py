@@ -1,0 +1,39 @@
+"""Sources of templates: publishing reads them, and workers change them for the values."""
+
+from collections.abc import Callable
+from functools import partial
+
+from tidings.rendering.handlebars.translation import translate
+from tidings.rendering.operators import Present, with_meaning
+from tidings.rendering.tags import readable
+from tidings.rendering.usage import uses_in
+
+Shape = Callable[[int], Callable[[], object]]
+
+
+def _shape(read: Callable[[str], object], part: str, times: int, around: str = "…") -> Shape:
+    return lambda scale: partial(read, around.replace("…", part * times * scale))
+
+
+_repair = partial(readable, markup=True)
+_change = partial(with_meaning, present=Present(zeros=True, cells=True, marks=True))
+_convert = partial(translate, dialect="sendgrid", html=True)
+
+SHAPES: dict[str, Shape] = {
+    "open expressions": _shape(_repair, "{{ a ", 20_000),
+    "open raw blocks": _shape(_repair, "{% raw %}", 12_000),
+    "open comments": _shape(_repair, "{# a ", 20_000),
+    "open quotation marks": _shape(_repair, "\\' ", 20_000, "{{ … }}"),
+    "nested calls": _shape(_repair, "a|truncate(", 5_000, "{{ … }}"),
+    "many conditions": _shape(_change, "{% if a.b > c %}{{ d|upper }}{% endif %}", 300),
+    "long sum": _shape(_change, "a + ", 5_000, "{{ …1 }}"),
+    "long joining": _shape(_change, "a ~ ", 5_000, "{{ …1 }}"),
+    "long alternatives": _shape(_change, "a or ", 3_000, "{{ …1 }}"),
+    "long path": _shape(_change, ".a", 10_000, "{{ a… }}"),
+    "many filters": _shape(_change, "|upper", 5_000, "{{ a… }}"),
+    "long list": _shape(_change, "a, ", 5_000, "{{ […]|max }}"),
+    "many names": _shape(uses_in, "{% set a = b.c %}{% if a %}{{ a }}{% endif %}", 1_000),
+    "Handlebars blocks": _shape(_convert, "{{#each a}}{{#if b}}{{../c}}{{/if}}{{/each}}", 500),
+    "open Handlebars blocks": _shape(_convert, "{{#if a}}", 2_000),
+    "open Handlebars tags": _shape(_convert, "{{! a ", 40_000),
+}

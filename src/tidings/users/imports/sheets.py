@@ -1,0 +1,110 @@
+"""Reads the facts in the XML of a sheet that calamine leaves out: errors, hidden rows and formats."""
+
+import posixpath
+import re
+from xml.etree.ElementTree import Element, fromstring
+from zipfile import ZipFile
+
+from tidings.users.imports.lines import UNCALCULATED
+
+_ERROR_CELL = re.compile(
+    rb'<c (?=[^<>]*\bt="e")(?=[^<>]*\br="([A-Z]+)(\d+)")[^<>]*(?<!/)>(?:<f[^<]*(?:</f>)?)?<v>(#[^<]*)</v>'
+)
+_FORMULA_CELL = re.compile(
+    rb'<c (?=[^<>]*\br="([A-Z]+)(\d+)")([^<>]*)(?<!/)>\s*<f\b[^<]*(?:</f>)?\s*(<v ?/>|<v>0?</v>)?\s*</c>'
+)
+"""A formula whose result is missing, empty or zero."""
+_NEVER_CALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
+"""Libraries mark their workbooks like this. Some write zero as the result of every formula."""
+_HIDDEN_ROW = re.compile(rb'<row (?=[^<>]*\bhidden="(?:1|true)")(?=[^<>]*\br="(\d{1,9})")')
+_STYLED_NUMBER = re.compile(
+    rb'<c (?![^<>]*\bt="[^n])(?=[^<>]*\br="([A-Z]{1,3})(\d{1,9})")'
+    rb'(?=[^<>]*\bs="(\d{1,9})")[^<>]*><v>(\d+)</v>'
+)
+_NOT_DIGITS = re.compile(r'"[^"]*"|\[[^\[\]]*\]|\\.|[.;].*')
+"""The parts of a number format that are not the digits before the decimal mark: texts, colours, decimals."""
+
+
+class Sheet:
+    """One sheet of a workbook.
+
+    Raises:
+        KeyError: a part of the workbook is missing.
+    """
+
+    def __init__(self, archive: ZipFile, name: str) -> None:
+        self._archive = archive
+        self._parts = {_normal(one): one for one in archive.namelist()}
+        book = "xl/workbook.xml"
+        if book not in self._parts:
+            links = self._tree("_rels/.rels")
+            book = {one.get("Type", "").rpartition("/")[2]: one.get("Target", "") for one in links}[
+                "officeDocument"
+            ]
+        self._folder, file = posixpath.split(_normal(book))
+        self._is_calculated = not _NEVER_CALCULATED.search(self._read(book))
+        links = self._tree(f"{self._folder}/_rels/{file}.rels")
+        targets = {link.get("Id"): link.get("Target", "") for link in links}
+        ids = {
+            one.get("name"): value
+            for one in self._tree(book).iterfind("{*}sheets/{*}sheet")
+            for key, value in one.items()
+            if key.endswith("}id")
+        }
+        target = targets[ids[name]]
+        beside = f"{self._folder}/{target}"
+        self._xml = self._read(beside if _normal(beside) in self._parts else target)
+        if prefix := re.search(rb"<(\w+:)worksheet\b", self._xml[:1000]):
+            self._xml = self._xml.replace(b"<" + prefix[1], b"<").replace(b"</" + prefix[1], b"</")
+
+    def errors(self) -> list[tuple[int, int, str]]:
+        """The row, column and text of cells such as `#N/A`, and of formulas without a result.
+
+        Calamine returns them as empty cells.
+        """
+        found = _ERROR_CELL.findall(self._xml) if b't="e"' in self._xml else []
+        for letters, row, marks, result in _FORMULA_CELL.findall(self._xml) if b"<f" in self._xml else []:
+            if result == b"<v>0</v>":
+                has_result = self._is_calculated or b't="b"' in marks
+            else:
+                has_result = bool(result) and b't="str"' in marks  # an empty text
+            if not has_result:
+                found.append((letters, row, UNCALCULATED.encode()))
+        return [(int(row) - 1, _column(letters), text.decode()) for letters, row, text in found]
+
+    def hidden_rows(self) -> set[int]:
+        """The numbers of the rows that a person or a filter has hidden, from 1."""
+        return set(map(int, _HIDDEN_ROW.findall(self._xml))) if b"hidden=" in self._xml else set()
+
+    def padded(self) -> dict[str, tuple[int, int]]:
+        """The first row and the count of the numbers that are shown with zeros in front, by column."""
+        path = f"{self._folder}/styles.xml"
+        styles = self._tree(path) if _normal(path) in self._parts else Element("styleSheet")
+        zeros = {
+            one.get("numFmtId"): _NOT_DIGITS.sub("", one.get("formatCode", "")).count("0")
+            for one in styles.iterfind("{*}numFmts/{*}numFmt")
+        }
+        widths = dict(
+            enumerate(zeros.get(one.get("numFmtId"), 0) for one in styles.iterfind("{*}cellXfs/{*}xf"))
+        )
+        columns: dict[str, tuple[int, int]] = {}
+        for cell in _STYLED_NUMBER.finditer(self._xml) if max(widths.values(), default=0) > 1 else ():
+            if len(cell[4]) < widths.get(int(cell[3]), 0):
+                first, count = columns.get(cell[1].decode(), (int(cell[2]), 0))
+                columns[cell[1].decode()] = first, count + 1
+        return columns
+
+    def _read(self, path: str) -> bytes:
+        return self._archive.read(self._parts[_normal(path)])
+
+    def _tree(self, path: str) -> Element:
+        return fromstring(self._read(path))  # noqa: S314 - in a process with limits
+
+
+def _normal(path: str) -> str:
+    """Some programs write the paths in a workbook with backslashes, or in another case."""
+    return posixpath.normpath(path.replace("\\", "/").lower()).lstrip("/")
+
+
+def _column(letters: bytes) -> int:
+    return sum((letter - ord("A") + 1) * int(26**place) for place, letter in enumerate(letters[::-1])) - 1

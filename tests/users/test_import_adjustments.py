@@ -1,0 +1,238 @@
+"""An import accounts for every line and cell: whatever it merges, shortens or leaves out is counted."""
+
+from collections.abc import Callable
+from io import BytesIO
+from uuid import uuid4
+from zipfile import ZipFile
+
+import msgspec
+import pytest
+from xlsxwriter import Workbook
+
+from tidings.kit.ids import now
+from tidings.users.imports.lines import XLSX
+from users.conftest import fresh_phone
+from users.test_import_consent import ALL, MARKETING, fresh_address, imported, refused, stored
+from users.test_import_workbooks import as_xlsx
+
+
+async def tried_and_imported(users, content, **query):
+    """The result of an import, which its dry run has foretold."""
+    plan = await imported(users, content, dry_run=True, **query)
+    result = await imported(users, content, **query)
+    assert result == plan | {"columns": None}
+    return result
+
+
+def filled(content: str) -> tuple[str, str, str]:
+    """The file with fresh values for ID, ADA, BEA and PHONE, and Ada's address and phone number."""
+    values = {"ADA": fresh_address(), "BEA": fresh_address(), "PHONE": fresh_phone(), "ID": uuid4().hex}
+    for name, value in values.items():
+        content = content.replace(f"<{name}>", value)
+    return content, values["ADA"], values["PHONE"]
+
+
+@pytest.mark.parametrize(
+    ("content", "adjustments", "words"),
+    [
+        ("ext id,email\n<ID>,<BEA>\n<ID>,<ADA>", {"conflicting_lines": 1}, "Line 2 has the same external_id"),
+        (
+            "ext id,email\n<ID>,<BEA>\n<ID>,\n<ID>,<ADA>",
+            {"merged_lines": 1, "conflicting_lines": 1},
+            "two people",
+        ),
+        ("ext id,email\n<ID>,<BEA>\n" + ",x\n" * 500 + "<ID>,<ADA>", {"conflicting_lines": 1}, "two people"),
+        ("email,name\n<ADA>,Ada\n<ADA>,Bea", {"merged_lines": 1}, "Line 2 means the same user"),
+        ("ext id,email\n,<ADA>\n<ID>,<ADA>", {"merged_lines": 1}, "Line 2 means the same user"),
+        ("email,phone\n<ADA>,<PHONE>\n,<PHONE>", {"merged_lines": 1}, "Line 2 means the same user"),
+        (
+            "Name,Spring guests\nDate,4 March\n,\nGuest,Email\nAda,<ADA>",
+            {"skipped_lines": 2},
+            "Spring guests",
+        ),
+        ("Email,<BEA>\nName,Email\nAda,<ADA>", {"skipped_lines": 1}, "above the header"),
+        ("<BEA>\nemail\n<ADA>", {"skipped_lines": 1}, "above the header"),
+        ("email\n<ADA> ::: <BEA>", {"shortened_cells": 1}, "is read as"),
+        ("email,language\n<ADA>,German (formal)", {"shortened_cells": 1}, "is read as 'de'"),
+        ("email,language,time zone\n<ADA>,Elvish!,Mars/Olympus", {"dropped_cells": 2}, "known time zone"),
+        ("email,phone,mobile\n<ADA>,+49 30 123456,", {"dropped_phones": 1}, "landline"),
+        ("email,Newsletter\n<ADA>,x\n<BEA>,", {"empty_choices": 1}, "only yes and empty cells"),
+        ("email,Newsletter\n<ADA>,no\n<BEA>,", None, ""),
+        ("email,Unsubscribed\n<ADA>,x\n<BEA>,", None, ""),
+        ("sep=;\n;\next id;email\n<ID>-1;<ADA>\n<ID>-2;<BEA>", None, ""),
+    ],
+    ids=lambda value: str(value)[:50],
+)
+async def test_adjustments_are_counted(users, content, adjustments, words):
+    """The summary counts each adjustment, and a warning explains it, also in a dry run."""
+    content, ada, _ = filled(content)
+    result = await tried_and_imported(users, content, other_columns="attributes")
+    assert result.get("adjustments") == adjustments
+    assert words in " ".join(result["warnings"])
+    assert len(result["warnings"]) == sum((adjustments or {}).values())
+    assert await stored(users, ada)
+
+
+async def test_replaced_addresses_are_counted(users, add_user):
+    """Another address for a stored user counts. A first phone number, or other capitals, do not."""
+    name, same = uuid4().hex, fresh_address()
+    await add_user(external_id=f"{name}-1")
+    await add_user(external_id=f"{name}-2", email=same)
+    content = f"external_id,email,phone\n{name}-1,{fresh_address()},\n{name}-2,{same.upper()},{fresh_phone()}"
+    assert (await tried_and_imported(users, content))["adjustments"] == {"changed_addresses": 1}
+
+
+@pytest.mark.parametrize(
+    ("column", "cell"),
+    [
+        ("time zone", "Mars/Olympus"),
+        ("phone", "on request"),
+        ("external_id", "4.9E+11"),
+        ("external_id", "#N/A"),
+        ("name", "x" * 1_000),
+        ("attributes", "{broken"),
+        ("attributes.total", "#REF!"),
+        ("newsletter", "maybe"),
+    ],
+    ids=lambda value: value[:20],
+)
+@pytest.mark.parametrize("is_known", [True, False])
+async def test_opt_out_of_a_rejected_line_is_stored(users, add_user, column, cell, is_known):
+    """The line is rejected, and its user joins no list, but gets no more emails."""
+    ada, bea, audience = fresh_address(), fresh_address(), f"l-{uuid4().hex}"
+    await users.put(f"/audiences/{audience}", json={"name": audience})
+    if is_known:
+        await add_user(email=ada)
+    content = f"email,unsubscribed,attributes.plan,{column}\n{ada},yes,gold,{cell}\n{bea},no,gold,{cell}"
+    result = await tried_and_imported(users, content, audience=audience)
+    assert [result[name] for name in ("created", "updated", "failed", "opted_out")] == [0, 0, 2, 1]
+    assert result["adjustments"] == {"kept_opt_outs": 1}
+    assert (await refused(users, ada), await stored(users, bea)) == (ALL, None)
+    assert (await stored(users, ada))["attributes"] == {}
+    assert ada not in (await users.get(f"/audiences/{audience}/members")).text
+
+
+@pytest.mark.parametrize("bad", [{"time_zone": "Mars/Olympus"}, {"name": 7}, {"promo_opt_in": False}])
+async def test_opt_out_of_a_rejected_object_is_stored(users, bad):
+    """NDJSON follows the same rule."""
+    ada = fresh_address()
+    content = msgspec.json.encode({"email": ada, "newsletter": False, **bad})
+    result = await tried_and_imported(users, content, kind="application/x-ndjson", other_columns="ignore")
+    assert (result["failed"], await refused(users, ada)) == (1, MARKETING)
+
+
+async def test_rejected_line_stores_no_address_without_an_opt_out(users):
+    """A phone number whose consent is unclear is not stored beside the address that opted out."""
+    content, ada, _ = filled("email,phone,email opt out,sms status\n<ADA>,<PHONE>,yes,platinum")
+    assert (await imported(users, content))["failed"] == 1
+    assert (await refused(users, ada), (await stored(users, ada))["phone"]) == (ALL, None)
+
+
+@pytest.mark.parametrize("phone", ["", "+44 20 7946 0000"])
+async def test_line_without_id_or_address_is_rejected(users, phone):
+    """Each import would store such a user again. The error says why a landline does not count."""
+    result = await imported(users, f"First Name,Phone\nPlumber,{phone}", other_columns="attributes")
+    (error,) = result["errors"]
+    assert (result["created"], "needs an external_id" in error["message"]) == (0, True)
+    assert ("landline" in error["message"]) == bool(phone)
+
+
+@pytest.mark.parametrize("others", ["attributes", "ignore"])
+@pytest.mark.parametrize("cells", ["<PHONE>,", "<PHONE>,NULL", "+49 30 123456,<PHONE>"])
+async def test_each_line_chooses_its_phone_column(users, others, cells):
+    """The mobile column comes first, but only if it has a value."""
+    content, ada, phone = filled(f"Email,Phone Number,Mobile Phone Number\n<ADA>,{cells}")
+    await imported(users, content, other_columns=others)
+    assert (await stored(users, ada))["phone"] == phone
+
+
+async def test_apostrophe_only_marks_numbers(users):
+    """It is removed before a postcode, and stays in words."""
+    content, ada, _ = filled("email,last name,zip,music\n<ADA>,'t Hooft,'02134-1001,'90s")
+    await imported(users, content, other_columns="attributes")
+    expected = {"last_name": "'t Hooft", "zip": "02134-1001", "music": "'90s"}
+    assert (await stored(users, ada))["attributes"] == expected
+
+
+async def test_hidden_rows_and_zeros_of_a_format(users):
+    """A sheet that shows something else than its cells contain causes warnings."""
+    content = BytesIO()
+    with Workbook(content, {"in_memory": True}) as workbook:
+        sheet = workbook.add_worksheet()
+        padded, money = (workbook.add_format({"num_format": one}) for one in ("00000", '0.000" at 100"'))
+        sheet.write_row("A1", ["email", "attributes.zip", "attributes.total"])
+        for row, code in enumerate([2134, 90210, 501], 1):
+            sheet.write(row, 0, fresh_address())
+            sheet.write(row, 1, code, padded)
+            sheet.write(row, 2, 5, money)
+        for row in (2, 9):
+            sheet.set_row(row, options={"hidden": True})
+    result = await tried_and_imported(users, content.getvalue(), kind=XLSX)
+    assert (result["created"], result["adjustments"]) == (3, {"hidden_rows": 1, "shortened_cells": 2})
+    assert ["column B" in one for one in result["warnings"]] == [False, True]
+
+
+def repacked(content: bytes, rename: Callable[[str], str], old: bytes = b"", new: bytes = b"") -> bytes:
+    """A workbook with other names for its parts, and with a replacement in them."""
+    packed = BytesIO()
+    with ZipFile(BytesIO(content)) as source, ZipFile(packed, "w") as archive:
+        for name in source.namelist():
+            archive.writestr(rename(name), source.read(name).replace(old, new))
+    return packed.getvalue()
+
+
+@pytest.mark.parametrize(
+    ("rename", "old", "new"),
+    [
+        (lambda name: name.replace("/", "\\"), b"", b""),
+        (lambda name: name.replace("sheet1", "Sheet1").replace("workbook", "Workbook"), b"", b""),
+        (str, b'Target="worksheets/', b'Target="/xl/worksheets/'),
+        (lambda name: name.replace("xl/", "book/"), b'"xl/', b'"book/'),
+    ],
+    ids=["backslashes", "capitals", "absolute", "folder"],
+)
+async def test_unusual_paths_in_a_workbook(users, rename, old, new):
+    """The sheet is read, including its errors."""
+    content = as_xlsx(People=[["email"], [fresh_address()], ["#N/A"]])
+    result = await imported(users, repacked(content, rename, old, new), kind=XLSX)
+    assert (result["created"], result["failed"]) == (1, 1)
+
+
+async def test_open_document_file_is_named(users):
+    """The response names the format, instead of calling the file damaged."""
+    content = BytesIO()
+    with ZipFile(content, "w") as archive:
+        archive.writestr("mimetype", "application/vnd.oasis.opendocument.spreadsheet")
+    answer = await users.post("/users/import", content=content.getvalue(), headers={"Content-Type": XLSX})
+    assert (answer.status_code, "(.ods)" in answer.text) == (422, True)
+
+
+async def expiries(users, **address):
+    entries = (await users.get("/suppressions", params=address)).json()["suppressions"]
+    return [one["expires_at"] for one in entries]
+
+
+async def test_bounces_of_imported_users_never_expire(users):
+    """An address that another service gave up long ago is not tried again after 30 days."""
+    content, ada, _ = filled("email,CLEAN_TIME\n<ADA>,2020-03-04 05:06:07")
+    await imported(users, content)
+    assert await expiries(users, email=ada) == [None]
+
+
+async def test_expiry_in_a_suppression_list(users):
+    """A date needs no time. An unclear date rejects its line, and the default expiry causes one warning."""
+    year = now().year + 2
+    cells = {fresh_address(): one for one in (f"{year}-03-04", f"4.3.{year}", f"3/4/{year}", "", "")}
+    content = "email,expires_at\n" + "".join(f"{address},{cell}\n" for address, cell in cells.items())
+    result = await tried_and_imported(users, content, path="suppressions", reason="hard_bounce")
+    for address in list(cells)[:2]:
+        assert await expiries(users, email=address) == [f"{year}-03-04T00:00:00Z"]
+    assert [(one["line"], one["field"]) for one in result["errors"]] == [(4, "$.expires_at")]
+    assert (result["adjustments"], len(result["warnings"])) == ({"expiring_suppressions": 2}, 1)
+
+
+async def test_suppression_of_a_phone_beside_an_invalid_address(users):
+    """The phone number of a recipient who unsubscribed is on the list anyway."""
+    content, _, phone = filled("email,phone\nada@,<PHONE>")
+    result = await imported(users, content, "suppressions", reason="unsubscribe")
+    assert (result["adjustments"], await expiries(users, phone=phone)) == ({"dropped_cells": 1}, [None])
