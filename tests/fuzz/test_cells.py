@@ -117,13 +117,24 @@ def test_no_line_is_lost_between_stray_quotation_marks(texts):
     assert [seen.count(f"<{number}>") for number in range(len(texts))] == [1] * len(texts)
 
 
+@given(st.lists(st.tuples(st.text('a" ', max_size=3), st.booleans()), max_size=6), st.permutations(range(3)))
+def test_opt_outs_stay_with_their_lines_between_stray_quotation_marks(people, order):
+    """Exactly the addresses whose lines say so are opted out, wherever the column with the marks is."""
+    lines = [(f"{number}@example.com", name, str(left)) for number, (name, left) in enumerate(people)]
+    table = [("email", "name", "opt out"), *lines]
+    content = "".join(",".join(cells[place] for place in order) + "\n" for cells in table)
+    rows = users_in(content.encode(), OtherColumns.REFUSE)
+    expected = [address for address, _, left in lines if left == "True"]
+    assert [row.person.email for row in rows if row.consent.refused] == expected
+
+
 @given(st.lists(COLUMNS, max_size=5, unique=True), st.data(), SEPARATORS, st.sampled_from(OtherColumns))
 def test_opt_out_survives_any_other_cell(columns, data, separator, others):
     """The line of a user who unsubscribed keeps the opt-out, unless the whole file is rejected."""
-    cells = [data.draw(CELLS) if name else "" for name in columns]
+    cells = [data.draw(CELLS) for _ in columns]
     rows = [["email", "email opt out", *columns], ["ada@example.com", "yes", *cells]]
     try:
-        (row,) = users_in(written(rows, separator, csv.QUOTE_ALL), others)
+        row, *_ = users_in(written(rows, separator, csv.QUOTE_ALL), others)
     except UnreadableImport as error:
         is_header = error.line == 1
     else:

@@ -47,13 +47,18 @@ def workbook(rows, *, merged=False):
 @given(ROWS)
 def test_every_cell_and_hidden_row_is_found(rows):
     """The lines have the cells that were written, and the hidden rows and lost zeros are counted."""
-    lines, hidden, padded = read_sheet(workbook(rows), None)
+    lines, notes = read_sheet(workbook(rows), None)
     texts = [[str(one).lower() if isinstance(one, bool) else str(one) for one in cells] for cells, _ in rows]
     expected = {number: cells for number, cells in enumerate(texts, 1) if any(cells)}
     assert {number: [*next(csv.reader([text])), "", ""][:3] for number, text in lines} == expected
-    assert hidden == [number for number in expected if rows[number - 1][1]]
+    hidden = [number for number in expected if rows[number - 1][1]]
     short = [row for row, (cells, _) in enumerate(rows, 1) if type(cells[0]) is int and cells[0] < 10_000]
-    assert padded == ({"A": (short[0], len(short))} if short else {})
+    counted = [
+        (kind, some[0], len(some))
+        for kind, some in (("hidden_rows", hidden), ("shortened_cells", short))
+        if some
+    ]
+    assert [(one.kind, one.line, count) for one, count in notes] == counted
 
 
 @given(ROWS, st.randoms(), st.lists(DAMAGE, min_size=1, max_size=3))

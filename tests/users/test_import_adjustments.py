@@ -5,14 +5,13 @@ from io import BytesIO
 from uuid import uuid4
 from zipfile import ZipFile
 
-import msgspec
 import pytest
 from xlsxwriter import Workbook
 
 from tidings.kit.ids import now
 from tidings.users.imports.lines import XLSX
 from users.conftest import fresh_phone
-from users.test_import_consent import ALL, MARKETING, fresh_address, imported, refused, stored
+from users.test_import_consent import fresh_address, imported, stored
 from users.test_import_workbooks import as_xlsx
 
 
@@ -51,6 +50,14 @@ def filled(content: str) -> tuple[str, str, str]:
             "Spring guests",
         ),
         ("Email,<BEA>\nName,Email\nAda,<ADA>", {"skipped_lines": 1}, "above the header"),
+        ("Channel,Email\nGuest,Email\nAda,<ADA>", {"skipped_lines": 1}, "above the header"),
+        ('email,name,city\n<ADA>,"Ada,Hull\n<BEA>,Bea",York', {"joined_lines": 1}, "join lines 2 to 3"),
+        ('email,opt out,note\n<ADA>,yes,"Ask\n<BEA>, her aunt"', {"joined_lines": 1}, "join lines 2 to 3"),
+        ('email,street,opt out\n<ADA>,"4 Mill Lane, Flat 2\nLeeds, UK",yes', None, ""),
+        ('email,others\n<ADA>,"first@example.com\n<BEA>"', None, ""),
+        ("company,email\nTotal,<ADA>", None, ""),
+        ("ext id,email,bounced\n<ID>,,yes\n,<ADA>,", {"dropped_cells": 1}, "no email address to put"),
+        ("email,sms status\n<ADA>,platinum", {"dropped_cells": 1}, "without this cell"),
         ("<BEA>\nemail\n<ADA>", {"skipped_lines": 1}, "above the header"),
         ("email\n<ADA> ::: <BEA>", {"shortened_cells": 1}, "is read as"),
         ("email,language\n<ADA>,German (formal)", {"shortened_cells": 1}, "is read as 'de'"),
@@ -82,59 +89,39 @@ async def test_replaced_addresses_are_counted(users, add_user):
     assert (await tried_and_imported(users, content))["adjustments"] == {"changed_addresses": 1}
 
 
-@pytest.mark.parametrize(
-    ("column", "cell"),
-    [
-        ("time zone", "Mars/Olympus"),
-        ("phone", "on request"),
-        ("external_id", "4.9E+11"),
-        ("external_id", "#N/A"),
-        ("name", "x" * 1_000),
-        ("attributes", "{broken"),
-        ("attributes.total", "#REF!"),
-        ("newsletter", "maybe"),
-    ],
-    ids=lambda value: value[:20],
-)
-@pytest.mark.parametrize("is_known", [True, False])
-async def test_opt_out_of_a_rejected_line_is_stored(users, add_user, column, cell, is_known):
-    """The line is rejected, and its user joins no list, but gets no more emails."""
-    ada, bea, audience = fresh_address(), fresh_address(), f"l-{uuid4().hex}"
-    await users.put(f"/audiences/{audience}", json={"name": audience})
-    if is_known:
-        await add_user(email=ada)
-    content = f"email,unsubscribed,attributes.plan,{column}\n{ada},yes,gold,{cell}\n{bea},no,gold,{cell}"
-    result = await tried_and_imported(users, content, audience=audience)
-    assert [result[name] for name in ("created", "updated", "failed", "opted_out")] == [0, 0, 2, 1]
-    assert result["adjustments"] == {"kept_opt_outs": 1}
-    assert (await refused(users, ada), await stored(users, bea)) == (ALL, None)
-    assert (await stored(users, ada))["attributes"] == {}
-    assert ada not in (await users.get(f"/audiences/{audience}/members")).text
-
-
-@pytest.mark.parametrize("bad", [{"time_zone": "Mars/Olympus"}, {"name": 7}, {"promo_opt_in": False}])
-async def test_opt_out_of_a_rejected_object_is_stored(users, bad):
-    """NDJSON follows the same rule."""
-    ada = fresh_address()
-    content = msgspec.json.encode({"email": ada, "newsletter": False, **bad})
-    result = await tried_and_imported(users, content, kind="application/x-ndjson", other_columns="ignore")
-    assert (result["failed"], await refused(users, ada)) == (1, MARKETING)
-
-
-async def test_rejected_line_stores_no_address_without_an_opt_out(users):
-    """A phone number whose consent is unclear is not stored beside the address that opted out."""
-    content, ada, _ = filled("email,phone,email opt out,sms status\n<ADA>,<PHONE>,yes,platinum")
-    assert (await imported(users, content))["failed"] == 1
-    assert (await refused(users, ada), (await stored(users, ada))["phone"]) == (ALL, None)
-
-
 @pytest.mark.parametrize("phone", ["", "+44 20 7946 0000"])
-async def test_line_without_id_or_address_is_rejected(users, phone):
-    """Each import would store such a user again. The error says why a landline does not count."""
-    result = await imported(users, f"First Name,Phone\nPlumber,{phone}", other_columns="attributes")
-    (error,) = result["errors"]
-    assert (result["created"], "needs an external_id" in error["message"]) == (0, True)
-    assert ("landline" in error["message"]) == bool(phone)
+async def test_line_without_id_or_address_is_counted(users, phone):
+    """Each import stores such a user again, and a warning says so."""
+    result = await tried_and_imported(users, f"First Name,Phone\nPlumber,{phone}", other_columns="attributes")
+    assert (result["created"], result["adjustments"]["unidentified_lines"]) == (1, 1)
+
+
+@pytest.mark.parametrize(
+    ("content", "column", "created"),
+    [
+        ("Name,Channel\nAda,Email\nBea,Mobile", [], 2),
+        ("Email,Town,2024\n,Mobile,\n<ADA>,Leeds,3", [], 1),
+        ("Name,Contact,Channel\nBea,,Email\nAda,<ADA>,Post", ["Contact=email"], 2),
+        ("Number,Contact,Channel\n1,<BEA>,Email\n2,<ADA>,Post", ["Contact=email"], 2),
+        ("<BEA>,Bea,Mobile\n<ADA>,Ada,Post", ["#1=email"], 2),
+        ("<PHONE>,Ada", ["#1=phone"], 1),
+    ],
+)
+async def test_row_does_not_become_the_header(users, content, column, created):
+    """A cell such as `Email` in a row of data does not make it the header."""
+    result = await imported(users, filled(content)[0], other_columns="attributes", column=column)
+    assert result["created"] == created
+    assert "header" not in " ".join(result["warnings"])
+
+
+@pytest.mark.parametrize(
+    ("content", "column"),
+    [("<ID>-1,Ada\n<ID>-2,Bea", "#1=external_id"), ("Bea,,York\nAda,<ADA>,Hull", "#2=email")],
+)
+async def test_header_that_may_be_a_row(users, content, column):
+    """If the file does not show whether it has a header, a warning names the line."""
+    result = await imported(users, filled(content)[0], other_columns="ignore", column=column)
+    assert "Line 1 is read as the header" in result["warnings"][0]
 
 
 @pytest.mark.parametrize("others", ["attributes", "ignore"])
@@ -172,6 +159,22 @@ async def test_hidden_rows_and_zeros_of_a_format(users):
     assert ["column B" in one for one in result["warnings"]] == [False, True]
 
 
+@pytest.mark.parametrize("query", [{}, {"sheet": "People"}])
+async def test_other_sheets_and_hidden_columns(users, query):
+    """A sheet that is not read and a hidden column cause warnings, unless they are empty."""
+    content = BytesIO()
+    with Workbook(content, {"in_memory": True}) as workbook:
+        people, left, _ = map(workbook.add_worksheet, ("People", "Left", "Empty"))
+        for sheet in (people, left):
+            sheet.write_column("A1", ["email", fresh_address()])
+        people.write_column("B1", ["name", "Ada"])
+        people.set_column("B:XFD", options={"hidden": True})
+        left.hide()
+    result = await tried_and_imported(users, content.getvalue(), kind=XLSX, **query)
+    assert (result["created"], result["adjustments"]) == (1, {"skipped_sheets": 1, "hidden_columns": 1})
+    assert [one.split("'")[1] for one in result["warnings"]] == ["Left", "name"]
+
+
 def repacked(content: bytes, rename: Callable[[str], str], old: bytes = b"", new: bytes = b"") -> bytes:
     """A workbook with other names for its parts, and with a replacement in them."""
     packed = BytesIO()
@@ -196,6 +199,13 @@ async def test_unusual_paths_in_a_workbook(users, rename, old, new):
     content = as_xlsx(People=[["email"], [fresh_address()], ["#N/A"]])
     result = await imported(users, repacked(content, rename, old, new), kind=XLSX)
     assert (result["created"], result["failed"]) == (1, 1)
+
+
+async def test_unknown_encoding_in_a_workbook(users):
+    """The file is rejected as damaged."""
+    content = repacked(as_xlsx(People=[["email"]]), str, b"UTF-8", b"TF-8")
+    answer = await users.post("/users/import", content=content, headers={"Content-Type": XLSX})
+    assert (answer.status_code, "damaged" in answer.text) == (422, True)
 
 
 async def test_open_document_file_is_named(users):

@@ -11,7 +11,10 @@ from tidings.users.imports.lines import MAX_LINE, TOO_LONG, Line
 
 MOST_AGAIN = 100_000
 """Number of lines that are read a second time if a quotation mark is never closed."""
+UNDECODED = "\ufffd"
+"""Stands for an invalid byte in the cells of a rejected row."""
 
+_SURROGATE = re.compile(r"[\ud800-\udfff]")
 _LINES_AT_ONCE = 200
 _QUOTED = r'"[^"]*+(?:""[^"]*+)*+'
 """A quoted cell up to the closing quotation mark. Doubled ones belong to the cell."""
@@ -20,13 +23,15 @@ _QUOTED = r'"[^"]*+(?:""[^"]*+)*+'
 class Cells(NamedTuple):
     """The cells of a row, or the error. `line` is the row's first line.
 
-    With an error, `refused` contains the cells as well as they can be read.
+    With an error, `refused` contains the cells as well as they can be read. If the row has several lines,
+    `apart` contains the number and the cells of each, as if its quotation marks were a mistake.
     """
 
     line: int
     cells: list[str]
     fault: str | None = None
     refused: tuple[str, ...] = ()
+    apart: tuple[tuple[int, tuple[str, ...]], ...] = ()
 
 
 class Quotes:
@@ -40,6 +45,13 @@ class Quotes:
         self._whole = re.compile(rf'(?: *{_QUOTED}"[^{end}]*+{end}| *[^{end}" ][^{end}]*+{end}| *{end})*+')
         self._open = re.compile(rf" *{_QUOTED}\Z")
         self._closed = re.compile(rf'[^"]*+(?:""[^"]*+)*+"[^{end}]*+(?:{end}|\Z)')
+        self._cell = re.compile(rf'(?: *+({_QUOTED})" *|([^{end}]*+)){end}')
+        self._separator = separator
+
+    def split_loosely(self, text: str) -> tuple[str, ...]:
+        """The cells of a damaged line. A quotation mark that does not enclose a whole cell is text."""
+        cells = self._cell.findall(_SURROGATE.sub(UNDECODED, text.rstrip("\r\n")) + self._separator)
+        return tuple(tidy(quoted[1:].replace('""', '"') or bare) for quoted, bare in cells)
 
     def left_open(self, text: str, *, inside: bool = False) -> bool:
         """Whether a cell is open at the end of `text`. `inside`: one was open at its beginning."""
@@ -79,8 +91,9 @@ async def read_rows(
             again.extendleft(reversed(taken[1:]))
             row = _row(taken[:1], separator, closed=False)
         if row.fault:
-            text = first.text.rstrip("\r\n").encode(errors="replace").decode()
-            yield row._replace(refused=tuple(text.split(separator)))
+            yield row._replace(refused=quotes.split_loosely(first.text))
+        elif len(taken) > 1 and any(row.cells):
+            yield row._replace(apart=tuple((one.number, quotes.split_loosely(one.text)) for one in taken))
         elif any(row.cells):
             yield row
 

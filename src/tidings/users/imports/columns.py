@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from functools import cached_property
 
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME
 from tidings.users.imports.cells import split
@@ -38,7 +39,10 @@ IGNORED = ""
 _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
 """A first line that tells Excel the separator."""
 _VALUE = re.compile(r"[-+\d ()./]+")
-"""A number, a date or a phone number. It shows that its line has data, and is not the header."""
+"""A number, a date or a phone number. It suggests that its line has data, and is not the header."""
+_PHONE = re.compile(r"'?\+?(?:[- ()./]*+\d){7,15}")
+_ALSO_VALUES = {"email", "phone"}
+"""Fields whose names are also usual in data, such as `Mobile` below `Preferred contact`."""
 _PARTS: dict[str, str] = {ColumnPart.GIVEN_NAME: FIRST_NAME, ColumnPart.FAMILY_NAME: LAST_NAME}
 _BESIDE = {
     ("nom", "prenom"): ColumnPart.FAMILY_NAME,
@@ -57,7 +61,7 @@ class OtherColumns(StrEnum):
     IGNORE = "ignore"
 
 
-@dataclass(frozen=True, slots=True)
+@dataclass(frozen=True)
 class ColumnNames:
     """The field of each column (None if it has no name), and the separator of the file.
 
@@ -74,6 +78,11 @@ class ColumnNames:
     unknown: Sequence[int] = ()
     phones: Sequence[int] = ()
     above: Sequence[Line] = ()
+
+    @cached_property
+    def first_fields(self) -> list[str]:
+        """The first field of each column; empty if it has none."""
+        return [(one or "").partition("\n")[0] for one in self.fields]
 
     @property
     def skipped(self) -> list[Line]:
@@ -118,6 +127,11 @@ def is_address(cell: str) -> bool:
     return bool(local) and "." in domain
 
 
+def is_address_for(field: str | None, cell: str) -> bool:
+    """Whether a cell looks like the email address or the phone number that its column should have."""
+    return is_address(cell) if field == "email" else field == "phone" and bool(_PHONE.fullmatch(cell))
+
+
 def suggestions(cells: Sequence[str], examples: Sequence[Collection[str]]) -> dict[int, str]:
     """A correction for the first unknown column with addresses, if no known column has them."""
     if "email" not in map(field_of, cells):
@@ -138,27 +152,38 @@ def name_warning(name: str, *, drops_phone: bool = False) -> str | None:
 async def first_header(
     lines: AsyncIterator[Line], name: Names, hint: str
 ) -> tuple[ColumnNames | None, AsyncIterator[Line]]:
-    """The header without its fields, and the lines below it. An empty file has no header.
+    """The header with its unchecked fields, and the lines below it. An empty file has no header.
 
-    The header is the first line that names an id or an address, and has no values. Without such a line, it is
-    the first with a known field. So a title can precede it, even one such as `Name,Spring guests`.
+    The header is the first line that clearly names an id or an address, or whose column for addresses has one
+    below it. Without such a line, it is the first with a known field. So a title can precede it, even one
+    such as `Name,Spring guests`, and a row such as `Ada,Email` does not replace it.
 
     Raises:
         NoHeader: there is no header.
     """
-    seen, separators, header = list[Line](), SEPARATORS, None
+    seen, separators = list[Line](), SEPARATORS
+    header: ColumnNames | None = None
+    latest: ColumnNames | None = None
     async for line in lines:
         if line.text.strip() or header or line.too_long:
             seen.append(line)
         if chosen := _SEPARATOR_LINE.fullmatch(line.text):
             separators = chosen[1]
             continue
+        if latest and any(map(is_address_for, latest.fields, _split(line, latest.separator))):
+            header = latest
+            break
         cells, separator = best_split(line, separators, name)
-        fields = {field for field in map(name, cells) if field and field not in CONSENT}
-        is_clear = fields & IDENTIFYING and not any(is_address(one) or _VALUE.fullmatch(one) for one in cells)
-        if is_clear or (fields and header is None):
-            header = ColumnNames(cells, [], separator, line.number, above=seen[:-1])
-        if is_clear or (seen and line.number - seen[0].number >= MOST_ABOVE):
+        this = ColumnNames(cells, list(map(name, cells)), separator, line.number, above=seen[:-1])
+        fields = {field for field in this.fields if field and field not in CONSENT}
+        has_values = any(is_address(one) or _VALUE.fullmatch(one) for one in cells)
+        if fields & IDENTIFYING and fields - _ALSO_VALUES and not has_values:
+            header = this
+            break
+        is_data = has_values and fields <= _ALSO_VALUES and not this.fields[0]
+        latest = this if fields else latest
+        header = header or (this if fields and not is_data else None)
+        if seen and line.number - seen[0].number >= MOST_ABOVE:
             break
     if header is None and seen:
         raise NoHeader(seen, f"The file has no header, such as {hint}")

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -112,6 +113,21 @@ def consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:
     return consent
 
 
+def clear_consent_in(cells: Sequence[tuple[str, str]], *, has_phone: bool) -> Consent:
+    """Like `consent_in`, but cells with an unknown meaning are left out."""
+    clear = []
+    for choice in (one for field, cell in cells for one in _choices(field, cell)):
+        with suppress(ValueError):
+            consent_in([choice], has_phone=False)
+            clear.append(choice)
+    return consent_in(clear, has_phone=has_phone)
+
+
+def is_choice(field: str, cell: str) -> bool:
+    """Whether a cell can stand in a column about consent. An empty one can."""
+    return all(_meaning_of(one) for _, one in _choices(field, cell))
+
+
 def _choices(field: str, cell: str) -> list[tuple[str, str]]:
     """The choices in a cell, each with its field. A list has several."""
     listed = [_CHANNEL.fullmatch(one) for one in tags_of(cell)] if cell.startswith("[") else []
@@ -148,8 +164,8 @@ def cell_warning(column: str, cell: str) -> str | None:
     if not cell or len(cell) > _LONGEST_CHOICE or "@" in cell or "://" in cell:
         return None
     word = plain(cell)
-    is_choice = word in _CLEAR_WORDS or MAY_REFUSE.search(word) or _REFUSING_CELL.fullmatch(word)
-    if not is_choice or is_about_other_things(column):
+    is_consent = word in _CLEAR_WORDS or MAY_REFUSE.search(word) or _REFUSING_CELL.fullmatch(word)
+    if not is_consent or is_about_other_things(column):
         return None
     return f"The column {column!r} is not read as consent, but contains {cell!r}. {about_consent(column)}"
 

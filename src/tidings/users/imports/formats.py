@@ -17,7 +17,7 @@ from tidings.kit.http.spellings import respelled
 from tidings.kit.phone_numbers import LONGEST
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import IDENTIFYING, OtherColumns, name_warning
-from tidings.users.imports.consent import Consent, cell_warning, consent_in
+from tidings.users.imports.consent import Consent, cell_warning, clear_consent_in, consent_in
 from tidings.users.imports.headers import Corrections, find_header
 from tidings.users.imports.languages import language_tag
 from tidings.users.imports.lines import Line
@@ -50,6 +50,7 @@ _ZONE_SIGNS = {"_slash_": "/", "_hyphen_": "-", "_plus_": "+"}
 """HubSpot spells them out, as in `america_slash_new_york`."""
 _DETAILS = {"locale": "language", "time_zone": "time zone"}
 _FIELDS = {plain(name) for name in NewUser.__struct_fields__}
+_NAMING = IDENTIFYING | {"name", ColumnPart.GIVEN_NAME, ColumnPart.FAMILY_NAME}
 _DROPPED = "The line is accepted without the phone number"
 _MOST_WARNED = 100
 """The number of keys in NDJSON that get a warning."""
@@ -57,7 +58,7 @@ _MOST_WARNED = 100
 
 @dataclass(frozen=True, slots=True)
 class Row:
-    """The user in a line, or the line's errors. With errors, there is only a user who keeps an opt-out."""
+    """The user in a line, or the line's errors. With errors, `person` only says whose opt-out it is."""
 
     line: int
     person: NewUser | None
@@ -153,32 +154,33 @@ def _of_object(line: int, given: object, *, options: Options, report: Report, wa
             row = _at_fault(line, [shape_fault(error)])
         except ValueError as error:
             row = _at_fault(line, [FieldFault(field="$", message=str(error))])
-    texts = [(name, one) for name, one in given.items() if name in IDENTIFYING and isinstance(one, str)]
+    texts = [(field_of(key) or key, one) for key, one in given.items() if isinstance(one, str)]
     return _with_opt_out(row, [*texts, *choices], phones=options.phones) if row.faults else row
 
 
 def _with_opt_out(row: Row, cells: list[tuple[str, str]], *, phones: ImportedPhones) -> Row:
     """A rejected row with its clear opt-outs, and with the valid id and addresses to which they belong."""
-    consent, valid = Consent(), dict[str, str]()
-    choices = [one for one in cells if one[0] in CONSENT]
+    valid: dict[str, str] = {}
     for name, cell in cells:
         if name in IDENTIFYING and not (name == "external_id" and _id_faults(cell)):
             with suppress(msgspec.ValidationError):
-                if person := _row(row.line, _fields({name: cell}), phones=phones).person:
-                    valid[name] = getattr(person, name)
-    has_phone = "phone" in valid and not any(name.startswith(TEXTS) for name, _ in choices)
-    for choice in choices:
-        with suppress(ValueError):
-            consent |= consent_in([choice], has_phone=has_phone)
+                person = _row(row.line, _fields({name: cell}), phones=phones).person
+                if value := getattr(person, name, None):
+                    valid[name] = value
+    consent = clear_consent_in([one for one in cells if one[0] in CONSENT], has_phone="phone" in valid)
     if not valid or not (consent.refused or (consent.suppressed and "email" in valid)):
         return row
-    # An address without an opt-out is left out if possible, because it would get messages.
-    channels = {one.channel for one in consent.refused} | ({Channel.EMAIL} if consent.suppressed else set())
-    unused = {name for name, one in (("email", Channel.EMAIL), ("phone", Channel.SMS)) if one not in channels}
-    kept = {name: one for name, one in valid.items() if name not in unused} or valid
-    message = f"The line is rejected, but its opt-out or bounce is stored for {', '.join(kept.values())}"
-    notes = [note(Adjustment.KEPT_OPT_OUTS, row.line, message, f"$.{next(iter(kept))}")]
-    return replace(row, person=msgspec.convert(kept, NewUser), consent=consent, notes=notes)
+    kept = kept_note(row.line, valid)
+    if valid.keys() == {"phone"} and any(one.channel is Channel.EMAIL for one in consent.refused):
+        message = f"{kept.message}. It only stops emails if a user already has this number"
+        kept = msgspec.structs.replace(kept, message=message)
+    return replace(row, person=msgspec.convert(valid, NewUser), consent=consent, notes=[kept])
+
+
+def kept_note(line: int, owner: Mapping[str, str]) -> ImportFault:
+    """The warning for a rejected line whose opt-out is stored. `owner` has the id and addresses by field."""
+    message = f"The line is rejected, but its opt-out or bounce is stored for {', '.join(owner.values())}"
+    return note(Adjustment.KEPT_OPT_OUTS, line, message, f"$.{next(iter(owner))}")
 
 
 def _warn_about_keys(line: int, others: Mapping[str, object], report: Report, warned: set[str]) -> None:
@@ -205,11 +207,23 @@ def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, tabl
         consent, unclear = _consent_of(choices, has_phone="phone" in given, keeps_others=keeps_others)
     except ValueError as error:
         faults.append(FieldFault(field="$", message=str(error)))
-    if faults:
-        return _at_fault(line, faults)
     notes = _shorten(line, given)
     if unclear and given.pop("phone", ""):
         notes.append(note(Adjustment.DROPPED_PHONES, line, f"{unclear}. {_DROPPED}", "$.phone"))
+    elif unclear:
+        notes.append(
+            note(
+                Adjustment.DROPPED_CELLS,
+                line,
+                f"{unclear}. The line is accepted without this cell",
+                "$.phone",
+            )
+        )
+    if not faults and not given.keys() & _NAMING:
+        message = unclear or "This line needs an external_id, an email address, a phone number or a name"
+        faults.append(FieldFault(field="$", message=message))
+    if faults:
+        return _at_fault(line, faults)
     if keeps_others:
         notes += _drop_unknown_details(line, given, options.phones)
     texts = {name.removeprefix(ATTRIBUTE): cell for name, cell in given.items() if name.startswith(ATTRIBUTE)}
@@ -217,10 +231,10 @@ def _of_cells(line: int, cells: list[tuple[str, str]], *, options: Options, tabl
     if row.person is None:
         return row
     if row.person.external_id is None and not row.person.addresses:
-        # No message can reach such a user, and each import would store them again.
-        lost = [one.message.removesuffix(_DROPPED) for one in (*notes, *row.notes) if one.field == "$.phone"]
-        message = f"{''.join(lost)}This line needs an external_id, an email address or a mobile number"
-        return _at_fault(line, [FieldFault(field="$", message=message)])
+        message = (
+            "This line has no external_id, email address or mobile number, so each import adds its user again"
+        )
+        notes.append(note(Adjustment.UNIDENTIFIED_LINES, line, message, "$.external_id"))
     return replace(row, notes=[*row.notes, *notes], readings=readings_of(table.readers, texts))
 
 
@@ -280,8 +294,8 @@ def _consent_of(
     except ValueError as error:
         if not keeps_others:
             raise
-        others = [one for one in choices if not one[0].startswith(TEXTS)]
-        return consent_in(others, has_phone=False), str(error)
+        emails = consent_in([one for one in choices if not one[0].startswith(TEXTS)], has_phone=False)
+        return emails | clear_consent_in(choices, has_phone=False), str(error)
 
 
 def _fields(given: dict[str, str]) -> dict[str, object]:
@@ -314,11 +328,17 @@ def _row(
 ) -> Row:
     written = msgspec.convert(respelled(given, NewUser), NewUser)
     fitted, faults = fit_user(written, phones)
+    notes = []
+    if consent.suppressed and not fitted.email:
+        message = "The line has a bounce or a complaint, but no email address to put on the suppression list"
+        notes.append(note(Adjustment.DROPPED_CELLS, line, message, "$.email"))
     # Such files may contain landlines, and the caller may not know that Tidings reads this column.
     if not needs_phone and [fault.field for fault in faults] == ["$.phone"]:
         message = f"{faults[0].message}. {_DROPPED}"
-        notes = [note(Adjustment.DROPPED_PHONES, line, message, "$.phone")]
+        notes.append(note(Adjustment.DROPPED_PHONES, line, message, "$.phone"))
         return Row(line, msgspec.structs.replace(fitted, phone=None), notes=notes, consent=consent)
     if faults:
         return _at_fault(line, faults)
-    return Row(line, fitted, consent=consent, guesses=phones.guesses(written.phone, fitted.phone))
+    return Row(
+        line, fitted, notes=notes, consent=consent, guesses=phones.guesses(written.phone, fitted.phone)
+    )

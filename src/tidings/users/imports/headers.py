@@ -1,6 +1,7 @@
 """Finds the header of a file with users, even an unknown one, and applies the caller's corrections to it."""
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+import re
+from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from tidings.contracts.users import ImportOutline, OutlinedColumn
@@ -9,6 +10,7 @@ from tidings.kit.errors import invalid_field
 from tidings.users.imports.cells import read_rows
 from tidings.users.imports.columns import (
     HINT,
+    IDENTIFYING,
     IGNORED,
     SEPARATORS,
     ColumnNames,
@@ -17,6 +19,7 @@ from tidings.users.imports.columns import (
     best_split,
     first_header,
     is_address,
+    is_address_for,
     suggestions,
     with_fields,
 )
@@ -25,6 +28,9 @@ from tidings.users.imports.names import CONSENT, attribute_named, field_of, is_a
 from tidings.users.imports.surveys import LONGEST_EXAMPLE, MOST_EXAMPLES
 
 OUTLINED_LINES = 200
+
+_NUMBERED = "Column {}"
+_WORDS = re.compile(r"[^\d@]{2,}")
 
 Corrections = Mapping[str, str]
 """How to read columns, by their name or by `#` and their number."""
@@ -64,7 +70,16 @@ async def find_header(
     names = _corrected(header, corrections, others)
     read = with_fields(replace(header, cells=[name or "" for name in names]), others)
     fields = [IGNORED if name is None else field for name, field in zip(names, read.fields, strict=True)]
-    return replace(read, cells=header.cells, fields=fields), below
+    read = replace(read, cells=header.cells, fields=fields)
+    return replace(read, warnings=[*read.warnings, *_doubts(read, corrections)]), below
+
+
+def _doubts(header: ColumnNames, corrections: Corrections) -> Iterator[str]:
+    """A warning if the header may be a row: a column for ids or addresses has no word as its name."""
+    for place, (cell, field) in enumerate(zip(header.cells, header.first_fields, strict=True), 1):
+        is_named = field_of(cell) or cell in corrections or cell == _NUMBERED.format(place)
+        if field in IDENTIFYING and not is_named and not _WORDS.fullmatch(cell):
+            yield f"Line {header.line} is read as the header. If it is a user, add a header above it"
 
 
 async def outline(lines: Lines) -> ImportOutline:
@@ -105,7 +120,7 @@ def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
     The header is above the first address, and unlike a title, it fills nearly all columns.
     """
     splits = [best_split(line, SEPARATORS, str) for line in lines]
-    first = next((place for place, (cells, _) in enumerate(splits) if any(map(is_address, cells))), None)
+    first = next((place for place, (cells, _) in enumerate(splits) if any(map(_is_contact, cells))), None)
     filled = [sum(map(bool, cells)) for cells, _ in splits]
     row = filled.index(max(filled)) if first is None else first
     cells, separator = splits[row]
@@ -113,8 +128,12 @@ def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
         names, _ = best_split(line, separator, str)
         if len(names) >= len(cells) and sum(map(bool, names)) >= max(filled[row] - 1, min(filled[row], 2)):
             return ColumnNames(names, [], separator, line.number, above=lines[:place]), place + 1
-    numbered = [f"Column {place + 1}" for place in range(len(cells))]
+    numbered = [_NUMBERED.format(place + 1) for place in range(len(cells))]
     return ColumnNames(numbered, [], separator, lines[row].number, above=lines[:row]), row
+
+
+def _is_contact(cell: str) -> bool:
+    return is_address(cell) or (cell.startswith("+") and is_address_for("phone", cell))
 
 
 def _corrected(header: ColumnNames, corrections: Corrections, others: OtherColumns) -> list[str | None]:

@@ -24,7 +24,7 @@ class Overlaps:
         self._earlier: dict[int, _Earlier] = {}
 
     def notes(self, line: int, person: NewUser, stored: Mapping[str, Any] | None) -> Iterator[ImportFault]:
-        """The warnings for the next line. `stored` is the row of the user that it finds."""
+        """The warnings for the next line. `stored` has the addresses of the user that it finds."""
         key = key_of(person)
         if key is None:
             return

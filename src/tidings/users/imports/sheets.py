@@ -1,4 +1,4 @@
-"""Reads the facts in the XML of a sheet that calamine leaves out: errors, hidden rows and formats."""
+"""Reads the facts in the XML of a sheet that calamine leaves out: errors, hidden cells and formats."""
 
 import posixpath
 import re
@@ -17,6 +17,10 @@ _FORMULA_CELL = re.compile(
 _NEVER_CALCULATED = re.compile(rb'fullCalcOnLoad="(?:1|true)"')
 """Libraries mark their workbooks like this. Some write zero as the result of every formula."""
 _HIDDEN_ROW = re.compile(rb'<row (?=[^<>]*\bhidden="(?:1|true)")(?=[^<>]*\br="(\d{1,9})")')
+_HIDDEN_COLUMNS = re.compile(
+    rb'<col (?=[^<>]*\bhidden="(?:1|true)")(?=[^<>]*\bmin="(\d{1,5})")(?=[^<>]*\bmax="(\d{1,5})")'
+)
+_VALUE = re.compile(rb"<(?:\w+:)?(?:v|t)(?: [^<>/]*)?>[^<]")
 _STYLED_NUMBER = re.compile(
     rb'<c (?![^<>]*\bt="[^n])(?=[^<>]*\br="([A-Z]{1,3})(\d{1,9})")'
     rb'(?=[^<>]*\bs="(\d{1,9})")[^<>]*><v>(\d+)</v>'
@@ -45,15 +49,13 @@ class Sheet:
         self._is_calculated = not _NEVER_CALCULATED.search(self._read(book))
         links = self._tree(f"{self._folder}/_rels/{file}.rels")
         targets = {link.get("Id"): link.get("Target", "") for link in links}
-        ids = {
-            one.get("name"): value
+        self._others = {
+            one.get("name", ""): self._path(targets.get(value, ""))
             for one in self._tree(book).iterfind("{*}sheets/{*}sheet")
             for key, value in one.items()
             if key.endswith("}id")
         }
-        target = targets[ids[name]]
-        beside = f"{self._folder}/{target}"
-        self._xml = self._read(beside if _normal(beside) in self._parts else target)
+        self._xml = self._read(self._others.pop(name))
         if prefix := re.search(rb"<(\w+:)worksheet\b", self._xml[:1000]):
             self._xml = self._xml.replace(b"<" + prefix[1], b"<").replace(b"</" + prefix[1], b"</")
 
@@ -76,6 +78,19 @@ class Sheet:
         """The numbers of the rows that a person or a filter has hidden, from 1."""
         return set(map(int, _HIDDEN_ROW.findall(self._xml))) if b"hidden=" in self._xml else set()
 
+    def hidden_columns(self) -> list[int]:
+        """The places of the hidden columns, from 0."""
+        places: list[int] = []
+        for first, last in sorted((int(a), int(b)) for a, b in _HIDDEN_COLUMNS.findall(self._xml)):
+            places += range(max(first - 1, places[-1] + 1 if places else 0), last)
+        return places
+
+    def others_with_data(self) -> list[str]:
+        """The names of the workbook's other sheets that have a value, even hidden ones."""
+        paths = self._parts.keys() & self._others.values()
+        filled = {path for path in paths if _VALUE.search(self._read(path))}
+        return [name for name, path in self._others.items() if path in filled]
+
     def padded(self) -> dict[str, tuple[int, int]]:
         """The first row and the count of the numbers that are shown with zeros in front, by column."""
         path = f"{self._folder}/styles.xml"
@@ -93,6 +108,10 @@ class Sheet:
                 first, count = columns.get(cell[1].decode(), (int(cell[2]), 0))
                 columns[cell[1].decode()] = first, count + 1
         return columns
+
+    def _path(self, target: str) -> str:
+        beside = _normal(f"{self._folder}/{target}")
+        return beside if beside in self._parts else _normal(target)
 
     def _read(self, path: str) -> bytes:
         return self._archive.read(self._parts[_normal(path)])

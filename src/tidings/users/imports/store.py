@@ -1,6 +1,6 @@
 """SQL for imports, with few statements for each batch."""
 
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from uuid import UUID
@@ -16,7 +16,14 @@ from tidings.kit.audit.store import record
 from tidings.kit.database import Connection, Database
 from tidings.kit.errors import Conflict, NotFound, invalid_field
 from tidings.kit.ids import new_id
-from tidings.users.addresses import FIELD_COLUMNS, NAMING_TYPES, USER_TYPES, given_rows, naming_columns
+from tidings.users.addresses import (
+    FIELD_COLUMNS,
+    NAMING_TYPES,
+    USER_TYPES,
+    address_columns,
+    given_rows,
+    naming_columns,
+)
 from tidings.users.audiences.members import add_members, lock_list
 from tidings.users.audiences.store import AUDIENCE
 from tidings.users.imports.batches import Stored
@@ -25,8 +32,8 @@ from tidings.users.imports.forecasts import ImportForecast
 from tidings.users.imports.formats import Row
 from tidings.users.imports.overlaps import Overlaps
 from tidings.users.opt_outs.store import OptOuts
-from tidings.users.people.identities import LOCK, attach_ids, find_ids, find_rows
-from tidings.users.people.placeholders import settle_placeholders
+from tidings.users.people.identities import LOCK, attach_ids, find_ids
+from tidings.users.people.placeholders import end_placeholders, settle_placeholders
 from tidings.users.people.store import Forget
 from tidings.users.plans import BY_KEY
 from tidings.users.recipients.rules import key_of, updated
@@ -35,6 +42,7 @@ from tidings.users.suppressions.store import SuppressionStore
 BATCH_TIMEOUT = 10.0
 """Time limit of a batch. It is longer than for a page, because imports run longer anyway."""
 
+_NO_USER = UUID(int=0)
 _GIVEN = given_rows(USER_TYPES | {"readings": "jsonb"})
 
 
@@ -63,6 +71,7 @@ _MOVING = f"""
     select users.id from {given_rows(NAMING_TYPES)} join users on users.external_id = given.external_id
     where {_CHANGES_ADDRESS}
 """
+_ADDRESSES = f"select id, {address_columns('users')} from users where id = any($1)"
 
 # An email address is only set if the user has none, so that it keeps its upper and lower case.
 _OTHER_FIELDS = [name for name in SINGLE_FIELDS if name != "email"]
@@ -80,12 +89,11 @@ _UPDATE_KNOWN = f"""
 
 @dataclass(frozen=True, slots=True)
 class _Imported:
-    """A user, merged from all lines of a batch. If none is accepted, the user only keeps an opt-out."""
+    """A user, merged from the lines of a batch."""
 
     person: NewUser
     consent: Consent
     readings: Mapping[str, Reading | None]
-    is_accepted: bool
 
 
 class ImportStore:
@@ -126,28 +134,32 @@ class ImportStore:
         Raises:
             NotFound: the audience has been deleted.
         """
-        by_key = _one_each(rows)
+        by_key = _one_each(row for row in rows if not row.faults)
         async with self._database.connection() as connection:
             await settle_placeholders(
                 connection, (one.person for one in by_key.values() if one.person.addresses)
             )
         async with self._transaction() as connection:
             notes = await _overlapping(connection, rows, overlaps)
-            created = await self._store(connection, by_key, import_id, actor=actor, audience=audience)
+            created = await self._store(
+                connection, by_key, _rejected(rows), import_id, actor=actor, audience=audience
+            )
         return _stored(rows, created, notes)
 
     async def dry_run(
         self, rows: Sequence[Row], _import_id: UUID, *, overlaps: Overlaps, forecast: ImportForecast
     ) -> Stored:
         """The result that `store` would have."""
-        people = list(_one_each(rows).values())
+        people = list(_one_each(row for row in rows if not row.faults).values())
         # This is the order in which they are stored.
         people.sort(key=lambda one: (one.person.external_id is None, one.person.email is None))
         async with self._transaction() as connection:
             notes = await _overlapping(connection, rows, overlaps)
             found = await find_ids(connection, [one.person for one in people])
-        new = [one for place, one in enumerate(people) if forecast.creates(one.person, found.get(place))]
-        return _stored(rows, sum(one.is_accepted for one in new), notes)
+        created = sum(forecast.creates(one.person, found.get(place)) for place, one in enumerate(people))
+        for one in _only_ids(_rejected(rows)).values():
+            forecast.creates(one.person, None)
+        return _stored(rows, created, notes)
 
     async def count_new_suppressions(self, entries: Sequence[NewSuppression], *, seen: set[str]) -> int:
         """The number of entries that would be new. `seen` collects those of earlier batches."""
@@ -174,6 +186,7 @@ class ImportStore:
         self,
         connection: Connection,
         by_key: Mapping[str, _Imported],
+        rejected: Sequence[_Imported],
         import_id: UUID,
         *,
         actor: str,
@@ -185,18 +198,20 @@ class ImportStore:
         ids = await self._with_external_id(connection, proposed, by_key)
         ids |= await self._with_address(connection, proposed, by_key)
         known = set(ids.values()).difference(proposed)
-        accepted = {key: ids[key] for key, one in by_key.items() if one.is_accepted}
-        opted_out = await self._keep_consent(connection, [(ids[key], one) for key, one in by_key.items()])
+        owners = await self._refuse_at_addresses(connection, rejected)
+        opted_out = await self._keep_consent(
+            connection, [*((ids[key], one) for key, one in by_key.items()), *owners]
+        )
         detail: dict[str, object] = {"created": len(set(ids.values()) - known), "updated": len(known)}
         detail |= {"opted_out": opted_out} if opted_out else {}
         if audience is not None:
             # This comes after the locks on users, as in an erasure, so that the two cannot deadlock.
-            await add_members(connection, audience, set(accepted.values()))
+            await add_members(connection, audience, set(ids.values()))
             detail["audience"] = audience
         await record(connection, actor, "users.imported", str(import_id), detail)
         if known:
             await self._forget(known)
-        return sum(proposed.get(user_id) == key for key, user_id in accepted.items())
+        return sum(proposed.get(user_id) == key for key, user_id in ids.items())
 
     async def _with_external_id(
         self, connection: Connection, proposed: Mapping[UUID, str], by_key: Mapping[str, _Imported]
@@ -264,9 +279,32 @@ class ImportStore:
             await self._opt_outs.spread(connection, moving)
         return rows
 
-    async def _keep_consent(self, connection: Connection, people: Sequence[tuple[UUID, _Imported]]) -> int:
+    async def _refuse_at_addresses(
+        self, connection: Connection, rejected: Sequence[_Imported]
+    ) -> list[tuple[UUID | None, _Imported]]:
+        """Store the opt-outs of rejected lines at their addresses; returns each line with its user, if any.
+
+        Such a line gives no user an address, because messages would then go to it.
+        """
+        people = [one.person for one in rejected]
+        found = await find_ids(connection, people)
+        if new := _only_ids(one for place, one in enumerate(rejected) if place not in found):
+            await self._with_external_id(connection, {new_id(): key for key in new}, new)
+            found = await find_ids(connection, people)
+        await end_placeholders(connection, [user_id for user_id, _ in found.values()])
+        owners = [(found[place][0] if place in found else None, one) for place, one in enumerate(rejected)]
+        for user_id, one in owners:
+            for address in one.person.addresses.values() if one.consent.refused else ():
+                await self._opt_outs.note(connection, user_id or _NO_USER, one.consent.refused, address)
+        if found:
+            await self._forget({user_id for user_id, _ in found.values()})
+        return owners
+
+    async def _keep_consent(
+        self, connection: Connection, people: Sequence[tuple[UUID | None, _Imported]]
+    ) -> int:
         """Store opt-outs as the users' own choice, and put invalid addresses on the suppression list."""
-        refused = [(user_id, choice) for user_id, one in people for choice in one.consent.refused]
+        refused = [(user_id, choice) for user_id, one in people if user_id for choice in one.consent.refused]
         if refused:
             await self._opt_outs.refuse(connection, refused)
         # These entries never expire: the other service may have stopped sending to the address years ago.
@@ -281,11 +319,13 @@ class ImportStore:
 
 
 async def _overlapping(connection: Connection, rows: Sequence[Row], overlaps: Overlaps) -> list[ImportFault]:
-    people = {row.line: row.person for row in rows if row.person}
+    people = {row.line: row.person for row in rows if row.person and not row.faults}
     # A line can only replace an address if something else identifies its user.
     lines = [line for line, one in people.items() if len(one.addresses) + bool(one.external_id) > 1]
-    found = await find_rows(connection, [people[line] for line in lines], ()) if lines else {}
-    stored = {lines[place]: row for place, row in found.items()}
+    found = await find_ids(connection, [people[line] for line in lines])
+    ids = {lines[place]: user_id for place, (user_id, _) in found.items()}
+    users = {row["id"]: dict(row) for row in await connection.fetch(_ADDRESSES, ids.values())} if ids else {}
+    stored = {line: users.get(user_id) for line, user_id in ids.items()}
     return [one for line, person in people.items() for one in overlaps.notes(line, person, stored.get(line))]
 
 
@@ -294,7 +334,20 @@ def _stored(rows: Sequence[Row], created: int, notes: Sequence[ImportFault]) -> 
     return Stored(created, sum(not row.faults for row in rows) - created, notes)
 
 
-def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
+def _rejected(rows: Sequence[Row]) -> list[_Imported]:
+    return [_Imported(row.person, row.consent, {}) for row in rows if row.person and row.faults]
+
+
+def _only_ids(rejected: Iterable[_Imported]) -> dict[str, _Imported]:
+    """Users with nothing but an id. They keep the opt-outs of lines that have no email address."""
+    return {
+        name: _Imported(NewUser(external_id=name), one.consent, {})
+        for one in rejected
+        if (name := one.person.external_id) and not one.person.email
+    }
+
+
+def _one_each(rows: Iterable[Row]) -> dict[str, _Imported]:
     """Merge the rows of each user in a batch. Later lines replace earlier ones."""
     known: dict[str, _Imported] = {}
     for row in rows:
@@ -303,13 +356,12 @@ def _one_each(rows: Sequence[Row]) -> dict[str, _Imported]:
         key = " ".join(key_of(row.person) or ("line", str(row.line)))
         earlier = known.get(key)
         known[key] = (
-            _Imported(row.person, row.consent, row.readings, not row.faults)
+            _Imported(row.person, row.consent, row.readings)
             if earlier is None
             else _Imported(
                 updated(earlier.person, row.person),
                 earlier.consent | row.consent,
                 {**earlier.readings, **row.readings},
-                earlier.is_accepted or not row.faults,
             )
         )
     return known

@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import AsyncIterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -15,6 +16,7 @@ from tidings.kit.http.spellings import respelled
 from tidings.kit.phone_numbers import is_phone
 from tidings.users.imports.batches import Report, note
 from tidings.users.imports.columns import (
+    IDENTIFYING,
     IGNORED,
     MOST_ABOVE,
     SEPARATORS,
@@ -24,12 +26,12 @@ from tidings.users.imports.columns import (
     refuse_twice,
     with_one_phone,
 )
-from tidings.users.imports.formats import bare_address
+from tidings.users.imports.formats import bare_address, kept_note
 from tidings.users.imports.lines import Line, chained
 from tidings.users.imports.names import FIELDS, PHONE_NAMES, plain
 from tidings.users.imports.phones import ImportedPhones
 from tidings.users.imports.surveys import Table
-from tidings.users.imports.uploads import read_objects, read_table
+from tidings.users.imports.uploads import RowOf, read_objects, read_table
 from tidings.users.readings.dates import date_of, date_since_1970
 from tidings.users.suppressions.rules import PRESUMED_DEAD_LIFETIME, checked_suppression
 
@@ -60,6 +62,7 @@ _REASONS = {
 _REASON_OF = {word: reason for reason, words in _REASONS.items() for word in words.split()}
 _ABOUT_PEOPLE = {SuppressionReason.UNSUBSCRIBE, SuppressionReason.MANUAL}
 """Reasons that apply to both the address and the phone number in a line."""
+_OPT_OUTS = {SuppressionReason.UNSUBSCRIBE, SuppressionReason.COMPLAINT, SuppressionReason.STOPPED}
 _ADDRESS = re.compile(r"[^@\s,;|]+@[^@\s,;|]+")
 _PHONE = re.compile(r"\+[0-9 ()./-]{7,}")
 
@@ -103,8 +106,22 @@ async def read_csv(
     if header:
         header = replace(header, fields=_fields(header.line, header.cells), phones=phone_places(header.cells))
         row_of = partial(_of_cells, phones=phones, reason=reason)
-        async for row in read_table(lines, Table(header, report), row_of=row_of, refuse=_at_fault):
+        table, rescue = Table(header, report), partial(_with_opt_out, row_of=row_of)
+        async for row in read_table(lines, table, row_of=row_of, refuse=_at_fault, rescue=rescue):
             yield row
+
+
+def _with_opt_out(
+    row: SuppressionRow, cells: list[tuple[str, str]], *, row_of: RowOf[SuppressionRow]
+) -> SuppressionRow:
+    """A rejected row with the entries that its recipient has asked for."""
+    needed = {field: cell for field, cell in cells if field in IDENTIFYING}
+    with suppress(msgspec.ValidationError):
+        read = row_of(row.line, [one for one in cells if one[0] in needed or one[0] == "reason"])
+        if entries := [one for one in read.entries if one.reason in _OPT_OUTS]:
+            owner = {field: value for one in entries for field in needed if (value := getattr(one, field))}
+            return replace(row, entries=entries, notes=[kept_note(row.line, owner or needed)])
+    return row
 
 
 async def _with_header(lines: AsyncIterator[Line]) -> AsyncIterator[Line]:

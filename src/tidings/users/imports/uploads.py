@@ -11,15 +11,17 @@ from tidings.kit.errors import FieldFault
 from tidings.kit.http.patterns import in_words
 from tidings.kit.spreadsheets import unmarked
 from tidings.kit.surrogates import without_halves
-from tidings.users.imports.batches import ReadRow
+from tidings.users.imports.batches import ReadRow, note
 from tidings.users.imports.cells import Cells, read_rows
 from tidings.users.imports.columns import ColumnNames
 from tidings.users.imports.lines import TOO_LONG, UNCALCULATED, Chunks, Line, UnreadableImport, read_lines
+from tidings.users.imports.misfits import certain_cells, joins_rows, misfit
 from tidings.users.imports.names import CONSENT, ColumnPart, is_added
 from tidings.users.imports.surveys import Table
 from tidings.users.readings.words import is_always_nothing
 
 Row = TypeVar("Row", bound=ReadRow)
+RowOf = Callable[[int, list[tuple[str, str]]], Row]
 Refuse = Callable[[int, list[FieldFault]], Row]
 """Creates the row for an invalid line."""
 
@@ -32,7 +34,6 @@ _ERROR_VALUE = re.compile(r"#(?:N/A|REF!|NAME\?|VALUE!|DIV/0!|NUM!|NULL!|SPILL!|
 _MARKED_NUMBER = re.compile(r"'(?![0-9]{2}\Z)[-+(]?[0-9][-0-9 ()./]*")
 """A number with the apostrophe that marks it as text, as in Shopify's postcodes. `'68` is a year."""
 _TO_CORRECT = {Adjustment.DROPPED_PHONES, Adjustment.DROPPED_CELLS}
-_TOTAL = re.compile(r"(?:grand )?total:?|sum:?", re.IGNORECASE)
 
 
 async def read_objects(
@@ -63,45 +64,70 @@ async def read_table(
     lines: AsyncIterator[Line],
     table: Table,
     *,
-    row_of: Callable[[int, list[tuple[str, str]]], Row],
+    row_of: RowOf[Row],
     refuse: Refuse[Row],
-    rescue: Callable[[Row, list[tuple[str, str]]], Row] = lambda row, _: row,
+    rescue: Callable[[Row, list[tuple[str, str]]], Row],
 ) -> AsyncIterator[Row | None]:
     """Read the rows below a header. `row_of` gets the cells that are not empty, each with its field.
 
     `rescue` gets each rejected row with those cells, and adds the part that is stored anyway.
     """
 
-    def read(row: Cells) -> Row:
-        if row.fault:
-            return refuse(row.line, [FieldFault(field="$", message=row.fault)])
-        if faults := list(_cell_faults(row, table.header)):
-            return refuse(row.line, faults)
-        try:
-            return row_of(row.line, _filled(row, table.header))
-        except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
-            return refuse(row.line, [shape_fault(error)])
+    def kept_of(row: Cells) -> Row:
+        return rescue(refuse(0, []), _filled(row, table.header))
 
-    async for row in table.rows(_fitting(lines, table.header)):
-        result = None if row is None else read(row)
-        if row and result and result.faults:
-            table.reject(row, result.faults)
-            result = rescue(result, _filled(row, table.header))
-        elif row and result and (lost := [one for one in result.notes if one.kind in _TO_CORRECT]):
-            table.reject(row, lost)
-        yield result
+    async for whole in table.rows(_fitting(lines, table.header)):
+        if whole is None:
+            yield None
+            continue
+        for row in _joined_or_apart(whole, table, kept_of) if whole.apart else [whole]:
+            result = _read(row, table.header, row_of, refuse)
+            if result.faults:
+                table.reject(row, result.faults)
+                result = rescue(result, _filled(row, table.header))
+            elif lost := [one for one in result.notes if one.kind in _TO_CORRECT]:
+                table.reject(row, lost)
+            yield result
+
+
+def _read(row: Cells, header: ColumnNames, row_of: RowOf[Row], refuse: Refuse[Row]) -> Row:
+    if row.fault:
+        return refuse(row.line, [FieldFault(field="$", message=row.fault)])
+    if faults := list(_cell_faults(row, header)):
+        return refuse(row.line, faults)
+    try:
+        return row_of(row.line, _filled(row, header))
+    except (msgspec.DecodeError, UnicodeError, RecursionError) as error:
+        return refuse(row.line, [shape_fault(error)])
+
+
+def _joined_or_apart(row: Cells, table: Table, kept_of: Callable[[Cells], ReadRow]) -> list[Cells]:
+    """A row that seems to join others, with a warning. If that would lose an opt-out, its lines as errors.
+
+    The lines are never accepted on their own: the file is valid CSV, and they may be the text of a note.
+    """
+    message = (
+        f"Quotation marks join lines {row.line} to {row.apart[-1][0]} into one row, but they look like "
+        "separate rows. If they are, remove the quotation marks"
+    )
+    lines = [Cells(number, [], message, cells) for number, cells in row.apart if any(cells)]
+    kept = kept_of(row)
+    if any(one.notes and one != kept for one in map(kept_of, lines)):
+        return lines
+    table.report.adjust(note(Adjustment.JOINED_LINES, row.line, message), len(lines) - 1)
+    return [row]
 
 
 async def _fitting(lines: AsyncIterator[Line], header: ColumnNames) -> AsyncIterator[Cells]:
-    fields = [(one or "").partition("\n")[0] for one in header.fields]
     is_marked = any(map(is_added, header.cells))
-    async for row in read_rows(lines, header.separator, lambda cells: _misfit(cells, header) is None):
-        fault = row.fault or _misfit(row.cells, header)
+    async for row in read_rows(lines, header.separator, lambda cells: misfit(cells, header) is None):
+        fault = row.fault or misfit(row.cells, header)
         cells = list(map(unmarked, row.cells)) if is_marked else row.cells
         if fault:
             yield Cells(row.line, [], fault, row.refused or tuple(cells))
         else:
-            yield Cells(row.line, list(map(_present, fields, cells)))
+            apart = row.apart if joins_rows(row, header) else ()
+            yield Cells(row.line, list(map(_present, header.first_fields, cells)), apart=apart)
 
 
 def _present(field: str, cell: str) -> str:
@@ -133,9 +159,10 @@ def _cell_faults(row: Cells, header: ColumnNames) -> Iterator[FieldFault]:
 
 def _filled(row: Cells, header: ColumnNames) -> list[tuple[str, str]]:
     """The cells with a value, each with its field. Without a mobile number, the next phone column counts."""
+    found = map(_present, header.first_fields, certain_cells(row.refused, header)) if row.fault else row.cells
     cells = {
         place: cell
-        for place, cell in enumerate(row.cells[: len(header.fields)])
+        for place, cell in enumerate(found)
         if cell and not (cell[0] == "#" and (cell == UNCALCULATED or _ERROR_VALUE.fullmatch(cell)))
     }
     filled = [
@@ -177,24 +204,6 @@ async def csv_lines(chunks: Chunks, charset: str | None) -> AsyncIterator[Line]:
                 raise UnreadableImport(line.number, message)
             proven = True
         yield line
-
-
-def _misfit(cells: list[str], header: ColumnNames) -> str | None:
-    """The reason why a row does not fit the header; None if it does."""
-    fields = header.fields
-    if cells == header.cells:
-        return "This line repeats the header"
-    if _TOTAL.fullmatch(next(filter(None, cells), "")):
-        return "This line is the total of the table"
-    # Excel leaves out the separators before empty last cells. A line that was broken looks the same, but has
-    # no address where one should be.
-    ends_early = "email" in fields[: len(cells)] and "@" in cells[fields.index("email")]
-    if any(cells[len(fields) :]) or (len(cells) < len(fields) and not ends_early):
-        return f"This line has {len(cells)} cells, and the header has {len(fields)}"
-    nameless = next(
-        (cell for cell, field in zip(cells, fields, strict=False) if cell and field is None), None
-    )
-    return nameless and f"The column with {nameless!r} has no name in the header"
 
 
 def shape_fault(error: Exception) -> FieldFault:

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from xml.etree.ElementTree import ParseError
 from zipfile import BadZipFile, ZipFile
 
-from tidings.contracts.users.imports import Adjustment
+from tidings.contracts.users.imports import Adjustment, ImportFault
 from tidings.kit.subprocesses.limits import LimitExceeded, ProcessLimits
 from tidings.kit.subprocesses.pool import ProcessPool, open_pool
 from tidings.users.imports.batches import Report, note
@@ -39,7 +39,7 @@ _DAMAGED = (
     "This is not an .xlsx file, or it is damaged or has a password. Save it again as an Excel workbook, or "
     "as “CSV UTF-8”"
 )
-_OF_DAMAGE = (BadZipFile, EOFError, KeyError, ParseError, RuntimeError, ValueError, zlib.error)
+_OF_DAMAGE = (BadZipFile, EOFError, LookupError, ParseError, RuntimeError, ValueError, zlib.error)
 """The errors of a damaged archive. `zipfile` raises RuntimeError for unknown versions and for passwords."""
 _OTHER_FORMATS = {"mimetype": "an OpenDocument file (.ods)", "xl/workbook.bin": "a binary workbook (.xlsb)"}
 """Other formats that are archives too, by a file that they contain."""
@@ -85,7 +85,7 @@ class Workbooks:
             if len(content) > MAX_PACKED:
                 raise TooLargeImport(1, f"An .xlsx file can have up to {MAX_PACKED // 1024**2} MiB")
         try:
-            rows, hidden, padded = await self._pool.run(read_sheet, bytes(content), sheet)
+            rows, notes = await self._pool.run(read_sheet, bytes(content), sheet)
         except LimitExceeded as error:
             raise TooLargeImport(1, _TOO_MANY_CELLS) from error
         except _TooLarge as error:
@@ -94,18 +94,8 @@ class Workbooks:
             raise SheetNeeded(list(error.args)) from error
         except RefusedWorkbook as error:
             raise UnreadableImport(1, str(error)) from error
-        if hidden:
-            message = (
-                "The sheet has rows that are hidden or filtered out, and they are imported too. To leave "
-                "them out, copy the visible rows to a new sheet"
-            )
-            report.adjust(note(Adjustment.HIDDEN_ROWS, hidden[0], message), len(hidden))
-        for column, (row, count) in padded.items():
-            message = (
-                f"The format of column {column} shows zeros before its numbers, but they are imported "
-                "without the zeros. To keep the zeros, save the sheet as “CSV UTF-8”"
-            )
-            report.adjust(note(Adjustment.SHORTENED_CELLS, row, message), count)
+        for warning, count in notes:
+            report.adjust(warning, count)
         for number, text in rows:
             yield Line(number, text) if len(text) <= MAX_LINE else Line(number, "\n", too_long=True)
 
@@ -118,8 +108,8 @@ async def open_workbooks() -> AsyncIterator[Workbooks]:
 
 def read_sheet(
     content: bytes, sheet: str | None
-) -> tuple[list[tuple[int, str]], list[int], dict[str, tuple[int, int]]]:
-    """The numbered lines of a sheet, the numbers of the hidden ones, and `Sheet.padded`."""
+) -> tuple[list[tuple[int, str]], list[tuple[ImportFault, int]]]:
+    """The numbered lines of a sheet, and its adjustments with their counts."""
     from python_calamine import CalamineError, CalamineWorkbook  # noqa: PLC0415 - only this process needs it
 
     try:
@@ -131,22 +121,50 @@ def read_sheet(
             workbook = CalamineWorkbook.from_filelike(BytesIO(content))
             name = _chosen(workbook, sheet)
             source = Sheet(archive, name)
-            errors, hidden, padded = source.errors(), source.hidden_rows(), source.padded()
             cells = workbook.get_sheet_by_name(name)
             rows: list[list[object]] = [list(row) for row in cells.to_python(skip_empty_area=False)]
-            merged = cells.merged_cell_ranges or []
+            _fill_errors(rows, source.errors())
+            _fill_merged(rows, cells.merged_cell_ranges or [])
+            return list(_as_csv(rows)), list(_adjustments(source, rows))
     except (CalamineError, *_OF_DAMAGE) as error:
         if "limit exceeded" in str(error):
             raise _TooLarge(_TOO_MANY_CELLS) from error
         raise RefusedWorkbook(_DAMAGED) from error
+
+
+def _adjustments(source: Sheet, rows: list[list[object]]) -> Iterator[tuple[ImportFault, int]]:
+    """The differences between the rows that are read and the workbook that a person sees."""
+    for name in source.others_with_data():
+        message = f"The sheet {name!r} has data too, and is not imported. If you do not see it, it is hidden"
+        yield note(Adjustment.SKIPPED_SHEETS, 1, message), 1
+    numbers = source.hidden_rows()
+    if hidden := [one for one, row in enumerate(rows, 1) if one in numbers and row.count("") < len(row)]:
+        message = (
+            "The sheet has rows that are hidden or filtered out, and they are imported too. To leave "
+            "them out, copy the visible rows to a new sheet"
+        )
+        yield note(Adjustment.HIDDEN_ROWS, hidden[0], message), len(hidden)
+    unseen = set(source.hidden_columns())
+    for number, row in enumerate(rows if unseen else (), 1):
+        for place, cell in enumerate(row):
+            if place in unseen and cell != "":
+                unseen.remove(place)
+                message = f"The column {_text(cell)[:100]!r} is hidden, but it is read like the others"
+                yield note(Adjustment.HIDDEN_COLUMNS, number, message), 1
+    for column, (number, count) in source.padded().items():
+        message = (
+            f"The format of column {column} shows zeros before its numbers, but they are imported "
+            "without the zeros. To keep the zeros, save the sheet as “CSV UTF-8”"
+        )
+        yield note(Adjustment.SHORTENED_CELLS, number, message), count
+
+
+def _fill_errors(rows: list[list[object]], errors: list[tuple[int, int, str]]) -> None:
     width = len(rows[0]) if rows else 0
     for row, column, text in errors:
         rows += ([] for _ in range(row + 1 - len(rows)))
         rows[row] += [""] * (max(width, column + 1) - len(rows[row]))
         rows[row][column] = text
-    _fill_merged(rows, merged)
-    lines = list(_as_csv(rows))
-    return lines, [number for number, _ in lines if number in hidden], padded
 
 
 def _fill_merged(rows: list[list[object]], merged: list[tuple[tuple[int, int], tuple[int, int]]]) -> None:

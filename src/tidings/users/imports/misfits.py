@@ -1,0 +1,82 @@
+"""Finds rows that do not fit the header, and the cells in them whose column is certain anyway."""
+
+import re
+from collections.abc import Sequence
+
+from tidings.users.imports.cells import UNDECODED, Cells
+from tidings.users.imports.columns import IDENTIFYING, ColumnNames, is_address, is_address_for
+from tidings.users.imports.consent import is_choice
+from tidings.users.imports.names import CONSENT
+
+_TOTAL = re.compile(r"(?:grand )?total:?|sum:?", re.IGNORECASE)
+_WITHOUT_SEPARATORS = IDENTIFYING | CONSENT | {"reason"}
+"""Fields without free text. A separator in their cells is too rare to explain a row of another length."""
+
+
+def misfit(cells: list[str], header: ColumnNames) -> str | None:
+    """The reason why a row does not fit the header; None if it does."""
+    fields = header.fields
+    if reason := _without_data(cells, header):
+        return reason
+    # Excel leaves out the separators before empty last cells. A line that was broken looks the same, but has
+    # no address where one should be.
+    ends_early = "email" in fields[: len(cells)] and "@" in cells[fields.index("email")]
+    if any(cells[len(fields) :]) or (len(cells) < len(fields) and not ends_early):
+        return f"This line has {len(cells)} cells, and the header has {len(fields)}"
+    nameless = next(
+        (cell for cell, field in zip(cells, fields, strict=False) if cell and field is None), None
+    )
+    return nameless and f"The column with {nameless!r} has no name in the header"
+
+
+def certain_cells(refused: Sequence[str], header: ColumnNames) -> list[str]:
+    """The cells of a rejected row by column. A cell is empty if it may belong to another column.
+
+    In a row of another length, each cell after a text may have moved. It is certain if only one of its two
+    places has a suitable value. A guess would be worse than the error, because no import removes an opt-out.
+    """
+    cells = _bare(refused)
+    if _without_data(cells, header):
+        return []
+    certain, shifts, surplus = [], {0}, len(cells) - len(header.fields)
+    for place, field in enumerate(header.first_fields[: len(cells)]):
+        options = {shift: cells[max(0, place + shift)] for shift in shifts}
+        suitable = {shift: one for shift, one in options.items() if len(shifts) == 1 or _suits(field, one)}
+        values = set(suitable.values())
+        certain.append(values.pop() if len(values) == 1 else "")
+        if field == "email" and suitable:
+            shifts = set(suitable)
+        elif field not in _WITHOUT_SEPARATORS:
+            shifts.add(surplus)
+    return certain
+
+
+def joins_rows(row: Cells, header: ColumnNames) -> bool:
+    """Whether several lines of a row look like rows of their own, which two stray quotation marks join."""
+    return sum(_is_row(_bare(cells), header) for _, cells in row.apart) > 1
+
+
+def _is_row(cells: list[str], header: ColumnNames) -> bool:
+    named = list(zip(header.first_fields, cells, strict=False))
+    if len(cells) > 1 and any(field == "email" and is_address(cell) for field, cell in named):
+        return True
+    known = [(field, cell) for field, cell in named if cell and (field in IDENTIFYING or field in CONSENT)]
+    return len(cells) == len(header.fields) and bool(known) and all(_suits(*one) for one in known)
+
+
+def _suits(field: str, cell: str) -> bool:
+    if field in CONSENT:
+        return is_choice(field, cell)
+    return is_address_for(field, cell) if field in {"email", "phone"} else True
+
+
+def _bare(cells: Sequence[str]) -> list[str]:
+    return ["" if UNDECODED in cell else cell.strip('" ') for cell in cells]
+
+
+def _without_data(cells: list[str], header: ColumnNames) -> str | None:
+    if cells == header.cells:
+        return "This line repeats the header"
+    if _TOTAL.fullmatch(next(filter(None, cells), "")) and not any(map(is_address, cells)):
+        return "This line is the total of the table"
+    return None

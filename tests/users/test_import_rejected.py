@@ -1,0 +1,129 @@
+"""A rejected line of an import keeps its opt-out, and changes nothing else."""
+
+from uuid import uuid4
+
+import msgspec
+import pytest
+
+from users.test_import_adjustments import expiries, filled, tried_and_imported
+from users.test_import_consent import ALL, MARKETING, fresh_address, imported, refused, stored
+
+
+async def refused_later(users, address):
+    """The opt-outs of an address after another file, which says nothing about consent, has brought it."""
+    await imported(users, f"email\n{address}")
+    return await refused(users, address)
+
+
+@pytest.mark.parametrize(
+    ("column", "cell"),
+    [
+        ("time zone", "Mars/Olympus"),
+        ("phone", "on request"),
+        ("external_id", "4.9E+11"),
+        ("external_id", "#N/A"),
+        ("name", "x" * 1_000),
+        ("attributes", "{broken"),
+        ("attributes.total", "#REF!"),
+        ("newsletter", "maybe"),
+        ("", "call her"),
+        ("name", "Lovelace, Ada"),
+        ("name", '"Ada'),
+        ("name", '"Big" Ada'),
+    ],
+    ids=lambda value: value[:20],
+)
+@pytest.mark.parametrize("is_known", [True, False])
+async def test_opt_out_of_a_rejected_line_is_stored(users, add_user, column, cell, is_known):
+    """The line is rejected, and its user joins no list, but gets no more emails."""
+    ada, bea, audience = fresh_address(), fresh_address(), f"l-{uuid4().hex}"
+    await users.put(f"/audiences/{audience}", json={"name": audience})
+    if is_known:
+        await add_user(email=ada)
+    content = f"email,unsubscribed,attributes.plan,{column}\n{ada},yes,gold,{cell}\n{bea},no,gold,{cell}"
+    result = await tried_and_imported(users, content, audience=audience)
+    assert [result[name] for name in ("created", "updated", "failed", "opted_out")] == [0, 0, 2, 1]
+    assert result["adjustments"] == {"kept_opt_outs": 1}
+    assert bool(await stored(users, ada)) == is_known
+    assert (await refused_later(users, ada), await stored(users, bea)) == (ALL, None)
+    assert (await stored(users, ada))["attributes"] == {}
+    assert ada not in (await users.get(f"/audiences/{audience}/members")).text
+
+
+@pytest.mark.parametrize("bad", [{"time_zone": "Mars/Olympus"}, {"name": 7}, {"promo_opt_in": False}])
+async def test_opt_out_of_a_rejected_object_is_stored(users, bad):
+    """NDJSON follows the same rule."""
+    ada = fresh_address()
+    content = msgspec.json.encode({"Email": ada, "newsletter": False, **bad})
+    result = await tried_and_imported(users, content, kind="application/x-ndjson", other_columns="ignore")
+    assert (result["failed"], await refused_later(users, ada)) == (1, MARKETING)
+
+
+@pytest.mark.parametrize(
+    ("content", "failed", "expected"),
+    [
+        ('email,name,opt out\n<BEA>,"Bea,no\n<ADA>,Ada,yes\nc@example.com,Cem",no', 3, ALL),
+        ('email,city,opt out\n<ADA>,",yes\n<BEA>,",no', 2, ALL),
+        ('email,city,opt out\n<ADA>,",no\n<BEA>,",yes', 2, []),
+        ('email;opt out;note\n<BEA>;;"new\n\n<ADA>;x;5"', 2, ALL),
+        ('name,email,opt out\n"Bea,<BEA>,no\nAda,<ADA>,yes\nCem",,no', 3, ALL),
+        ('email,name,city,opt out\n<ADA>,"Ada,"Leeds, UK",yes', 1, ALL),
+        ('email,opt out\n"<ADA>,yes', 1, ALL),
+        ("name,email,opt out\nLovelace, Ada,<ADA>,yes", 1, ALL),
+        ("name,email,opt out\nAda,<ADA>,yes,call her", 1, ALL),
+        ("name,email,opt out,city\nAda,<ADA>,yes,,call her", 1, ALL),
+        ("email,name,opt out\n<BEA>,Zoë,no\n<ADA>,Ren\udce9,yes", 1, ALL),
+        ("email,name,vip,opt out\n<ADA>,Lovelace, Ada,yes,no", 1, []),
+        ("email,newsletter,opt out\n<ADA>,no,maybe", 1, MARKETING),
+    ],
+    ids=ascii,
+)
+async def test_opt_out_of_a_damaged_line(users, content, failed, expected):
+    """It counts if its column is certain, and no user is created who could get messages."""
+    content, ada, _ = filled(content)
+    result = await tried_and_imported(users, content.encode(errors="surrogateescape"), other_columns="ignore")
+    assert (result["failed"], await stored(users, ada)) == (failed, None)
+    assert await refused_later(users, ada) == expected
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+async def test_rejected_line_replaces_no_address(users, add_user, is_known):
+    """The user keeps the address, also one from an earlier line, and both addresses have opted out."""
+    name, old, new = uuid4().hex, fresh_address(), fresh_address()
+    if is_known:
+        await add_user(external_id=name, email=old)
+    earlier = "" if is_known else f"{name},{old},,\n"
+    result = await tried_and_imported(
+        users, f"ext id,email,opt out,time zone\n{earlier}{name},{new},yes,Mars"
+    )
+    assert (result["adjustments"], await stored(users, new)) == ({"kept_opt_outs": 1}, None)
+    assert (await refused(users, old), await refused_later(users, new)) == (ALL, ALL)
+
+
+@pytest.mark.parametrize("phone", ["", "<PHONE>"])
+async def test_opt_out_stays_with_the_id(users, phone):
+    """Without a valid email address, the opt-out applies to the one that the id gets later."""
+    files, ada, _ = filled(
+        f"ext id,email,phone,email opt out\n<ID>,ada@,{phone},yes|ext id,email\n<ID>,<ADA>"
+    )
+    for content in files.split("|"):
+        await tried_and_imported(users, content)
+    assert (await refused(users, ada), (await stored(users, ada))["phone"]) == (ALL, None)
+
+
+async def test_opt_out_from_texts_beside_an_unclear_cell(users):
+    """One unclear cell about text messages does not cancel a clear one."""
+    content, ada, _ = filled("email,sms opt out,sms status\n<ADA>,yes,platinum")
+    await imported(users, content, other_columns="ignore")
+    assert [one["channel"] for one in (await stored(users, ada))["opt_outs"]] == ["sms"]
+
+
+@pytest.mark.parametrize(
+    "content", ["email,\n<ADA>,by phone", "email,expires_at\n<ADA>,soon", 'email,note\n<BEA>,"\n<ADA>,"']
+)
+async def test_opt_out_in_a_rejected_suppression(users, content):
+    """A recipient who unsubscribed is on the list, although the line has an error."""
+    content, ada, _ = filled(content)
+    result = await tried_and_imported(users, content, path="suppressions", reason="unsubscribe")
+    assert result["adjustments"] == {"kept_opt_outs": result["failed"]}
+    assert await expiries(users, email=ada) == [None]
