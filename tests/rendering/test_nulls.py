@@ -194,3 +194,32 @@ def test_null_field_with_combining_marks(make_email: Make, field: str) -> None:
     """A null field is an error in any script."""
     with pytest.raises(RenderError, match=rf"`u\.{field}` is null"):
         Renderer().render(RenderedEmail, make_email(f"Hi {{{{ u.{field} }}}}!"), {"u": {field: None}})
+
+
+@pytest.mark.parametrize(
+    "expression",
+    [
+        "'%s'|format(o.n)",
+        "o.f|format(o.n)",
+        "'a'|replace('a', o.n)",
+        "o.n[:1]",
+        "o.n|upper|first",
+        "o.n|pprint",
+    ],
+)
+def test_null_is_not_printed_through_a_filter(make_email: Make, expression: str) -> None:
+    """Neither the word "None" nor a part of it reaches a recipient."""
+    with pytest.raises(RenderError, match=r"`o\.n` is null|a null in `o`"):
+        Renderer().render(RenderedEmail, make_email(f"{{{{ {expression} }}}}"), {"o": {"n": None, "f": "%s"}})
+
+
+def test_slice_of_null_has_no_items(make_email: Make) -> None:
+    """A list that is null can be shortened and reversed."""
+    source = "{% for x in n[:3] + [1] %}{{ x }}{% endfor %} {{ n[:3]|length }}{{ n|reverse|join }}"
+    assert Renderer().render(RenderedEmail, make_email(source), {"n": None}).subject == "1 0"
+
+
+def test_shortened_null_is_empty(make_email: Make) -> None:
+    """`truncate` and `wordwrap` print nothing for null."""
+    template = make_email("a{{ o.n|truncate(length=9) }}{{ o.n|wordwrap }}")
+    assert Renderer().render(RenderedEmail, template, {"o": {"n": None}}).subject == "a"

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tidings.contracts.email import RenderedEmail
 from tidings.contracts.readings import READINGS
-from tidings.rendering import Renderer, RenderError, check_variables
+from tidings.rendering import Renderer, RenderError, TemplateReader, check_variables
 from tidings.rendering.engine import Engine, EngineError
 from tidings.rendering.secrets import secret_paths
 
@@ -26,6 +26,7 @@ VALUES = {
     "floor": "0",
     "number": 17,
     "word": "abc",
+    "sizes": {"10": "9", "9": "10"},
     "lines": [{"price": "10.10"}, {"price": "9.20"}, {"price": 100}],
 }
 
@@ -76,6 +77,20 @@ def render(make_email):
         ("lines|map(attribute='price')|sort(reverse=true)|join(' ')", "100 10.10 9.20"),
         ("[price, fee]|max", "19.90"),
         ("lines|selectattr('price', '>', 10)|list|length", "2"),
+        ("lines|sort(attribute='group,price')|join(' ', attribute='price')", "9.20 10.10 100"),
+        ("[{'g': 'b', 'p': 1}, {'g': 'a', 'p': 2}]|sort(attribute='g,p')|join(attribute='p')", "21"),
+        ("lines|groupby('price')|join(' ', attribute='grouper')", "9.20 10.10 100"),
+        ("(lines|groupby('price')|sort(attribute='grouper')|first).list[0].price", "9.20"),
+        ("sizes|dictsort|map('first')|join(' ')", "9 10"),
+        ("sizes|dictsort(by='value', reverse=true)|map('last')|join(' ')", "10 9"),
+        ("sizes.items()|sort(attribute='1')|map('last')|join(' ')", "9 10"),
+        ("sizes.values()|sum(start=five)", "24"),
+        ("sizes.values()|max", "10"),
+        ("[five, floor]|select('odd')|join", "5"),
+        ("10 is divisibleby five", "True"),
+        ("[one|pluralize, five|pluralize, price|pluralize]|join('/')", "/s/s"),
+        ("word[:one] ~ fee|number(one)", "a5.1"),
+        ("five + one == '6'", "True"),
         ("'★' * five", "★★★★★"),
         ("'paid' if not zero else 'open'", "paid"),
         ("zero or 'free'", "free"),
@@ -130,6 +145,48 @@ def test_number_counts_wherever_it_is_reached(render, source: str) -> None:
     """Statements, macros, partials and defaults keep the meaning."""
     partials = {"parts": "{% macro small(n) %}{{ 'right' if n < 10 }}{% endmacro %}"}
     assert render(source, VALUES | {"nothing": None}, partials=partials) == "right"
+
+
+@pytest.mark.parametrize("other", ["x", None, "0.00"])
+@pytest.mark.parametrize(
+    "way",
+    [
+        "{% set t = a + b %}USE",
+        "{% with t = a + b if a else 0 %}USE{% endwith %}",
+        "{% macro show(t) %}USE{% endmacro %}{{ show(a + b) }}",
+        "{% for t in [a + b] %}USE{% endfor %}",
+        "{% set n = namespace(t=a) %}{% for x in [b] %}{% set n.t = n.t + x %}{% endfor %}{% set t=n.t %}USE",
+        "{% from 'parts' import add %}{% call(t) add(a, b) %}USE{% endcall %}",
+    ],
+)
+def test_sum_of_texts_counts_wherever_it_is_reached(render, way: str, other: str | None) -> None:
+    """The result of `+` is the sum wherever a number is needed, and otherwise the joined text."""
+    use = "{{ t|currency('EUR') }} {{ t > 99 }} {{ [t, t + b]|sum }} {{ t * 2 }} {{ 'tel:' + t }} {{ t[:2] }}"
+    source = way.replace("USE", use) + "{% if other %}{% endif %}"
+    partials = {"parts": "{% macro add(a, b) %}{{ caller(a + b) }}{% endmacro %}"}
+    assert (
+        render(source, {"a": "20", "b": "5", "other": other}, partials=partials)
+        == "€25.00 False 55 50 tel:205 20"
+    )
+
+
+@pytest.mark.parametrize(
+    ("source", "warns"),
+    [
+        ("{{ a + b }}", True),
+        ("{{ 'EUR ' ~ (o['a'] + o.b|default(0)) if a }}", True),
+        ("{% set t = a + b %}{% with x = 1, u = t %}{{ u }}{% endwith %}", True),
+        ("{% set n = namespace(t=a) %}{% set n.t = n.t + b %}{{ n.t }}", True),
+        ("{% set n = namespace(t=0) %}{% set n.t = n.t + b %}{{ n.t }}", False),
+        ("{% set t = a + b %}{{ t|currency('EUR') }} {{ '%.2f'|format(t) }} {{ 'x' if t }}", False),
+        ("{{ a + 1 }} {{ a + ' ' + b }} {{ a * 2 + b }} {{ a|int + b }} {{ (a + b)|join }}", False),
+        ("{% for x in a + b %}{{ x }} {{ loop.index + c }}{% endfor %}", False),
+    ],
+)
+def test_sum_that_may_be_joined_gets_a_warning(make_email, source: str, *, warns: bool) -> None:
+    """Publishing warns if only the author knows whether `+` should add or join."""
+    warnings = TemplateReader(make_email(text=source).forms).warnings()
+    assert any("prints the result of `+`" in one.message for one in warnings) == warns
 
 
 @pytest.mark.parametrize("expression", ["order.total > 1", "1 == order.total", "order.total or 1"])

@@ -49,6 +49,17 @@ def text_of(template, person=PERSON):
         ("{{ 'a' if person.since > '2026-10-01' and person.paid in [1, 2] }}", "a"),
         ("{{ 'a' if 'beta' in person.tags and 'vip' not in person.tags }}", "a"),
         ("{% for tag in person.tags %}[{{ tag }}]{% endfor %}{{ person.tags|length }}", "[vips][beta]2"),
+        (
+            "{{ person.tags[:4] }} {{ person.tags[:1]|join }} {{ person.tags|reverse|first }}",
+            "vips vips beta",
+        ),
+        ("{{ {person.vip: 1}['FALSE'] }} {{ [person.vip] == ['FALSE'] }}", "1 True"),
+        ("{{ [person.since, '2026-10-01']|max }} {{ ['x', person.vip]|sort|first }}", "11/5/2026 FALSE"),
+        ("{{ [person.city, person.vip, 'FALSE']|reject('none')|select('string')|unique|join }}", "FALSE"),
+        (
+            "{% for n, g in [person, {'total': 9}]|groupby('total') %}{{ n }}:{{ g|length }};{% endfor %}",
+            "9:1;1.250,50:1;",
+        ),
         ("{{ person.tags.split(',')[0] }}", "vips"),
         (
             "{{ person.city|default('x') }} {{ person.city or 'y' }} {{ 'z' if person.city is not defined }}",

@@ -7,8 +7,9 @@ from typing import Any, Literal
 
 from minijinja import Environment, TemplateError
 
+from tidings.rendering.aggregates import AGGREGATE_FILTERS
 from tidings.rendering.filters import FilterError, LocalFilters, text
-from tidings.rendering.meaning import ENGINE_TESTS, FILTERS, PREFIX, OperatorError
+from tidings.rendering.meaning import ENGINE_TESTS, FILTERS, PREFIX, CarriersNeeded, OperatorError
 from tidings.rendering.tags import NAME
 from tidings.rendering.values import NullError
 
@@ -83,7 +84,7 @@ class Engine:
             undefined_behavior=undefined,
             keep_trailing_newline=True,
             finalizer=self._budget.spend,
-            filters={**self._filters.by_name(), "text": text, **FILTERS},
+            filters={**self._filters.by_name(), "text": text, **FILTERS, **AGGREGATE_FILTERS},
             tests=ENGINE_TESTS,
             path_join_callback=_own_partial,
         )
@@ -124,6 +125,7 @@ class Engine:
 
         Raises:
             EngineError: a value is missing or invalid, or a limit is exceeded.
+            CarriersNeeded: `operators` must change the source for cells.
         """
         self._budget.left = MAX_OUTPUT
         self._filters.use(locale)
@@ -141,7 +143,7 @@ class Engine:
             raise EngineError(str(error), kind="BadValue") from error
         except TemplateError as error:
             raise _explain(error) from error
-        except (KeyboardInterrupt, SystemExit, MemoryError, RecursionError):
+        except (CarriersNeeded, KeyboardInterrupt, SystemExit, MemoryError, RecursionError):
             raise
         except BaseException as error:  # raised by a method of a value, or by a panic in the engine
             raise EngineError(f"a value is not valid: {error}", kind="BadValue") from error

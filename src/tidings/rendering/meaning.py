@@ -9,7 +9,7 @@ import operator
 import re
 from collections.abc import Callable, Mapping
 from fractions import Fraction
-from functools import partial, reduce
+from functools import partial
 from math import isinf
 from typing import Any, Final
 
@@ -30,38 +30,29 @@ TESTS: Final = {
     **dict.fromkeys(("ge", ">="), ">="),
     "in": "in",
 }
-AGGREGATES: Final[Mapping[str, Callable[..., Any]]] = {"sum": sum, "min": min, "max": max, "sort": sorted}
-SUM: Final = "sum"
-"""The sign for a `+` whose result must be a number, so that it never joins texts."""
 ORDER: Final = frozenset({"<", "<=", ">", ">="})
 FORMATS: Final = frozenset({"currency", "number", "percent"})
-OF_NUMBERS: Final = frozenset({"round", "abs", "odd", "even", "divisibleby"})
+OF_NUMBERS: Final = frozenset({"round", "abs", "odd", "even", "divisibleby", "filesizeformat"})
 
 # The uses of a carrier, by the name of a filter or test. All others get its text.
-_OF_DATES: Final = {"date", "time", "datetime"}
-_OF_VALUES: Final = {*FORMATS, *OF_NUMBERS, "int", "float", "bool", "true", "false", "none", "filesizeformat"}
+OF_DATES: Final = {"date", "time", "datetime"}
+_OF_VALUES: Final = {*FORMATS, *OF_NUMBERS, "int", "float", "bool", "true", "false", "none", "integer"}
 _OF_LISTS: Final = {
-    *AGGREGATES,
+    *("sum", "min", "max", "sort", "reverse", "zip", "chain"),
     *("join", "length", "count", "first", "last", "list", "unique", "batch", "slice", "groupby", "in"),
     *("map", "select", "reject", "selectattr", "rejectattr"),
 }
-_NOT_FOR_NULL: Final = {*FORMATS, *_OF_DATES, "round", "abs", "length", "count", "first", "last"}
-_KEEP_NULL: Final = {*_OF_VALUES, *_OF_LISTS, "tojson", "pprint", "text", "is"}
+_NOT_FOR_NULL: Final = {*FORMATS, *OF_DATES, "round", "abs", "length", "count", "first", "last"}
+_KEEP_NULL: Final = {*_OF_VALUES, *_OF_LISTS, "tojson", "text", "truncate", "wordwrap", "is"}
 
 _NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]{0,99})((?:\.[0-9]{1,100})?(?:[eE][+-][0-9]{1,3})?)")
 _ZERO: Final = re.compile(rb'"-?0[.eE][0+-]')
 _EQUALITY: Final = {"==": operator.eq, "!=": operator.ne}
 _COMPARISONS: Final = {**_EQUALITY, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _DIVISIONS: Final = {"/": operator.truediv, "//": operator.floordiv, "%": operator.mod}
-_ARITHMETIC: Final = {
-    "+": operator.add,
-    SUM: operator.add,
-    "-": operator.sub,
-    "*": operator.mul,
-    **_DIVISIONS,
-}
-_OF_TEXTS: Final = {**_COMPARISONS, "+": "{}{}".format, SUM: "{}{}".format}
-_ENGINE: Final = Environment(undefined_behavior="strict")
+_ARITHMETIC: Final = {"+": operator.add, "-": operator.sub, "*": operator.mul, **_DIVISIONS}
+_OF_TEXTS: Final = {**_COMPARISONS, "+": "{}{}".format}
+ENGINE: Final = Environment(undefined_behavior="strict")
 
 
 class OperatorError(ValueError):
@@ -71,6 +62,16 @@ class OperatorError(ValueError):
         line, _, names = place.partition(" ")
         super().__init__(f"{names}: {message}" if names else message)
         self.line = int(line) if line else None
+
+
+class CarriersNeeded(Exception):
+    """The result of an operator is a carrier, but the source was not changed for carriers."""
+
+
+class _Joined(Cell):
+    """The result of `+` for texts of whole numbers. It prints as both texts, and counts as their sum."""
+
+    __slots__ = ()
 
 
 def number_of(value: object) -> int | Fraction | None:
@@ -88,7 +89,7 @@ def number_of(value: object) -> int | Fraction | None:
 def as_number(value: object = None) -> object:
     """A text that is a number as that number, and other values unchanged."""
     number = number_of(value) if isinstance(value, str) else None
-    return value if number is None else _plain(number)
+    return value if number is None else for_engine(number)
 
 
 def may_have_zeros(encoded: bytes) -> bool:
@@ -99,16 +100,17 @@ def may_have_zeros(encoded: bytes) -> bool:
 def for_use(value: object, use: str) -> object:
     """The value that a cell or a marked null has for a filter or test. Other values stay as they are."""
     if use in {"default", "d"}:  # `default(none)`, which asks for null
-        return None if _is_null(value) else value
+        return None if is_null(value) else value
     if isinstance(value, Null):
         if use in _NOT_FOR_NULL:
             raise NullError(value)
         return None if use in _KEEP_NULL else str(value)
     if not isinstance(value, Cell):
         return value
-    if use in _OF_VALUES or (use == "text" and _is_null(value)):
+    is_empty_list = use in {"text", "tojson"} and value_of(value) == []
+    if use in _OF_VALUES or is_empty_list or (use == "text" and is_null(value)):
         return value_of(value)
-    if use in _OF_DATES:
+    if use in OF_DATES:
         return value.reading.get("date", str(value))
     return items_of(value) if use in _OF_LISTS else str(value)
 
@@ -130,13 +132,14 @@ def _is_carrier(value: object, depth: int = 0) -> bool:
     return isinstance(value, Cell | Null)
 
 
-def _is_null(value: object) -> bool:
+def is_null(value: object) -> bool:
+    """Whether a value is null, its mark, or a cell that means nothing."""
     return value is None or isinstance(value, Null) or (isinstance(value, Cell) and value_of(value) is None)
 
 
 def _default(value: object = None, other: object = "", lax: bool = False) -> object:  # noqa: FBT001, FBT002 - as the engine calls `default`
     """Works like `default`, but also replaces null. As `0.00` does, a cell counts as its text for `lax`."""
-    if _is_null(value) or (lax and not for_use(value, "string")):
+    if is_null(value) or (lax and not for_use(value, "string")):
         return NO_DEFAULT if other is None else other
     return value
 
@@ -148,11 +151,44 @@ def _truth(value: object) -> object:
     return 0 if isinstance(number, Fraction) and not number else value
 
 
+def _count(value: object = None) -> object:
+    """A value for `pluralize`, which would count the characters of a text, and rejects decimals."""
+    number = number_of(value)
+    return for_use(value, "length") if number is None else int(number == 1)
+
+
+def _add(left: object, right: object, place: str, *, carriers: bool) -> object:
+    """The result of `+` for two variables, which may be amounts or the parts of a phone number."""
+    first, second = (
+        number_of(one if isinstance(one, _Joined) else str(one)) if isinstance(one, str | Cell) else None
+        for one in (left, right)
+    )
+    if not isinstance(first, int) or not isinstance(second, int) or type(left) is type(right) is Cell:
+        return _operate(left, right, "+", place)
+    if not carriers:
+        raise CarriersNeeded
+    return _Joined(f"{left}{right}", {"number": first + second})
+
+
+def _sliced(carrier: Cell | Null, text: str, items: list[str]) -> object:
+    """A slice, given that of the `text` and that of the `items`. Its use decides which one counts."""
+    if isinstance(carrier, Null):
+        return Cell(str(carrier), {"tags": []})
+    return Cell(text, {"tags": items}) if "tags" in carrier.reading else "".join(items)
+
+
+def _passes(value: object, test: str, *arguments: object) -> object:
+    """The result of one of the engine's tests, for `select` and the like."""
+    given = [None if isinstance(one, Null) else for_use(one, test) for one in (value, *arguments)]
+    value, *rest = map(as_number, given) if test in OF_NUMBERS else given
+    return ENGINE.eval_expr(f"value is {test}(*rest)", value=value, rest=rest)
+
+
 def _operate(left: Any, right: Any, sign: str, place: str = "", *, quoted: bool = False) -> object:  # noqa: ANN401 - templates pass anything
     """The result of an operator. `quoted`: the author wrote one of the values as a text."""
     _check_given(left, place)
     _check_given(right, place)
-    if sign in ORDER and (_is_null(left) or _is_null(right)):
+    if sign in ORDER and (is_null(left) or is_null(right)):
         return False
     if sign == "in":
         right = for_use(right, "in")
@@ -165,7 +201,7 @@ def _operate(left: Any, right: Any, sign: str, place: str = "", *, quoted: bool 
         return _OF_TEXTS[sign](left, right)
     first, second = number_of(left), number_of(right)
     if first is not None and second is not None and (second or sign not in _DIVISIONS):
-        return _plain((_COMPARISONS.get(sign) or _ARITHMETIC[sign])(first, second))
+        return for_engine((_COMPARISONS.get(sign) or _ARITHMETIC[sign])(first, second))
     if sign == "*" or sign in _DIVISIONS:  # such as "★" * rating
         left, right = as_number(left), as_number(right)
     return _by_engine(left, right, sign, place)
@@ -179,7 +215,8 @@ def _beside(value: object, sign: str, other: object, *, quoted: bool) -> object:
         return for_use(value, "is")
     if sign in ORDER and "date" in value.reading:
         return value.reading["date"]
-    if not isinstance(other, str) or sign not in _OF_TEXTS:
+    is_its_sum = isinstance(value, _Joined) and sign in _EQUALITY and number_of(value) == number_of(other)
+    if not isinstance(other, str) or sign not in _OF_TEXTS or is_its_sum:
         return value_of(value)
     is_text = sign in _EQUALITY or (quoted and sign == "+") or None in {number_of(value), number_of(other)}
     # A cell that is written as its number follows the rules for such texts: it may be a postcode.
@@ -190,8 +227,8 @@ def _stay_texts(left: str, sign: str, right: str, *, quoted: bool) -> bool:
     if sign in _EQUALITY or sign not in _OF_TEXTS:
         return sign in _EQUALITY
     first, second = number_of(left), number_of(right)
-    # Whole numbers may be the parts of a phone number, or a postcode and the start of one.
-    may_be_codes = isinstance(first, int) and isinstance(second, int) and (quoted or sign == "+")
+    # Whole numbers may be a postcode and the start of one.
+    may_be_codes = isinstance(first, int) and isinstance(second, int) and quoted
     return first is None or second is None or may_be_codes
 
 
@@ -212,45 +249,9 @@ def _by_engine(left: object, right: object, sign: str, place: str) -> object:
     if sign in ORDER and isinstance(left, str) != isinstance(right, str):
         raise OperatorError("a text that is not a number can only be ordered with another text", place)
     try:
-        return _ENGINE.eval_expr(f"left {'+' if sign == SUM else sign} right", left=left, right=right)
+        return ENGINE.eval_expr(f"left {sign} right", left=left, right=right)
     except TemplateError as error:
         raise OperatorError(error.detail or "invalid operation", place) from error
-
-
-def _needs_meaning(items: object = None, attribute: object = None, **_: object) -> bool:
-    """Whether a list has only numbers and nulls, and the engine would misunderstand some of them."""
-    keys = [_field(item, attribute) for item in items] if isinstance(items, list | tuple) else []
-    others = [key for key in keys if type(key) not in {int, float}]
-    return bool(others) and all(_is_null(key) or number_of(key) is not None for key in others)
-
-
-def _aggregate(name: str, items: list[object], attribute: object = None, **named: object) -> object:
-    def key(item: object) -> int | Fraction:
-        return number_of(_field(item, attribute)) or 0
-
-    if not _needs_meaning(items, attribute):
-        named |= {} if attribute is None else {"attribute": attribute}
-        return _ENGINE.eval_expr(f"items|{name}(**named)", items=items, named=named)
-    nulls = [item for item in items if _is_null(_field(item, attribute))]
-    numbers = [item for item in items if not _is_null(_field(item, attribute))]
-    if name == SUM and nulls:
-        if isinstance(null := _field(nulls[0], attribute), Null):
-            raise NullError(null)
-        lacking = f"`{attribute}`" if attribute else "a value"
-        raise OperatorError(
-            f"sum: an item lacks {lacking}. To count it as 0, write map(attribute=…, default=0)"
-        )
-    if name == SUM:
-        return _plain(sum(map(key, items), number_of(named.get("start")) or 0))
-    if name != "sort":
-        return AGGREGATES[name](numbers or nulls, key=key)
-    ordered = sorted(numbers, key=key, reverse=bool(named.get("reverse")))
-    return ordered + nulls if named.get("reverse") else nulls + ordered
-
-
-def _field(item: object, attribute: object) -> object:
-    names = [] if attribute is None else str(attribute).split(".")
-    return reduce(lambda one, name: one.get(name) if isinstance(one, dict) else None, names, item)
 
 
 def _check_given(value: object, place: str = "") -> None:
@@ -258,7 +259,8 @@ def _check_given(value: object, place: str = "") -> None:
         raise OperatorError(f"`{value[1:]}` is undefined", place.partition(" ")[0])
 
 
-def _plain(number: object) -> object:
+def for_engine(number: object) -> object:
+    """A number in a type that the engine knows."""
     return float(number) if isinstance(number, Fraction) else number
 
 
@@ -266,14 +268,16 @@ FILTERS: Final[Mapping[str, Callable[..., object]]] = {
     f"{PREFIX}operate": _operate,
     f"{PREFIX}truth": _truth,
     f"{PREFIX}number": as_number,
-    f"{PREFIX}numbers": _needs_meaning,
+    f"{PREFIX}count": _count,
+    f"{PREFIX}add": _add,
+    f"{PREFIX}sliced": _sliced,
     f"{PREFIX}for": _all_for_use,
     DEFAULT: _default,
-    **{f"{PREFIX}{name}": partial(_aggregate, name) for name in AGGREGATES},
 }
 ENGINE_TESTS: Final[Mapping[str, Callable[..., Any]]] = {
     f"{PREFIX}carrier": _is_carrier,
-    f"{PREFIX}nothing": lambda value: isinstance(value, Cell) and _is_null(value),
-    f"{PREFIX}none": _is_null,
+    f"{PREFIX}nothing": lambda value: isinstance(value, Cell) and is_null(value),
+    f"{PREFIX}passes": _passes,
+    f"{PREFIX}none": is_null,
     **{f"{PREFIX}{name}": partial(_operate, sign=sign) for name, sign in TESTS.items()},
 }

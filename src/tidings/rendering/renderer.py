@@ -16,10 +16,11 @@ from tidings.rendering.engine import Engine, EngineError, null_error
 from tidings.rendering.faults import Fault, RenderError, UnfitResult
 from tidings.rendering.fitting import fitted
 from tidings.rendering.locales import format_locale, pick_locale
-from tidings.rendering.meaning import may_have_zeros
-from tidings.rendering.operators import Present, with_meaning
+from tidings.rendering.meaning import CarriersNeeded, may_have_zeros
+from tidings.rendering.operators import Present
 from tidings.rendering.plaintext import text_of_finished
 from tidings.rendering.readings import cells_in, without_readings
+from tidings.rendering.rewriting import with_meaning
 from tidings.rendering.source import PROVIDED, escaped, path_to, uses_partials
 from tidings.rendering.values import (
     METHODS,
@@ -27,6 +28,7 @@ from tidings.rendering.values import (
     Nulls,
     Watched,
     asks_for_members,
+    has_part_of_mark,
     nulls_in,
     watched_for_nulls,
     with_members,
@@ -152,8 +154,8 @@ class _Variant(NamedTuple):
         source = with_null_defaults(source) if self.nulls else source
         return source if self.present is None else with_meaning(source, self.present)
 
-    def with_marks(self) -> "_Variant":
-        return _Variant(self.nulls, (self.present or Present())._replace(marks=True))
+    def having(self, **present: bool) -> "_Variant":
+        return _Variant(self.nulls, (self.present or Present())._replace(**present))
 
 
 _UNCHANGED = _Variant(nulls=False, present=None)
@@ -245,25 +247,32 @@ class _Filling(msgspec.Struct, frozen=True):
         Raises:
             EngineError: a value is missing, null or invalid, or a limit is exceeded.
         """
-        name = form.compiled(self.engine, field_name, self.variant)
         if self.nulls is None:
-            return self.engine.render(name, self.values, self.locale)
+            return self._render(form, field_name, self.variant)
         try:
-            text = self.engine.render(name, self.values, self.locale)
+            text = self._render(form, field_name, self.variant)
         except EngineError:
             self._check_nulls(form, field_name, self.nulls)  # it names a null that caused the error
             raise
         if field_name not in form.may_be_empty:
-            self._check_nulls(form, field_name, self.nulls)
+            self._check_nulls(form, field_name, self.nulls, text)
         if (null := self.nulls.shown_in(text)) is not None:
             raise null_error(NullError(null))
         return text
 
-    def _check_nulls(self, form: _Form, field_name: str, nulls: Nulls) -> None:
+    def _render(self, form: _Form, field_name: str, variant: _Variant) -> str:
+        try:
+            return self.engine.render(
+                form.compiled(self.engine, field_name, variant), self.values, self.locale
+            )
+        except CarriersNeeded:
+            return self._render(form, field_name, variant.having(cells=True))
+
+    def _check_nulls(self, form: _Form, field_name: str, nulls: Nulls, shown: str | None = None) -> None:
         """Render a field with marks, and raise the error for the first null that it prints or cannot use."""
         if not (marks := nulls.marked(form.watched_in(field_name))):
             return
-        name = form.compiled(self.engine, field_name, self.variant.with_marks())
+        name = form.compiled(self.engine, field_name, self.variant.having(marks=True))
         try:
             text = self.engine.render(name, {**self.values, **marks}, self.locale)
         except EngineError as error:
@@ -272,6 +281,9 @@ class _Filling(msgspec.Struct, frozen=True):
             return  # the rendering with nulls decides about other errors
         if (null := nulls.shown_in(text)) is not None:
             raise null_error(NullError(null))
+        if shown is not None and has_part_of_mark(text, shown):
+            names = " or ".join(f"`{one}`" for one in marks)
+            raise EngineError(f"a null in {names} is printed. Give it a value, or a `default`", kind="Null")
 
 
 def _compile(engine: Engine, template: CompiledTemplate, channel: Channel, locale: str) -> _Form:

@@ -14,8 +14,9 @@ from tidings.rendering.expressions import VariableUse
 from tidings.rendering.faults import Fault
 from tidings.rendering.merge_tags import merge_tags
 from tidings.rendering.mistakes import explained, unnoticed_mistake
-from tidings.rendering.operators import lines_without_meaning
+from tidings.rendering.rewriting import lines_without_meaning
 from tidings.rendering.samples import sample_for
+from tidings.rendering.sums import line_of_open_sum
 from tidings.rendering.tags import readable
 from tidings.rendering.usage import uses_in
 
@@ -150,7 +151,7 @@ class TemplateReader:
     def warnings(self, locales: Mapping[Channel, str] | None = None) -> Iterator[RenderWarning]:
         """Warnings about text that was written for another service or library, and has another meaning here.
 
-        Others are about tags that are too complex for `operators`. With `locales`, only one locale of each
+        Others are about tags whose values can lose their meaning. With `locales`, only one locale of each
         channel is read.
         """
         for field in self._fields:
@@ -166,6 +167,12 @@ class TemplateReader:
                 message = (
                     f"a tag in line {lines[0]} of the {field.name} ({field.locale}) is too complex to read "
                     "nulls, imported cells and numbers in texts correctly. Split it with `set`"
+                )
+                yield RenderWarning(code="not_compiled", field=field.path, message=message)
+            if line := line_of_open_sum(field.source):
+                message = (
+                    f"line {line} of the {field.name} ({field.locale}) prints the result of `+`, which is "
+                    '205 for the texts "20" and "5". To add, write `(a + b)|number`. To join, write `a ~ b`'
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
 

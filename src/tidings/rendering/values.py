@@ -28,7 +28,7 @@ _MEMBER = re.compile(rf"\.(?:{'|'.join(sorted(METHODS))})\b(?!\s*+\()")
 # Noncharacters (Unicode, section 23.7), which no filter changes and no text contains.
 _BEGIN, _END = "\ufdd0", "\ufdd1"
 _BEGIN_IN_URL = quote(_BEGIN)
-_MARK = re.compile(f"(?:{_BEGIN}|{_BEGIN_IN_URL})(\\d+)(?:{_END}|{quote(_END)})")
+_MARK = re.compile(f"(?:{_BEGIN}|{_BEGIN_IN_URL})(\\d{{1,9}})(?:{_END}|{quote(_END)})")
 
 _DEFAULTS = re.compile(rf"{STRING}|(\|\s*)(?:default|d)\b(?!\s*\(\s*none\s*\))", re.DOTALL | re.IGNORECASE)
 _LETTER = r"[\w\x80-\U0010ffff]"  # `\w` lacks the combining marks of scripts such as Devanagari
@@ -91,7 +91,7 @@ class Nulls:
     def shown_in(self, text: str) -> Null | None:
         """The null of the first mark in a text."""
         found = (_BEGIN in text or _BEGIN_IN_URL in text) and _MARK.search(text)  # the pattern is slow
-        return self._found[int(found[1])] if found else None
+        return self._found[int(found[1])] if found and int(found[1]) < len(self._found) else None
 
     def _marked_fields(self, fields: Mapping[str, Any], prefix: str, depth: int) -> dict[str, Any]:
         """The fields that contain nulls, with marks instead."""
@@ -112,6 +112,11 @@ class Nulls:
             return type(value)({**value, **marks}) if marks else value
         items = [self._mark(item, f"{path}[{number}]", depth + 1) for number, item in enumerate(value)]
         return items if any(new is not old for new, old in zip(items, value, strict=True)) else value
+
+
+def has_part_of_mark(marked: str, text: str) -> bool:
+    """Whether filters have cut a mark, as `upper|first` does. `text` then has a part of the word "None"."""
+    return any(sign in marked and sign not in text for sign in (_BEGIN, _END))
 
 
 def _differ(marked: object, value: object, fields: set[str] | None) -> bool:

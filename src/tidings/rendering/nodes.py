@@ -1,0 +1,81 @@
+"""Parsed expressions of `operators`, and the code that chooses between the engine and `meaning` for them."""
+
+import re
+from collections.abc import Sequence
+from typing import Final, Literal, NamedTuple
+
+from tidings.rendering.meaning import MISSING, PREFIX
+from tidings.rendering.tags import NAME, STRING
+
+PATH: Final = re.compile(r"[^|(){}\"'\\]+")
+_CALL: Final = re.compile(rf"{STRING}|(?:\||\bis\b(?:\s++not\b)?)\s*+{NAME}|(\.?{NAME}|[])])\s*+\(|{NAME}")
+OF_TEXT: Final = frozenset(dir(str))
+_READERS: Final = {f".{method}" for method in (*OF_TEXT, "get", "items", "keys", "values")}
+_NO_EFFECT: Final = {"", "and", "or", "not", "in", "if", "else", "range", "dict", *_READERS}
+LONGEST: Final = 20_000
+"""The limit for a changed expression. Some parts are written several times, and they can be nested."""
+
+
+Kind = Literal["number", "digits", "text", "other", "unknown"]
+
+
+class Node(NamedTuple):
+    """An expression: its new `code`, and what the source alone tells about its value.
+
+    `digits` is a number in quotation marks. `is_open`: a filter after it needs brackets.
+    `is_bare`: its value is not a carrier.
+
+    A calculation chooses between its `plain` code and that for texts, `meant`, by the conditions in `inputs`.
+    """
+
+    code: str
+    kind: Kind = "unknown"
+    is_open: bool = False
+    plain: str = ""
+    meant: str = ""
+    inputs: tuple[str, ...] = ()
+    is_bare: bool = False
+
+    def closed(self) -> str:
+        """The code in a form that a filter can follow."""
+        return f" ({self.code})" if self.is_open else self.code
+
+    def operand(self) -> str:
+        """The code for a value of a filter, which gets the name of a missing value."""
+        if self.meant:
+            return self.meant
+        name = self.code.strip() if PATH.fullmatch(self.code) else "(...)"
+        return self.closed() + (f'|default("{MISSING}{name}")' if self.kind == "unknown" else "")
+
+
+def has_effect(code: str) -> bool:
+    """Whether code must run only once, as `loop.changed(x)` or a macro must."""
+    return not _NO_EFFECT.issuperset(_CALL.findall(code))
+
+
+def calculation(plain: str, meant: str, inputs: Sequence[str], kind: Kind) -> Node:
+    """An expression that is `meant` if one of the conditions holds, and otherwise `plain`."""
+    unique = tuple(dict.fromkeys(inputs))
+    if not unique:
+        return Node(plain, kind, is_open=True)
+    is_meant = " or ".join(unique)
+    code = f" ({meant})" if has_effect(is_meant) else f" ({meant} if {is_meant} else {plain})"
+    if len(code) > LONGEST:
+        raise OverflowError
+    return Node(code, kind, plain=plain, meant=meant, inputs=unique, is_bare=True)
+
+
+def converted(node: Node, name: str) -> Node:
+    """An expression that goes through a filter of `meaning` if it has a text."""
+    meant = f"{node.operand()}|{PREFIX}{name}"
+    return calculation(node.plain or node.code, meant, conditions(node, "string"), node.kind)
+
+
+def conditions(node: Node, test: str) -> tuple[str, ...]:
+    """The conditions under which the engine would misunderstand a value."""
+    return node.inputs or (() if node.kind == "number" else (f"{node.closed()} is {test}",))
+
+
+def joined(nodes: list[Node]) -> str:
+    """The code of several nodes in a row."""
+    return "".join(node.code for node in nodes)

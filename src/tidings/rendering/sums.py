@@ -1,0 +1,71 @@
+"""Finds a `+` that may add or join: both sides are variables, and the result is printed without a format."""
+
+import re
+from typing import Final
+
+from tidings.rendering.meaning import FORMATS, OF_NUMBERS
+from tidings.rendering.tags import NAME, STRING, codes
+
+_TOKEN: Final = re.compile(rf"{STRING}|\d[\w.]*+|(?:\|\s*+)?{NAME}(?:\.{NAME})*+|[=!<>]=|\S", re.DOTALL)
+_DECIDING: Final = {*FORMATS, *OF_NUMBERS, "int", "float", "sum", "length", "count", "join"}
+_COUNTING: Final = {"-", "*", "/", "%", "<", ">", "<=", ">=", "==", "!=", "is", "if"}
+_SEPARATORS: Final = {",", ":", "=", "~", "if", "else", "or", "and", "in"}
+_NUMBER_FORMAT: Final = re.compile(r"%[-+#.0-9]*+[df]")
+_ASSIGNMENT: Final = re.compile(r"\s*+(?:set|with|for)\s++([\w.]++)\s*+(?:=|in(?=\s*+\[))\s*+(.*)", re.DOTALL)
+_FURTHER: Final = re.compile(r"(?:,|^namespace\()\s*+(\w++)\s*+=(?!=)")
+# What is known about a value, from harmless to doubtful.
+_CERTAIN, _VARIABLE, _SUM = range(3)
+
+
+class _Brackets:
+    """The state of one level of brackets: the finished expressions, and the terms of the current one."""
+
+    def __init__(self) -> None:
+        self.worst = _CERTAIN
+        self.terms = [_CERTAIN]
+        self.counts = False
+
+    def end(self) -> None:
+        """End the current expression."""
+        is_certain = self.counts or _CERTAIN in self.terms
+        known = _CERTAIN if is_certain else _SUM if len(self.terms) > 1 else self.terms[0]
+        self.worst, self.terms, self.counts = max(self.worst, known), [_CERTAIN], False
+
+
+def _read(code: str, names: dict[str, int]) -> int:
+    levels = [_Brackets()]
+    for word in _TOKEN.findall(code):
+        level = levels[-1]
+        if word in _SEPARATORS:
+            level.end()
+        if word in _COUNTING or _NUMBER_FORMAT.search(word):
+            level.counts = True
+        elif word == "+":
+            level.terms.append(_CERTAIN)
+        elif word in "([{":
+            levels.append(_Brackets())
+        elif word in ")]}" and len(levels) > 1:
+            levels.pop().end()
+            levels[-1].terms[-1] = max(levels[-1].terms[-1], level.worst)
+        elif word[0] == "|" and word[1:].strip() in _DECIDING:
+            level.counts = True
+        elif word[0].isidentifier() and word not in _SEPARATORS and not word.startswith("loop."):
+            level.terms[-1] = names.get(word, _VARIABLE)
+    levels[0].end()
+    return levels[0].worst
+
+
+def line_of_open_sum(source: str) -> int | None:
+    """The first line that prints such a result, or passes it to a macro. `set` is followed."""
+    names = dict[str, int]()
+    for begin, written in codes(source):
+        code = written.strip("+-")
+        if source.startswith("{{", begin):
+            if (names or "+" in code) and _read(code, names) == _SUM:
+                return source.count("\n", 0, begin) + 1
+        elif found := _ASSIGNMENT.match(code):
+            owner = f"{found[1]}." if found[2].startswith("namespace") else ""
+            parts = [found[1], *_FURTHER.split(found[2])]
+            for name, value in zip(parts[::2], parts[1::2], strict=True):
+                names[owner + name] = _read(value, names)
+    return None
