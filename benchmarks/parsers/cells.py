@@ -48,6 +48,10 @@ SHAPES: dict[str, Shape] = {
     "empty rows": _file(lambda scale: "email,name\n" + ",\n" * 3_000 * scale),
     "empty lines above the header": _file(lambda scale: "\n" * 2_000 * scale + "email\n"),
     "unclosed quotation marks": _file(lambda scale: "email\n" + 'a,"x\n' * 500 * scale),
+    "rows between stray quotation marks": _file(
+        lambda scale: 'email,opt out,note\na@example.com,,"\n' + "b@example.com,x,\n" * 200 * scale + '"'
+    ),
+    "stray quotation marks in a line": _file(lambda scale: "email,name\n" + ' "a"b,' * 2_000 * scale),
     "different columns": _wide("c{}"),
     "columns with one name": _wide("c"),
     "columns for phone numbers": _wide("phone"),

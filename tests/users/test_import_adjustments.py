@@ -104,6 +104,9 @@ async def test_line_without_id_or_address_is_counted(users, phone):
         ("Name,Contact,Channel\nBea,,Email\nAda,<ADA>,Post", ["Contact=email"], 2),
         ("Number,Contact,Channel\n1,<BEA>,Email\n2,<ADA>,Post", ["Contact=email"], 2),
         ("<BEA>,Bea,Mobile\n<ADA>,Ada,Post", ["#1=email"], 2),
+        ("Number,Email,2024\n1,,Mobile\n2,<ADA>,3", [], 1),
+        ('"Email\nAddress","Opt\nout",Name\n<ADA>,no,Ada', [], 1),
+        ('Name;"Last\r\nseen";Email\r\nAda;May;<ADA>', [], 1),
         ("<PHONE>,Ada", ["#1=phone"], 1),
     ],
 )

@@ -10,7 +10,7 @@ from functools import cached_property
 
 from tidings.contracts.readings import FIRST_NAME, LAST_NAME
 from tidings.users.imports.cells import split
-from tidings.users.imports.lines import Line, UnreadableImport, chained
+from tidings.users.imports.lines import MAX_LINE, Line, UnreadableImport, chained
 from tidings.users.imports.names import (
     ATTRIBUTE,
     CONSENT,
@@ -41,6 +41,8 @@ _SEPARATOR_LINE = re.compile(r'"?sep=(.)"?\s*', re.IGNORECASE)
 _VALUE = re.compile(r"[-+\d ()./]+")
 """A number, a date or a phone number. It suggests that its line has data, and is not the header."""
 _PHONE = re.compile(r"'?\+?(?:[- ()./]*+\d){7,15}")
+_LABEL_CELLS = 2
+"""A label above the header has a name and a value."""
 _ALSO_VALUES = {"email", "phone"}
 """Fields whose names are also usual in data, such as `Mobile` below `Preferred contact`."""
 _PARTS: dict[str, str] = {ColumnPart.GIVEN_NAME: FIRST_NAME, ColumnPart.FAMILY_NAME: LAST_NAME}
@@ -132,6 +134,11 @@ def is_address_for(field: str | None, cell: str) -> bool:
     return is_address(cell) if field == "email" else field == "phone" and bool(_PHONE.fullmatch(cell))
 
 
+def is_contact(cell: str) -> bool:
+    """Whether a cell looks like an email address or an international phone number."""
+    return is_address(cell) or (cell.startswith("+") and is_address_for("phone", cell))
+
+
 def suggestions(cells: Sequence[str], examples: Sequence[Collection[str]]) -> dict[int, str]:
     """A correction for the first unknown column with addresses, if no known column has them."""
     if "email" not in map(field_of, cells):
@@ -173,14 +180,17 @@ async def first_header(
         if latest and any(map(is_address_for, latest.fields, _split(line, latest.separator))):
             header = latest
             break
-        cells, separator = best_split(line, separators, name)
+        if latest is None:
+            _join_wrapped(seen, separators, name)
+        cells, separator = best_split(seen[-1] if line.text.strip() else line, separators, name)
         this = ColumnNames(cells, list(map(name, cells)), separator, line.number, above=seen[:-1])
         fields = {field for field in this.fields if field and field not in CONSENT}
         has_values = any(is_address(one) or _VALUE.fullmatch(one) for one in cells)
-        if fields & IDENTIFYING and fields - _ALSO_VALUES and not has_values:
+        opens_table = len(seen) == 1 and sum(map(bool, cells)) > _LABEL_CELLS
+        if fields & IDENTIFYING and (fields - _ALSO_VALUES or opens_table) and not has_values:
             header = this
             break
-        is_data = has_values and fields <= _ALSO_VALUES and not this.fields[0]
+        is_data = any(map(is_contact, cells)) and fields <= _ALSO_VALUES and not this.fields[0]
         latest = this if fields else latest
         header = header or (this if fields and not is_data else None)
         if seen and line.number - seen[0].number >= MOST_ABOVE:
@@ -188,6 +198,15 @@ async def first_header(
     if header is None and seen:
         raise NoHeader(seen, f"The file has no header, such as {hint}")
     return header, chained(seen[len(header.above) + 1 :] if header else [], lines)
+
+
+def _join_wrapped(seen: list[Line], separators: str, name: Names) -> None:
+    """Make one line of the last ones if they are a header with line breaks inside quoted names."""
+    odd = [place for place, line in enumerate(seen) if line.text.count('"') % 2]
+    if len(odd) > 1 and odd[-1] == len(seen) - 1:
+        joined = Line(seen[odd[-2]].number, "".join(line.text for line in seen[odd[-2] :]))
+        if len(joined.text) <= MAX_LINE and any(map(name, best_split(joined, separators, name)[0])):
+            seen[odd[-2] :] = [joined]
 
 
 def best_split(line: Line, separators: str, name: Names) -> tuple[list[str], str]:
@@ -200,7 +219,8 @@ def _split(line: Line, separator: str) -> list[str]:
     try:
         return split(line.text, separator)
     except csv.Error:
-        return [line.text.strip()]
+        # The open beginning of a name, as in `"Email`, is not a whole name.
+        return [] if line.text.count('"') == 1 else [line.text.strip()]
 
 
 def _fields(line: int, cells: Sequence[str], others: OtherColumns) -> list[str | None]:

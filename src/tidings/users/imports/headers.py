@@ -18,8 +18,7 @@ from tidings.users.imports.columns import (
     OtherColumns,
     best_split,
     first_header,
-    is_address,
-    is_address_for,
+    is_contact,
     suggestions,
     with_fields,
 )
@@ -120,7 +119,7 @@ def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
     The header is above the first address, and unlike a title, it fills nearly all columns.
     """
     splits = [best_split(line, SEPARATORS, str) for line in lines]
-    first = next((place for place, (cells, _) in enumerate(splits) if any(map(_is_contact, cells))), None)
+    first = next((place for place, (cells, _) in enumerate(splits) if any(map(is_contact, cells))), None)
     filled = [sum(map(bool, cells)) for cells, _ in splits]
     row = filled.index(max(filled)) if first is None else first
     cells, separator = splits[row]
@@ -130,10 +129,6 @@ def _guessed(lines: Sequence[Line]) -> tuple[ColumnNames, int]:
             return ColumnNames(names, [], separator, line.number, above=lines[:place]), place + 1
     numbered = [_NUMBERED.format(place + 1) for place in range(len(cells))]
     return ColumnNames(numbered, [], separator, lines[row].number, above=lines[:row]), row
-
-
-def _is_contact(cell: str) -> bool:
-    return is_address(cell) or (cell.startswith("+") and is_address_for("phone", cell))
 
 
 def _corrected(header: ColumnNames, corrections: Corrections, others: OtherColumns) -> list[str | None]:
