@@ -20,7 +20,7 @@ async def test_importing_a_file(stack: Stack, tmp_path: Path) -> None:
     async def run(path: Path, *words: str) -> tuple[int, str]:
         return await run_command("users", "import", str(path), *words, "--home", str(stack.home))
 
-    assert "add --other-columns attributes." in (await run(file))[1]
+    assert "add --other-columns attributes." in (await run(file, "--encoding", "cp1252"))[1]
     assert "--encoding windows-1252" in (await run(file, "--column", "1=ignore"))[1]
     options = ("--column", "number=external_id", "--audience", tag)
     code, shown = await run(file, *options, "--encoding", "cp1252", "--dry-run")
