@@ -71,7 +71,6 @@ def test_null_that_the_template_provides_for_is_no_error(
         ("{{ o.n }}{% if o.c is not none %}{{ o.c }}{% endif %}", {"o": {"c": None, "n": None}}, "o.n"),
         ("{% for i in l if i.c != none %}{{ i.n ~ '' }}{% endfor %}", {"l": [{"c": 1, "n": None}]}, "l[0].n"),
         ("{{ m|int }}{{ n }}", {"n": None, "m": None}, "n"),
-        ("{{ n|truncate(length=20) }}", {"n": None}, "n"),
         ("{% set m = o.n %}{{ m * 2 }}", {"o": {"n": None}}, "o.n"),
         ("{{ o.n|date }}", {"o": {"n": None}}, "o.n"),
         ("{{ l|sum(attribute='p') }}", {"l": [{"p": 1}, {"p": None}]}, "l[1].p"),

@@ -80,3 +80,10 @@ def test_forgotten_partials_are_compiled_again(make_email: Make) -> None:
         email.subject for _ in range(3) for t in templates if (email := renderer.render(RenderedEmail, t, {}))
     ]
     assert subjects == ["a", "b", "c"] * 3
+
+
+def test_with_keeps_a_set_inside_its_partial(make_email: Make) -> None:
+    """A `set` in a partial changes the template's variable, unless the `include` is inside `with`."""
+    source = "{% with %}{% include 'sign' %}{% endwith %}{{ name }} {% include 'sign' %}{{ name }}"
+    template = make_email(text=source, partials={"sign": "{% set name = 'Team' %}"})
+    assert Renderer().render(RenderedEmail, template, {"name": "Ada"}).text == "Ada Team"
