@@ -167,6 +167,8 @@ def test_ordinary_text_is_made_only_once(html: str) -> None:
 
 MARKUP = st.sampled_from(
     ["a", " ", "{{ url }}", "<br>", "<p>b</p>", "<td>c</td>", "<div>", "</div>", "<li>d", "<b>e</b>"]
+) | st.sampled_from(
+    ["1", "{{ 2 }}", "<small>3</small>", "<i style='display:block'>4</i>", "<i style='margin:1px'>5</i>"]
 )
 BLOCKS = [
     "{% if yes %}@{% endif %}",

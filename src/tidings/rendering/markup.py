@@ -99,3 +99,13 @@ def pieces(source: str) -> Iterator[Piece]:
 def prints_markup(source: str) -> bool:
     """Whether a template tag can print elements or entities, as a macro or `safe` does."""
     return any(_UNESCAPED.search(tag) for tag in TAGS.findall(source))
+
+
+def is_sheet(piece: Piece) -> bool:
+    """Whether the piece is a style sheet for all media."""
+    return piece.kind == "raw" and piece.name == "style" and all(map(_is_for_all_media, piece.attributes()))
+
+
+def _is_for_all_media(attribute: Attribute) -> bool:
+    media = {each.strip().lower() for each in attribute.text.split(",")}
+    return attribute.name not in {"", "media"} or (attribute.name == "media" and bool(media & {"", "all"}))

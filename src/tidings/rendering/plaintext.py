@@ -1,41 +1,41 @@
 """Generates a text form from HTML, for readers and email programs that do not show HTML."""
 
 import re
-from collections.abc import Mapping
+from collections import Counter
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
+from functools import cache
 from html import unescape
 
+from tidings.rendering.appearance import Gap, Look, Sheet, look_of, look_varies
 from tidings.rendering.list_marks import Item, ItemList
-from tidings.rendering.markup import VOID, Piece, names, pieces, prints_markup
+from tidings.rendering.markup import VOID, Piece, is_sheet, names, pieces, prints_markup
 from tidings.rendering.tags import TAGS, Statement, is_statement
+from tidings.rendering.text_writer import TextWriter
 
 _APART = names("blockquote dl figure h1 h2 h3 h4 h5 h6 ol p pre table ul")
 _ON_ITS_LINE = names(
-    "address article aside body center dd div dt fieldset footer form header hr html li main nav section"
-    " tbody tfoot thead tr"
+    "address article aside body caption center dd details div dt fieldset figcaption footer form header hr"
+    " html legend li main nav option section summary tbody tfoot thead tr"
 )
-_UNSEEN = names("head template")
-_HIDDEN = re.compile(
-    r"(?<![\w-])(?:display\s*:\s*none|visibility\s*:\s*hidden|(?:max-height|opacity)\s*:\s*0(?![\d.]))",
-    re.IGNORECASE,
-)
-"""How emails hide the preview text, which email programs show beside the subject."""
-_LINES_KEPT = re.compile(r"white-space\s*:\s*(?:pre|break-spaces)", re.IGNORECASE)
+_ENDED_BY = {
+    "p": _APART | _ON_ITS_LINE | names("td th"),
+    "li": names("li"),
+    "tr": names("tr"),
+    **dict.fromkeys(("dd", "dt"), names("dd dt")),
+    **dict.fromkeys(("td", "th"), names("td th tr")),
+}
+"""Elements that need no end tag, and the start tags that end them."""
 _FIRST_BREAK = re.compile(r"(<pre\b[^<>]*+>)\r?\n", re.IGNORECASE)
 _BRACE = '{{ "{" }}'
-_STRUCK = names("del s strike")
 _SCRIPTS = {
-    "sup": str.maketrans("0123456789+-=()", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁼⁽⁾"),
+    "super": str.maketrans("0123456789+-=()", "⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻⁼⁽⁾"),
     "sub": str.maketrans("0123456789+-=()", "₀₁₂₃₄₅₆₇₈₉₊₋₌₍₎"),
 }
 _INVISIBLE = str.maketrans("", "", "\u00ad\u034f\u200b\u2060\ufeff")
 """Characters that allow a line break inside a word, or that fill up the preview text."""
-_SPACES_GO = re.compile(r"white-space\s*:\s*pre-line", re.IGNORECASE)
-_STYLE_VARIES = re.compile(r"(?:^|;|%\})\s*+\{\{|(?:display|visibility)\s*+:[^;:{]*+\{", re.IGNORECASE)
 _READ = names("alt hidden href style")
 """The attributes that change the text, apart from the numbers of lists."""
-_JOINED, _SPACE, _LINE = range(3)
-"""How far the next word is from the one before."""
 
 
 def text_from_html(html: str) -> tuple[str, bool]:
@@ -45,9 +45,11 @@ def text_from_html(html: str) -> tuple[str, bool]:
     become their `alt`. Expressions and statements do not change. They must not contain signs that trim white
     space.
     """
-    reader = _Reader()
     at = 0
     html = _FIRST_BREAK.sub(r"\1", html)  # as browsers do
+    sheets = (piece.text for piece in pieces(html) if is_sheet(piece)) if "<style" in html.lower() else ()
+    # In finished HTML, the braces of the rules have become entities.
+    reader = _Reader(Sheet(sheet.replace("&#123;", "{ ") for sheet in sheets))
     for piece in pieces(html):
         reader.text(html[at : piece.begin])
         if piece.kind == "tag":
@@ -68,98 +70,31 @@ def text_of_finished(html: str) -> str:
     return text_from_html(html.replace("{", "&#123;"))[0].replace(_BRACE, "{")
 
 
-@dataclass(slots=True)
-class _Block:
-    """An open `if` or `for`, with the number of `texts` before it, and the elements that are open around it.
+@dataclass(slots=True, eq=False)
+class _Element:
+    """An open element, with what its content inherits. `selectors` are the bits of the `Sheet`."""
 
-    The gaps are those before it, after its branches, and that its first word needs.
-    """
-
-    texts: int
-    elements: object
-    gap_before: int
-    gap_after: int = _LINE
-    gap_needed: int = _JOINED
-    has_else: bool = False
-
-
-class _Writer:
-    """Writes text. White space is only written once text or a statement follows it.
-
-    Line breaks before a statement are not repeated after it. So the break between list items ends up inside
-    the loop that creates them, and the blank line before the list stays outside. The text is not `exact` if
-    that joins words or lines on some way through the statements.
-    """
-
-    def __init__(self) -> None:
-        self.parts: list[str] = []
-        self.exact = True
-        self._texts = 0
-        self._blocks: list[_Block] = []
-        self._gap = _LINE  # the least that any way has written since the last text
-        self._breaks = 0  # requested
-        self._broken = 0  # written since the last text
-        self._space = False
-
-    def space(self) -> None:
-        self._space = True
-
-    def line_break(self) -> None:
-        self._breaks += 1
-
-    def apart(self, breaks: int) -> None:
-        self._breaks, self._space = max(self._breaks, breaks), False
-
-    def text(self, text: str) -> None:
-        self.statement(text)
-        self._texts, self._broken, self._gap = self._texts + 1, 0, _JOINED
-
-    def statement(self, tag: str) -> None:
-        if self._texts and self._breaks > self._broken:
-            self.parts.append("\n" * (self._breaks - self._broken))
-            self._broken, self._gap = self._breaks, _LINE
-        elif self._texts and self._space and not self._broken:
-            self.parts.append(" ")
-            self._gap = max(self._gap, _SPACE)
-        elif self._breaks or self._space:
-            self._rely_on(_LINE if self._breaks else _SPACE)
-        self._breaks, self._space = 0, False
-        self.parts.append(tag)
-
-    def branch(self, word: str, elements: object) -> None:
-        """Follow the statement that begins with `word`. Each branch must leave the same `elements` open."""
-        if word in {"if", "for"}:
-            self._blocks.append(_Block(self._texts, elements, self._gap))
-        elif word in {"elif", "else", "endif", "endfor"} and self._blocks:
-            block = self._blocks[-1]
-            block.gap_after = min(block.gap_after, self._gap)
-            block.has_else |= word == "else"
-            self.exact &= elements == block.elements
-            self.exact &= word != "endfor" or block.gap_needed <= block.gap_after
-            self._gap = block.gap_before
-            if word.startswith("end"):
-                self._blocks.pop()
-                self._gap = block.gap_after if block.has_else else min(block.gap_after, block.gap_before)
-
-    def _rely_on(self, gap: int) -> None:
-        self.exact &= gap <= self._gap
-        for block in self._blocks:
-            if block.texts == self._texts:
-                block.gap_needed = max(block.gap_needed, gap)
+    name: str
+    look: Look
+    selectors: int = 0
+    unseen: bool = False
+    struck: bool = False
+    script: str = ""
+    white_space: str = ""
 
 
 class _Reader:
     """Converts elements into white space, marks and addresses."""
 
-    def __init__(self) -> None:
-        self._out = _Writer()
+    def __init__(self, sheet: Sheet) -> None:
+        self._out = TextWriter()
+        self._sheet = sheet
+        self._look_of = cache(look_of)
+        self._open = [_Element("", look_of("", ""))]
+        self._open_names = Counter[str]()
         self._loops = 0
-        self._unseen: list[str] = []
-        self._as_written: list[str] = []  # what is open since an element whose lines count
-        self._spaces_go = False
         self._branches = 0
         self._lists: list[ItemList] = []
-        self._scripts: list[str] = []
         self._links: list[tuple[str, int]] = []
 
     def written(self) -> str:
@@ -168,48 +103,49 @@ class _Reader:
         return "".join(self._out.parts).strip() + "\n"
 
     def is_exact(self) -> bool:
-        return self._out.exact
+        return self._out.exact and not self._sheet.varies
 
     def text(self, source: str) -> None:
-        text = unescape(source).translate(_INVISIBLE)
-        if self._scripts:
-            text = text.translate(_SCRIPTS[self._scripts[-1]])
-        if self._unseen or not text:
+        text, inside = unescape(source).translate(_INVISIBLE), self._open[-1]
+        if inside.unseen or not text:
             return
-        if self._as_written:
-            self._lines(text)
-            return
-        if text[0].isspace():
-            self._out.space()
-        words = " ".join(text.split())
-        if words:
-            self._out.text(_plain(words))
-            if text[-1].isspace():
-                self._out.space()
+        if inside.script:
+            text = text.translate(_SCRIPTS[inside.script])
+        if inside.white_space.startswith(("pre", "break-spaces")):
+            self._lines(text, self._words if inside.white_space == "pre-line" else self._as_written)
+        else:
+            self._words(text)
 
-    def _lines(self, text: str) -> None:
-        *lines, last = text.replace("\r\n", "\n").replace("\xa0", " ").split("\n")
+    def _lines(self, text: str, write: Callable[[str], None]) -> None:
+        *lines, last = text.replace("\xa0", " ").split("\n")
         for line in lines:
-            if shown := self._line(line).rstrip():
-                self._out.text(_plain(shown))
+            write(line.rstrip())
             self._out.line_break()
-        if shown := self._line(last):
-            self._out.text(_plain(shown))
+        write(last)
 
-    def _line(self, line: str) -> str:
-        return " ".join(line.split()) if self._spaces_go else line
+    def _words(self, text: str) -> None:
+        if text[:1].isspace():
+            self._out.space()
+        self._as_written(" ".join(text.split()))
+        if text[-1:].isspace():
+            self._out.space()
+
+    def _as_written(self, text: str) -> None:
+        if text:
+            self._out.text(_plain(text))
 
     def tag(self, tag: str) -> None:
+        inside = self._open[-1]
         if is_statement(tag):
             self._out.statement(tag)
             word = Statement(tag).word
             self._loops += {"for": 1, "endfor": -1}.get(word, 0)
             self._branches += {"if": 1, "endif": -1}.get(word, 0)
-            modes = bool(self._unseen), bool(self._as_written), len(self._lists), len(self._scripts)
-            self._out.branch(word, (modes, self._links[-1:]))
-        elif tag.startswith("{{") and not self._unseen:
-            if self._scripts:  # 19<sup>{{ cents }}</sup> is not 1999
-                self._out.text("^" if self._scripts[-1] == "sup" else "_")
+            self._out.branch(word, (inside, len(self._lists), self._links[-1:]))
+        elif tag.startswith("{{") and not inside.unseen:
+            if inside.script:  # 19<sup>{{ cents }}</sup> is not 1999
+                self._out.text("^" if inside.script == "super" else "_")
+                self._out.exact = False
             self._out.text(tag)
 
     def statements(self, source: str) -> None:
@@ -220,18 +156,38 @@ class _Reader:
     def start(self, piece: Piece) -> None:
         given = {attribute.name: attribute.text for attribute in piece.attributes()}
         if piece.name == "body":
-            self._unseen.clear()  # it ends a head that was never closed
-        if "{" in piece.head and not self._unseen and _text_varies(piece.head, given):
+            self.end("head")
+        while piece.name in _ENDED_BY.get(self._open[-1].name, ()):
+            self._close()
+        parent, element = self._open[-1], self._element(piece.name, given)
+        if "{" in piece.head and not parent.unseen and _text_varies(piece.head, given, self._sheet):
             self._out.exact = False
-        hidden = "hidden" in given or _HIDDEN.search(given.get("style", ""))
-        if not (self._unseen or hidden or piece.name in _UNSEEN):
+        if piece.name not in VOID:
+            self._open.append(element)
+            self._open_names[piece.name] += 1
+        if not element.unseen:
+            self._out.separate(Gap.EDGE if piece.name == "img" else element.look.before)
+            self._out.separate(parent.look.between)
             self._seen(piece, given)
-        elif piece.name not in VOID:
-            self._unseen.append(piece.name)
+            if element.struck and not parent.struck:
+                self._out.text("~~")
+
+    def _element(self, name: str, given: Mapping[str, str]) -> _Element:
+        parent = self._open[-1]
+        style, selectors = self._sheet.style_of(name, given, parent.selectors)
+        look = self._look_of(name, f"{style};{given.get('style', '')}")
+        return _Element(
+            name,
+            look,
+            selectors,
+            unseen=parent.unseen or look.hidden or "hidden" in given,
+            struck=parent.struck or (look.struck and name not in VOID),
+            script=look.align if look.align in _SCRIPTS and look.before < Gap.SPACE else parent.script,
+            white_space=look.white_space or parent.white_space,
+        )
 
     def _seen(self, piece: Piece, given: Mapping[str, str]) -> None:
         self._space_around(piece.name)
-        self._keep_lines(piece.name, given.get("style", ""))
         match piece.name:
             case "br":
                 self._out.line_break()
@@ -246,40 +202,30 @@ class _Reader:
                 self._lists.append(ItemList(piece.name == "ol", given, self._loops, self._branches))
             case "li":
                 self._item(given.get("value", ""))
-            case "sup" | "sub":
-                self._scripts.append(piece.name)
-            case name if name in _STRUCK:
-                self._out.text("~~")
             case "td" | "th":
                 self._out.space()
 
     def end(self, name: str) -> None:
-        if self._unseen:
-            if name in self._unseen:
-                while self._unseen.pop() != name:
-                    pass
-            return
-        if name in self._as_written:
-            while self._as_written.pop() != name:
-                pass
-        if name == "a" and self._links:
-            self._address(*self._links.pop())
-        elif name in {"ol", "ul"} and self._lists:
-            self._end_list()
-        elif name in self._scripts:
-            self._scripts.remove(name)
-        elif name in _STRUCK:
-            self._out.text("~~")
-        self._space_around(name)
+        while self._open_names[name] and self._open[-1].name != name:
+            self._close()
+        if not self._open[-1].unseen:
+            if name == "a" and self._links:
+                self._address(*self._links.pop())
+            elif name in {"ol", "ul"} and self._lists:
+                self._end_list()
+        if self._open_names[name]:
+            self._close()
+        elif not self._open[-1].unseen:
+            self._space_around(name)
 
-    def _keep_lines(self, name: str, style: str) -> None:
-        if name in VOID:
-            return
-        if not self._as_written and (name == "pre" or _LINES_KEPT.search(style)):
-            self._spaces_go = bool(_SPACES_GO.search(style))
-            self._as_written.append(name)
-        elif self._as_written:
-            self._as_written.append(name)
+    def _close(self) -> None:
+        element, parent = self._open.pop(), self._open[-1]
+        self._open_names[element.name] -= 1
+        if not element.unseen:
+            if element.struck and not parent.struck:
+                self._out.text("~~")
+            self._out.separate(max(element.look.after, parent.look.between))
+            self._space_around(element.name)
 
     def _space_around(self, name: str) -> None:
         nested = name in {"ol", "ul"} and self._lists
@@ -315,12 +261,12 @@ class _Reader:
             self._out.text(f"({shown})")
 
 
-def _text_varies(head: str, given: Mapping[str, str]) -> bool:
-    """Whether the template tags in a start tag can hide the element, or choose between its attributes."""
+def _text_varies(head: str, given: Mapping[str, str], sheet: Sheet) -> bool:
+    """Whether the template tags in a start tag can change its look, or choose between its attributes."""
     if "" in given and ("{{" in head or not _READ.isdisjoint(given)):
         return True
-    style = given.get("style", "")
-    return bool(_STYLE_VARIES.search(style) or ("{%" in style and _HIDDEN.search(style)))
+    chosen = (name for name, value in given.items() if "" in given or "{" in value)
+    return any(map(sheet.selects_by, chosen)) or look_varies(given.get("style", ""))
 
 
 def _template(source: str) -> str:

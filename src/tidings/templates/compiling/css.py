@@ -13,7 +13,7 @@ from html.parser import HTMLParser
 
 from css_inline import CSSInliner, InlineError
 
-from tidings.rendering.markup import Attribute, Piece, pieces, prints_markup
+from tidings.rendering.markup import Attribute, Piece, is_sheet, pieces, prints_markup
 from tidings.rendering.tags import TAGS
 from tidings.templates.compiling.tags import Tokens
 from tidings.templates.compiling.varying_css import (
@@ -50,7 +50,8 @@ def inline_css(source: str, sheet: str | None = None) -> str:
         NestedTooDeep: it has more than `MAX_DEPTH` elements inside one another.
     """
     found = list(pieces(source))
-    sheets = [piece.text for piece in found if _is_sheet(piece)] if sheet is None else [sheet]
+    own = [piece.text for piece in found if is_sheet(piece) and "{%" not in piece.text]
+    sheets = own if sheet is None else [sheet]
     if not any(sheets):
         return source
     tokens = Tokens(source + "".join(sheets))
@@ -125,20 +126,6 @@ def _selects_differently(attribute: Attribute) -> bool:
         or (attribute.name in _SELECTED_BY and bool(tags))
         or (attribute.name != "style" and any(tag.startswith("{%") for tag in tags))
     )
-
-
-def _is_sheet(piece: Piece) -> bool:
-    return (
-        piece.kind == "raw"
-        and piece.name == "style"
-        and all(_is_for_all_media(attribute) for attribute in piece.attributes())
-        and not any(tag.startswith("{%") for tag in TAGS.findall(piece.text))
-    )
-
-
-def _is_for_all_media(attribute: Attribute) -> bool:
-    media = {each.strip().lower() for each in attribute.text.split(",")}
-    return attribute.name not in {"", "media"} or (attribute.name == "media" and bool(media & {"", "all"}))
 
 
 def _styled(piece: Piece, style: str, tokens: Tokens) -> tuple[int, int, str]:
