@@ -4,7 +4,6 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, auto
-from typing import Literal
 from uuid import UUID
 
 import asyncpg
@@ -14,7 +13,6 @@ from tidings.contracts.keys import ApiKey
 from tidings.contracts.scopes import ROLE_SCOPES, Role, Scope
 from tidings.gateway.access.credentials.secrets import Secret
 from tidings.kit.audit.store import record
-from tidings.kit.auth import Principal
 from tidings.kit.database import Connection, Database
 from tidings.kit.ids import now
 
@@ -28,17 +26,6 @@ class Holder:
     sandbox: bool
     ends_at: datetime | None
     senders: tuple[str, ...]
-
-    def principal(self, kind: Literal["api_key", "session"]) -> Principal:
-        """The caller who shows this key, or a session of it."""
-        return Principal(
-            owner=str(self.id),
-            kind=kind,
-            scopes=self.scopes,
-            sandbox=self.sandbox,
-            ends_at=self.ends_at,
-            senders=self.senders,
-        )
 
 
 class Revocation(Enum):

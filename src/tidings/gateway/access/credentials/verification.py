@@ -1,6 +1,7 @@
 """Checks API keys and access tokens."""
 
 from datetime import datetime
+from typing import Literal
 from uuid import UUID
 
 import msgspec
@@ -9,13 +10,14 @@ from cachetools import TTLCache
 
 from tidings.gateway.access.credentials.secrets import (
     SECRET_CLAIM,
+    SESSION_PREFIX,
     SecretSeal,
     digest_of,
     secret_of,
 )
 from tidings.gateway.access.credentials.store import Holder, KeyStore
 from tidings.kit.access_tokens import AccessTokens, Claims, principal_of
-from tidings.kit.auth import Principal
+from tidings.kit.auth import KeyCheck, Principal
 from tidings.kit.batching import Batcher
 from tidings.kit.errors import Unauthenticated, Unavailable
 from tidings.kit.ids import new_id, now
@@ -39,14 +41,29 @@ class KeyChecks:
         self._ids: Batcher[UUID, Holder | None] = Batcher(store.holders_by_id)
         self._uses: dict[UUID, datetime] = {}
 
-    async def check(self, key: str) -> Principal | None:
-        """The caller with this key; None if it is unknown, revoked or expired.
+    async def check(self, credential: str, *, check_session: KeyCheck) -> Principal | None:
+        """The caller with this API key or session, which look alike; None if it is unknown or has ended.
 
         Raises:
-            Unavailable: the database is not responding, and the key was not checked recently.
+            Unavailable: the database is not responding, and the credential was not checked recently.
         """
-        holder = await self.holder_of_secret(digest_of(key))
-        return None if holder is None else holder.principal("api_key")
+        if credential.startswith(SESSION_PREFIX):
+            return await check_session(credential)
+        return await self.caller_with(digest_of(credential), "api_key")
+
+    async def caller_with(self, digest: bytes, kind: Literal["api_key", "session"]) -> Principal | None:
+        """The caller who shows the key with this secret, or a session of it."""
+        key = await self.holder_of_secret(digest)
+        if key is None:
+            return None
+        return Principal(
+            owner=str(key.id),
+            kind=kind,
+            scopes=key.scopes,
+            sandbox=key.sandbox,
+            ends_at=key.ends_at,
+            senders=key.senders,
+        )
 
     async def holder_of_secret(self, digest: bytes) -> Holder | None:
         """The key with this secret; None if the secret is unknown or replaced, or the key has ended."""

@@ -2,6 +2,7 @@
 
 import secrets
 from datetime import timedelta
+from functools import partial
 from uuid import UUID
 
 from cachetools import TTLCache
@@ -42,6 +43,8 @@ class SessionChecks:
         self._people = people
         self._keys = keys
         self._api_keys = api_keys
+        self.check = partial(api_keys.check, check_session=self._check_session)
+        """Checks a session or an API key."""
         self._lifetime = lifetime
         self._known: TTLCache[bytes, SignedIn] = TTLCache(10_000, REMEMBERED_SECONDS)
 
@@ -79,24 +82,15 @@ class SessionChecks:
             SignedIn(new_id(), person.name, person.owner, None, None, role=identity.role, ends_at=ends_at)
         )
 
-    async def check(self, credential: str) -> Principal | None:
-        """The caller with this session or API key, which look alike; None if it is unknown or has ended.
-
-        A session also ends with the secret behind it.
-
-        Raises:
-            Unavailable: the database is not responding, and the credential was not checked recently.
-        """
-        if not credential.startswith(SESSION_PREFIX):
-            return await self._api_keys.check(credential)
-        signed_in = await self._holder(credential)
+    async def _check_session(self, token: str) -> Principal | None:
+        """The caller whose session this is; None if the session or the secret behind it has ended."""
+        signed_in = await self._holder(token)
         if signed_in is None:
             return None
         if signed_in.secret is None:
             scopes = ROLE_SCOPES[signed_in.role] if signed_in.role else frozenset[str]()
             return Principal(owner=signed_in.owner, kind="session", scopes=frozenset(scopes))
-        key = await self._api_keys.holder_of_secret(signed_in.secret)
-        return None if key is None else key.principal("session")
+        return await self._api_keys.caller_with(signed_in.secret, "session")
 
     async def current(self, token: str) -> Session:
         """The session of a token.
