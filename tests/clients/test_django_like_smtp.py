@@ -91,7 +91,7 @@ def test_same_addresses_get_replies(header):
     """Other addresses do not stop the email."""
     for address in ADDRESSES:
         sent = through_django(with_headers({header: address}))["email"]
-        assert ("reply_to" in sent) == mailboxes(address)[0].public, address
+        assert ("reply_to" in sent) == next(mailboxes(address)).public, address
         if header == "Reply-To":
             assert sent["headers"] == through_smtp({header: address})["email"]["headers"]
 

@@ -135,7 +135,8 @@ def _with_others(first: dict[str, str], email: Part) -> dict[str, str]:
 def _in_ascii(found: re.Match[str]) -> str:
     """A phrase as encoded words (RFC 2047), because the API accepts only ASCII in headers for programs."""
     phrase = found[1] or ""
-    if phrase.isascii() or len(phrase) > MAX_VALUE_CHARS:
+    # Words at the end are neither a name nor a comment, but the value, which no program would decode.
+    if phrase.isascii() or len(phrase) > MAX_VALUE_CHARS or found.end() == len(found.string):
         return found[0]
     return f" {Header(phrase.strip(), 'utf-8').encode()} "
 
