@@ -59,6 +59,7 @@ def test_rejected_sender_is_not_rejected_account() -> None:
         "550 5.6.0 Invalid address in the Cc header",
         "554 5.7.1 Invalid name in From header",
         "550 5.1.1 Unknown user in the Reply-To header",
+        "550 Invalid name in From",
         "550 5.6.0 User unknown",
         "554 5.7.1 Invalid name",
         "554 5.7.1 Quota exceeded",
@@ -99,6 +100,8 @@ def test_words_about_the_recipient_blame_the_recipient(text: str) -> None:
         "553 5.3.0 <ada@example.com>... No such user here",
         "554 5.7.1 <ada@example.com>: Recipient address rejected: User unknown",
         "550 5.5.0 Invalid recipient",
+        "550 5.7.1 Mailbox does not exist",
+        "550 Mailbox not found (in reply to end of DATA command)",
         "550 Administrative prohibition",
     ],
 )
@@ -124,3 +127,22 @@ def test_reply_to_the_body_leaves_the_address(text: str, owner: ErrorOwner) -> N
     """The server has accepted the recipient, so an address that it calls invalid is in a header."""
     assert blame_for(550, text, Stage.BODY).owner is owner
     assert not names_dead_mailbox(550, text, "ada@example.com", Stage.BODY)
+
+
+@pytest.mark.parametrize("stage", ["RCPT TO", "end of DATA"])
+@pytest.mark.parametrize(
+    "text",
+    [
+        "554 delivery error: dd This user doesn't have a\n    example.com account (ada@example.com) [0]",
+        "552 1 Requested mail action aborted, mailbox not found",
+        "550 invalid mailbox.  Local mailbox ada@example.com is unavailable: user not found",
+        "550 5.7.1 No such user! 1700000000-abc",
+        "550-5.1.1 The email account that you tried to reach does not exist",
+        "550 5.1.10 RESOLVER.ADR.RecipientNotFound",
+        "550 5.1.1 No such user is listed in the directory",
+    ],
+)
+def test_unknown_user_of_large_providers_is_hard(text: str, stage: str) -> None:
+    """Some of them look up the mailbox only after the body, or use a general code."""
+    explanation = f"{text} (in reply to {stage} command)"
+    assert verdict_of(text, BLAMELESS, explanation=explanation, address="ada@example.com") is DEAD

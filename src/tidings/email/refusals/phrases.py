@@ -43,10 +43,17 @@ _NO_DOMAIN = (
     r"does(?: not|n t) accept (?:any )?mail|no smtp service|couldn t find a mail exchanger",
 )
 _UNMISTAKABLE = re.compile(
-    r"user unknown|unknown user|no such user|invalid recipient|user doesn t have"
+    r"user unknown|unknown user|no such (?:user|mailbox)|invalid recipient|user doesn t have"
+    r"|(?:user|recipient|mailbox) (?:not found|does not exist)"
     r"|(?:mailbox is|account has been) disabled|(?:mail|in)box (?:\w+ ){0,3}full|over quota"
 )
 """Words that servers use for the recipient's mailbox, and hardly ever for anything else."""
+_OWN_SENTENCES = re.compile(
+    r"this user doesn't have an? \S{1,255} account|mail action aborted, mailbox not found"  # Yahoo and AOL
+    r"|local mailbox \S{1,320} is unavailable: user not found"  # Mail.ru
+    r"|5\.7\.1 no such user!"  # Yandex
+)
+"""Large providers write these only for a missing mailbox, but after the body or with a general code."""
 
 
 def _wording(*phrases: str) -> tuple[re.Pattern[str], ...]:
@@ -141,9 +148,9 @@ _PHRASES: Final = (
         Cause.CONTENT,
         _wording(
             r"\b(?:black|block|deny) ?list|blocked|\bbanned|\brbl\b|reputation|refused to talk",
-            r"accept (?:any )?(?:e ?)?mail from|\b(?:is|are|been) listed\b|dnsbl",
+            r"accept (?:any )?(?:e ?)?mail from|(?<!user )\b(?:is|are|been) listed\b|dnsbl",
             r"\b(?:from|to|b?cc|id|sender) (?:header|field)|header (?:address|syntax|field|line|from|to)",
-            r"(?:address|addresses|name|domain|recipient|user) in (?:\w+ ){0,3}headers?\b",
+            r"(?:address|addresses|name|domain|recipient|user) in (?:(?:\w+ ){0,3}headers?|from|reply to|b?cc)\b",
             r"spam|polic(?:y|ies)\b|virus|malware|phish|suspicious|unsolicited|content rejected",
         ),
     ),
@@ -217,6 +224,11 @@ def names_no_domain(text: str) -> bool:
 def is_unmistakable(text: str) -> bool:
     """Whether the text is about the recipient's mailbox, whatever its code and the stage suggest."""
     return _UNMISTAKABLE.search(_plain(text[:_READ_CHARS])) is not None
+
+
+def is_known_for_missing_mailbox(text: str) -> bool:
+    """Whether the text has the very sentence with which a large provider rejects an unknown recipient."""
+    return _OWN_SENTENCES.search(" ".join(text[:_READ_CHARS].lower().split())) is not None
 
 
 def _plain(text: str) -> str:

@@ -4,7 +4,12 @@ from typing import Final
 
 from tidings.email.refusals.causes import Cause, Mailbox
 from tidings.email.refusals.codes import cause_of_code, code_in
-from tidings.email.refusals.phrases import cause_in, is_unmistakable, without_label
+from tidings.email.refusals.phrases import (
+    cause_in,
+    is_known_for_missing_mailbox,
+    is_unmistakable,
+    without_label,
+)
 
 _SURE: Final = frozenset(
     {
@@ -35,6 +40,8 @@ def cause_of(text: str, status: str = "", *, after_body: bool = False) -> Cause 
     only if the code and the stage agree with the words. `after_body`: the server had accepted the recipient.
     """
     reply = without_label(text)
+    if is_known_for_missing_mailbox(reply) and cause_in(reply) is Cause.GONE:
+        return Cause.GONE
     own = code_in(reply)
     cause = _weighed(reply, own, own or code_in(status))
     if not after_body or own[2:] in _ONLY_FOR_MAILBOXES:
