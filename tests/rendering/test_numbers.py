@@ -174,6 +174,9 @@ def test_sum_of_texts_counts_wherever_it_is_reached(render, way: str, other: str
     ("source", "warns"),
     [
         ("{{ a + b }}", True),
+        ("{{ (a + '4.90')|number }}", True),
+        ("{% set t %}{{ a + b }}{% endset %}{{ t|number }}", True),
+        ("{{ '0' + a }}", False),
         ("{{ 'EUR ' ~ (o['a'] + o.b|default(0)) if a }}", True),
         ("{% set t = a + b %}{% with x = 1, u = t %}{{ u }}{% endwith %}", True),
         ("{% set n = namespace(t=a) %}{% set n.t = n.t + b %}{{ n.t }}", True),
@@ -186,7 +189,7 @@ def test_sum_of_texts_counts_wherever_it_is_reached(render, way: str, other: str
 def test_sum_that_may_be_joined_gets_a_warning(make_email, source: str, *, warns: bool) -> None:
     """Publishing warns if only the author knows whether `+` should add or join."""
     warnings = TemplateReader(make_email(text=source).forms).warnings()
-    assert any("prints the result of `+`" in one.message for one in warnings) == warns
+    assert any("uses a `+`" in one.message for one in warnings) == warns
 
 
 @pytest.mark.parametrize("expression", ["order.total > 1", "1 == order.total", "order.total or 1"])

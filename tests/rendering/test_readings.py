@@ -60,6 +60,7 @@ def text_of(template, person=PERSON):
             "{% for n, g in [person, {'total': 9}]|groupby('total') %}{{ n }}:{{ g|length }};{% endfor %}",
             "9:1;1.250,50:1;",
         ),
+        ("{% set a = '2' %}{{ a + a + person.since }} {{ a + a + person.total }}", "2211/5/2026 1254.5"),
         ("{{ person.tags.split(',')[0] }}", "vips"),
         (
             "{{ person.city|default('x') }} {{ person.city or 'y' }} {{ 'z' if person.city is not defined }}",

@@ -216,7 +216,10 @@ def _beside(value: object, sign: str, other: object, *, quoted: bool) -> object:
     if sign in ORDER and "date" in value.reading:
         return value.reading["date"]
     is_its_sum = isinstance(value, _Joined) and sign in _EQUALITY and number_of(value) == number_of(other)
-    if not isinstance(other, str) or sign not in _OF_TEXTS or is_its_sum:
+    beside_text = isinstance(other, str) or (
+        _Joined in {type(value), type(other)} and isinstance(other, Cell)
+    )
+    if not beside_text or sign not in _OF_TEXTS or is_its_sum:
         return value_of(value)
     is_text = sign in _EQUALITY or (quoted and sign == "+") or None in {number_of(value), number_of(other)}
     # A cell that is written as its number follows the rules for such texts: it may be a postcode.

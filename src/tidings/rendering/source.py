@@ -171,8 +171,8 @@ class TemplateReader:
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
             if line := line_of_open_sum(field.source):
                 message = (
-                    f"line {line} of the {field.name} ({field.locale}) prints the result of `+`, which is "
-                    '205 for the texts "20" and "5". To add, write `(a + b)|number`. To join, write `a ~ b`'
+                    f'line {line} of the {field.name} ({field.locale}) uses a `+` that makes 205 of "20" and '
+                    '"5". To add, write `(a + b)|number`, without quotation marks. To join, write `a ~ b`'
                 )
                 yield RenderWarning(code="not_compiled", field=field.path, message=message)
 

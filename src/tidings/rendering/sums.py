@@ -1,4 +1,7 @@
-"""Finds a `+` that may add or join: both sides are variables, and the result is printed without a format."""
+"""Finds a `+` that may be meant to add or to join.
+
+Either both sides are variables and the result is printed without a format, or one is a number in quotes.
+"""
 
 import re
 from typing import Final
@@ -11,6 +14,8 @@ _DECIDING: Final = {*FORMATS, *OF_NUMBERS, "int", "float", "sum", "length", "cou
 _COUNTING: Final = {"-", "*", "/", "%", "<", ">", "<=", ">=", "==", "!=", "is", "if"}
 _SEPARATORS: Final = {",", ":", "=", "~", "if", "else", "or", "and", "in"}
 _NUMBER_FORMAT: Final = re.compile(r"%[-+#.0-9]*+[df]")
+_QUOTED: Final = r"""["'](?:[1-9][0-9]*+|[0-9]++\.[0-9]++)["']"""
+_WITH_QUOTED: Final = re.compile(rf"\+\s*+{_QUOTED}|{_QUOTED}\s*+\+")
 _ASSIGNMENT: Final = re.compile(r"\s*+(?:set|with|for)\s++([\w.]++)\s*+(?:=|in(?=\s*+\[))\s*+(.*)", re.DOTALL)
 _FURTHER: Final = re.compile(r"(?:,|^namespace\()\s*+(\w++)\s*+=(?!=)")
 # What is known about a value, from harmless to doubtful.
@@ -60,10 +65,10 @@ def line_of_open_sum(source: str) -> int | None:
     names = dict[str, int]()
     for begin, written in codes(source):
         code = written.strip("+-")
-        if source.startswith("{{", begin):
-            if (names or "+" in code) and _read(code, names) == _SUM:
-                return source.count("\n", 0, begin) + 1
-        elif found := _ASSIGNMENT.match(code):
+        may_print = source.startswith("{{", begin) and (names or "+" in code)
+        if _WITH_QUOTED.search(code) or (may_print and _read(code, names) == _SUM):
+            return source.count("\n", 0, begin) + 1
+        if found := _ASSIGNMENT.match(code):
             owner = f"{found[1]}." if found[2].startswith("namespace") else ""
             parts = [found[1], *_FURTHER.split(found[2])]
             for name, value in zip(parts[::2], parts[1::2], strict=True):
