@@ -150,7 +150,8 @@ _PHRASES: Final = (
             r"\b(?:black|block|deny) ?list|blocked|\bbanned|\brbl\b|reputation|refused to talk",
             r"accept (?:any )?(?:e ?)?mail from|(?<!user )\b(?:is|are|been) listed\b|dnsbl",
             r"\b(?:from|to|b?cc|id|sender) (?:header|field)|header (?:address|syntax|field|line|from|to)",
-            r"(?:address|addresses|name|domain|recipient|user) in (?:(?:\w+ ){0,3}headers?|from|reply to|b?cc)\b",
+            r"(?:address|addresses|name|domain|recipient|user) in "
+            r"(?:(?:\w+ ){0,3}headers?|from|reply to|b?cc)\b",
             r"spam|polic(?:y|ies)\b|virus|malware|phish|suspicious|unsolicited|content rejected",
         ),
     ),
