@@ -1,11 +1,13 @@
 """Emails that are too large, and gateways of the previous release."""
 
 import smtplib
+import tracemalloc
 
 import pytest
 
 from client.remote import Reply, problem
 from intake.conftest import NO_SENDERS, Intake, accepted, new_email
+from tidings.intake.requests import read_email
 
 
 @pytest.mark.parametrize(
@@ -51,3 +53,28 @@ async def test_repeated_email_with_a_text_file_from_the_previous_release(intake:
     await intake.talk(lambda smtp: smtp.sendmail("a@example.com", "ada@example.com", keyed), *replies)
     files = [one.body["defaults"]["email"]["attachments"] for one in intake.remote.asked[-2:]]
     assert [file["content"] for (file,) in files] == ["YQo=", "YQ0K"]
+
+
+async def test_repeated_email_whose_list_id_was_dropped(intake: Intake) -> None:
+    """If the key is known, the next attempt lacks only the header with the accent."""
+    email = new_email(List_Id="Café <cafe.example.com>", Idempotency_Key="order-17")
+    replies = NO_SENDERS, problem(422, "idempotency_key_reused"), accepted()
+    await intake.talk(lambda smtp: smtp.send_message(email), *replies)
+    first, second = (one.body["defaults"]["email"] for one in intake.remote.asked if one.body)
+    del first["headers"]["List-Id"]
+    assert first == {"headers": {}} | second
+
+
+def test_levels_of_multipart_keep_no_copies() -> None:
+    """A file in 19 levels needs only a few times its size in memory."""
+    raw = b"Content-Type: application/pdf\r\nContent-Transfer-Encoding: base64\r\n\r\n"
+    raw += (b"QUJD" * 19 + b"\r\n") * 50_000
+    for level in range(19):
+        raw = b"Content-Type: multipart/mixed; boundary=b%dx\r\n\r\n--b%dx\r\n%s" % (level, level, raw)
+    tracemalloc.start()
+    try:
+        read_email(raw)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak < 7 * len(raw)

@@ -21,9 +21,9 @@ _OPTION = re.compile(r"\$(?:\.defaults|\.notifications\[\d+\])?\.email\b")
 async def send_in_either_form(
     api: Tidings, batch: NewBatch, with_crlf: Mapping[int, bytes], *, has_key: bool
 ) -> BatchAnswer:
-    """Send a batch, and again in the earlier form if the gateway does not know its email options.
+    """Send a batch, and again in earlier forms if the gateway does not know its email options.
 
-    If the program has chosen a key (`has_key`), an earlier intake may have sent that form with the key.
+    If the program has chosen a key (`has_key`), an earlier intake may have sent such a form with the key.
     """
     try:
         return await api.notifications.send_batch(batch)
@@ -32,10 +32,21 @@ async def send_in_either_form(
         is_repeated = has_key and error.code == REUSED
         if not (is_unknown or is_repeated) or batch.defaults is None or batch.defaults.email is None:
             raise
-        defaults = structs.replace(batch.defaults, email=earlier_form(batch.defaults.email, with_crlf))
-        if defaults == batch.defaults:
+        email = _without_encoded_names(batch.defaults.email)
+        if email == batch.defaults.email:
+            email = earlier_form(email, with_crlf)
+        if email == batch.defaults.email:
             raise
-    return await api.notifications.send_batch(structs.replace(batch, defaults=defaults))
+        earlier = structs.replace(batch, defaults=structs.replace(batch.defaults, email=email))
+    return await send_in_either_form(api, earlier, with_crlf, has_key=has_key)
+
+
+def _without_encoded_names(email: EmailOptions) -> EmailOptions:
+    """Earlier intakes drop a header for programs, such as `List-Id`, if it has an accent."""
+    kept = {
+        name: one for name, one in email.headers.items() if not (is_structured(name) and "=?utf-8?" in one)
+    }
+    return structs.replace(email, headers=kept)
 
 
 def earlier_form(email: EmailOptions, with_crlf: Mapping[int, bytes]) -> EmailOptions:
@@ -50,8 +61,8 @@ def earlier_form(email: EmailOptions, with_crlf: Mapping[int, bytes]) -> EmailOp
         from_name_for=UNSET,
         headers={
             name: value
-            for name, value in email.headers.items()
-            if name.lower() not in unknown and not (is_structured(name) and "=?utf-8?" in value)
+            for name, value in _without_encoded_names(email).headers.items()
+            if name.lower() not in unknown
         },
         shown_to=list(filter(_is_public, email.shown_to))[:_MAX_SHOWN],
         shown_cc=list(filter(_is_public, email.shown_cc))[:_MAX_SHOWN],
