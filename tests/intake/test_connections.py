@@ -46,6 +46,13 @@ async def replies_to(intake: Intake, commands: bytes) -> list[str]:
     return lines[lines.index("250 HELP") + 1 :]
 
 
+async def test_comments_in_an_address_are_limited(intake: Intake) -> None:
+    """The refusal names the limit, and the connection stays usable."""
+    commands = (b"MAIL FROM:<a%s@example.com>\r\n" % (b"(b)" * count) for count in (21, 20))
+    _, refused, taken, _ = await replies_to(intake, LOGIN + b"".join(commands) + b"QUIT\r\n")
+    assert (refused, taken[:3]) == ("501 5.5.4 An address can have up to 20 comments", "250")
+
+
 async def test_login(intake: Intake) -> None:
     """PLAIN and LOGIN accept an API key. A program without a login can send nothing."""
 

@@ -89,6 +89,8 @@ class SmtpCommands:
 
     async def handle_exception(self, error: Exception) -> str:
         """After a bug of ours, the program should try again. A handshake that failed gets no reply."""
+        if isinstance(error, Rejected):
+            return error.reply
         if isinstance(error, TLSSetupException):
             return ""
         log.error("email_failed", exc_info=error)
@@ -203,8 +205,10 @@ class IntakeSmtp(BoundedSmtp):
             self.envelope = Envelope()
 
     def _getaddr(self, arg: str) -> tuple[str | None, str | None]:
-        """Many comments count as invalid syntax: Python's time for them grows with their square."""
-        return ("", "") if arg.count("(") > _MOST_COMMENTS else super()._getaddr(arg)
+        """Python's time for comments grows with the square of their number."""
+        if arg.count("(") > _MOST_COMMENTS:
+            raise Rejected(501, "5.5.4", f"An address can have up to {_MOST_COMMENTS} comments")
+        return super()._getaddr(arg)
 
     def _reset_timeout(self, duration: float | None = None) -> None:
         """Start the time again, but before the login only once, so that silence and chatter end alike."""
