@@ -287,5 +287,5 @@ async def test_only_services_can_look_up_recipients(
 async def test_long_locale_fails_only_its_recipient(users: httpx.AsyncClient) -> None:
     """A gateway of an earlier release passes on a locale of any length, together with other recipients."""
     long, other = await ask(users, {"email": fresh(), "locale": "en" + "-variant" * 500}, fresh())
-    assert long["errors"] == [{"field": "$.locale", "message": "A locale can have up to 1,000 characters"}]
+    assert long["errors"] == [{"field": "$.locale", "message": "A locale can have up to 2,668 characters"}]
     assert other["user_id"]

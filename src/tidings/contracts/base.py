@@ -13,8 +13,8 @@ from msgspec import UNSET, Meta, structs
 
 from tidings.contracts.codes import Channel
 
-LONGEST_TAG = 1_000
-"""A language tag with all usual parts has 35 characters. An index of PostgreSQL has room for about 2,700."""
+LONGEST_TAG = 2_668
+"""The most characters that fit into the index `users_by_locale`. A tag with all usual parts has 35."""
 # Python's `$` lets a line end pass, hence the look-ahead.
 Locale = Annotated[
     str,

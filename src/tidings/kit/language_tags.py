@@ -61,9 +61,12 @@ def known_tag(text: str) -> str:
         ValueError: the text is not a language tag, or its language is not registered.
     """
     tag = _hyphenated(text.strip())
-    parts = _parts(tag)
-    if any(kind in _REPLACED for kind, _ in parts):
-        parts = _parts(standardize_tag(tag))
+    try:
+        parts = _parts(tag)
+        if any(kind in _REPLACED for kind, _ in parts):
+            parts = _parts(standardize_tag(tag))
+    except RecursionError as error:  # the library calls itself for each subtag
+        raise ValueError("A language tag cannot have hundreds of extensions") from error
     language = parts[0][1]
     if language.startswith("x-"):
         return UNDETERMINED

@@ -11,11 +11,13 @@ from tidings.kit.ids import now
 
 SENDING = "/v1/notifications"
 MIB = 1024 * 1024
+STORED_LOCALE = "en" + "-variant" * 400
+"""It fits into the index only because PostgreSQL compresses it."""
 
 
 def locale(length):
-    """A valid tag of this length, whose variants all differ."""
-    variants = "".join(f"-v{number:05}" for number in range(length // 7))[: (length - 8) // 7 * 7]
+    """A valid tag of this length, whose variants cannot be compressed."""
+    variants = "".join(f"-{uuid4().hex[:6]}" for _ in range(length // 7))[: (length - 8) // 7 * 7]
     rest = length - len(variants) - 2
     return "en" + variants + ("-" + "w" * (rest - 1) if rest < 10 else "-1www-" + "w" * (rest - 6))
 
@@ -30,15 +32,15 @@ def assert_refused(answer, field, limit):
 
 
 async def test_longest_locale_is_stored(gateway, new_body):
-    """A locale of 1,000 characters is accepted in a notification, and for its recipient."""
-    to = {"email": fresh_address(), "locale": locale(1_000)}
-    answer = await gateway.post(SENDING, json=new_body(user_id=None, to=to, locale=locale(1_000)))
+    """A locale of 2,668 characters is accepted in a notification, and for its recipient."""
+    to = {"email": fresh_address(), "locale": locale(2_668)}
+    answer = await gateway.post(SENDING, json=new_body(user_id=None, to=to, locale=locale(2_668)))
     assert answer.status_code == 202, answer.text
 
 
 async def test_long_locale_is_refused_everywhere(gateway, new_body, user_id):
     """One character more is refused in fields, keys and query parameters."""
-    long = locale(1_001)
+    long = locale(2_669)
     to = {"email": fresh_address(), "locale": long}
     translations = {long: {"name": "News"}, "de": {"name": "Neues"}, "de-u-fw-mon": {"name": "Neues"}}
     for method, path, body, field in [
@@ -49,12 +51,13 @@ async def test_long_locale_is_refused_everywhere(gateway, new_body, user_id):
         ("PUT", "/v1/categories/news", {"name": "News", "translations": translations}, "$.translations"),
         ("GET", f"/v1/users/{user_id}/choices?locale={long}", None, "$.locale"),
     ]:
-        assert_refused(await gateway.request(method, path, json=body), field, 1_000)
+        assert_refused(await gateway.request(method, path, json=body), field, 2_668)
 
 
-async def test_long_locale_fails_only_its_notification(gateway, new_body):
+@pytest.mark.parametrize("long", ["en" + "-variant" * 450, "en" + "-a-bb" * 530], ids=len)
+async def test_long_locale_fails_only_its_notification(gateway, new_body, long):
     """The other notifications of a batch are accepted."""
-    people = [{"email": fresh_address(), "locale": one} for one in ("de", locale(3_600), "fr")]
+    people = [{"email": fresh_address(), "locale": one} for one in ("de", long, "fr")]
     batch = {"notifications": [new_body(user_id=None, to=to) for to in people]}
     items = (await gateway.post(f"{SENDING}/batch", json=batch)).json()["items"]
     assert [one.get("problem", {}).get("status") for one in items] == [None, 422, None]
@@ -84,7 +87,7 @@ async def test_stored_schedule_beyond_the_limits(gateway, new_body, admin):
         "notification": notification,
     }
     schedule_id = (await gateway.post("/v1/schedules", json=new)).json()["id"]
-    beyond = {"metadata": {"a": "x" * 300_000}, "locale": locale(2_000)}
+    beyond = {"metadata": {"a": "x" * 300_000}, "locale": STORED_LOCALE}
     change = "update schedules set notification = notification || $2::jsonb where id = $1"
     await admin.execute(change, UUID(schedule_id), json.dumps(beyond))
 
@@ -116,10 +119,10 @@ async def test_stored_user_beyond_the_limits(gateway, new_body, admin, person):
     change = "update users.users set attributes = $2::jsonb, locale = $3 where id = $1"
     async with admin.transaction():
         await admin.execute("set local search_path = users")
-        await admin.execute(change, UUID(person), json.dumps({"a": "x" * 3 * MIB}), locale(2_000))
+        await admin.execute(change, UUID(person), json.dumps({"a": "x" * 3 * MIB}), STORED_LOCALE)
 
     changed = await gateway.patch(f"/v1/users/{person}", json={"attributes": {"plan": "gold"}})
-    assert (changed.json()["attributes"]["plan"], changed.json()["locale"]) == ("gold", locale(2_000))
+    assert (changed.json()["attributes"]["plan"], changed.json()["locale"]) == ("gold", STORED_LOCALE)
     assert (await gateway.get(f"/v1/users/{person}/choices")).status_code == 200
     assert (await gateway.post(SENDING, json=new_body(user_id=person))).status_code == 202
     await gateway.delete(f"/v1/users/{person}")
