@@ -86,7 +86,7 @@ async def put_callback_endpoint(
         raise _too_many()
     endpoint, is_new = found
     await callbacks.subscriptions.try_refresh()
-    callbacks.dispatcher.wake()
+    callbacks.dispatcher.wakeup.wake()
     headers = {"Location": f"{routes.path}/{endpoint.id}"}
     return Response(endpoint, status_code=HTTPStatus.CREATED if is_new else HTTPStatus.OK, headers=headers)
 
@@ -204,7 +204,7 @@ async def _changed(
     )
     changed = ENDPOINT.found(changed, endpoint_id)
     await callbacks.subscriptions.try_refresh()
-    callbacks.dispatcher.wake()
+    callbacks.dispatcher.wakeup.wake()
     return changed
 
 

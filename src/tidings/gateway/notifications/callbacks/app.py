@@ -45,8 +45,8 @@ async def open_callbacks(
     await subscriptions.refresh()
     async with open_outbound(allow=policy.hosts, connections=CONCURRENCY) as outbound:
         sender = CallbackSender(outbound, policy.seconds)
-        consumer = CallbackConsumer(deliveries, sender, policy, dispatcher.wake)
-        recorder = CallbackRecorder(subscriptions, dispatcher.wake)
+        consumer = CallbackConsumer(deliveries, sender, policy, dispatcher.wakeup.wake)
+        recorder = CallbackRecorder(subscriptions, dispatcher.wakeup.wake)
         named = NamedEndpoints(database, endpoints)
         yield Callbacks(
             recorder, policy, endpoints, named, deliveries, sender, subscriptions, dispatcher, consumer

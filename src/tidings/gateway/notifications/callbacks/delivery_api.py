@@ -115,7 +115,7 @@ async def resend_callback_delivery(
     DELIVERY.found(await callbacks.deliveries.find(endpoint.id, its_id), delivery_id)
     _check_active(endpoint)
     resent = await callbacks.deliveries.resend(endpoint.id, its_id, actor=request.user.owner)
-    callbacks.dispatcher.wake()
+    callbacks.dispatcher.wakeup.wake()
     return DELIVERY.found(resent, delivery_id)
 
 
@@ -179,7 +179,7 @@ async def recover_callback_endpoint(
     recovered = await callbacks.deliveries.recover(
         endpoint.id, since, limit=MOST_RECOVERED, actor=request.user.owner
     )
-    callbacks.dispatcher.wake()
+    callbacks.dispatcher.wakeup.wake()
     return Recovered(recovered=recovered, more=recovered == MOST_RECOVERED)
 
 

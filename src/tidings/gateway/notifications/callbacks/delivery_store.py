@@ -17,9 +17,11 @@ from tidings.contracts.callbacks import (
     EndpointNews,
     EndpointStatus,
 )
-from tidings.gateway.notifications.callbacks.recorder import drop_older, tell_others
+from tidings.contracts.messages import CallbackOrder
+from tidings.gateway.notifications.callbacks.recorder import tell_others
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
-from tidings.gateway.notifications.callbacks.store import secrets_of, stop
+from tidings.gateway.notifications.callbacks.store import secrets_of
+from tidings.gateway.notifications.storage.short_rows import READS_SHORT_ROWS
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.database import BACKGROUND_TIMEOUT, Connection, Database
 from tidings.kit.datetimes import written
@@ -29,18 +31,10 @@ KEPT_ATTEMPTS = 20
 
 
 @dataclass(frozen=True, slots=True)
-class Order:
-    """A delivery with the number of its attempt that is due."""
-
-    delivery_id: UUID
-    attempt: int
-
-
-@dataclass(frozen=True, slots=True)
 class CallbackRequest:
     """Everything that one attempt needs. `keys` are the secrets to sign with."""
 
-    order: Order
+    order: CallbackOrder
     endpoint_id: UUID
     event_id: UUID
     url: str
@@ -55,7 +49,7 @@ class AttemptOutcome:
     `next_at`: time of the next one. `gone`: the endpoint wants no more events.
     """
 
-    order: Order
+    order: CallbackOrder
     endpoint_id: UUID
     attempt: CallbackAttempt
     taken: bool
@@ -77,7 +71,7 @@ class DeliveryStore:
         self._database = database
         self._policy = policy
 
-    async def lease(self, *, limit: int) -> list[Order]:
+    async def lease(self, *, limit: int) -> list[CallbackOrder]:
         """Lease attempts that are due, within each endpoint's window.
 
         Other gateways skip them until the lease ends.
@@ -90,20 +84,20 @@ class DeliveryStore:
             rows = await connection.fetch(
                 _LEASE, moment, moment + policy.lease, policy.window, policy.breaker_failures, limit
             )
-        return [Order(row["id"], row["attempts"] + 1) for row in rows]
+        return [CallbackOrder(delivery_id=row["id"], attempt=row["attempts"] + 1) for row in rows]
 
-    async def release(self, orders: Sequence[Order], *, after: timedelta) -> None:
+    async def release(self, orders: Sequence[CallbackOrder], *, after: timedelta) -> None:
         """Return leases of attempts that could not be published. They are due again soon."""
         await self._database.execute(
             _RELEASE, [one.delivery_id for one in orders], now() + after, limit=BACKGROUND_TIMEOUT
         )
 
-    async def parcels(self, orders: Sequence[Order]) -> list[CallbackRequest | None]:
+    async def parcels(self, orders: Sequence[CallbackOrder]) -> list[CallbackRequest | None]:
         """The requests to post. None if another worker did it, or the endpoint is stopped or deleted."""
         rows = await self._database.fetch(
             _REQUESTS, [order.delivery_id for order in orders], limit=BACKGROUND_TIMEOUT
         )
-        found = {Order(row["id"], row["attempts"] + 1): row for row in rows}
+        found = {CallbackOrder(delivery_id=row["id"], attempt=row["attempts"] + 1): row for row in rows}
         return [_request_of(order, found[order]) if order in found else None for order in orders]
 
     async def settle(self, verdicts: Sequence[AttemptOutcome]) -> None:
@@ -193,18 +187,22 @@ class DeliveryStore:
 
     async def drop_old(self, *, limit: int) -> int:
         """Delete events that are older than they are kept; returns how many."""
-        async with self._database.connection(limit=BACKGROUND_TIMEOUT) as connection:
-            return await drop_older(connection, now() - self._policy.kept, limit=limit)
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+            await connection.execute(READS_SHORT_ROWS)
+            return len(await connection.fetch(_DROP, now() - self._policy.kept, limit))
 
 
 async def _stop(connection: Connection, endpoint_id: UUID, status: EndpointStatus, because: str) -> None:
-    row = await stop(connection, endpoint_id, status, because)
+    """Stop an endpoint if it is active, with an entry in the audit log."""
+    row = await connection.fetchrow(_STOP, endpoint_id, status, because, now())
     if row is not None:
+        detail = {"because": because}
+        await record_audit(connection, "gateway", f"callback_endpoint.{status}", str(endpoint_id), detail)
         news = EndpointNews(id=endpoint_id, url=row["url"], status=status, because=because)
         await tell_others(connection, row, news)
 
 
-def _request_of(order: Order, row: asyncpg.Record) -> CallbackRequest:
+def _request_of(order: CallbackOrder, row: asyncpg.Record) -> CallbackRequest:
     return CallbackRequest(
         order, row["endpoint_id"], row["event_id"], row["url"], secrets_of(row), row["body"]
     )
@@ -319,4 +317,13 @@ where id = any(array(
     order by due_at limit $3 for update skip locked
 ))
 returning 1
+"""
+_STOP = """
+update callback_endpoints set status = $2, status_because = $3, updated_at = $4
+where id = $1 and status = 'active' returning id, owner, url
+"""
+_DROP = """
+delete from callback_deliveries where id = any(array(
+    select id from callback_deliveries where created_at < $1 limit $2
+)) returning 1
 """

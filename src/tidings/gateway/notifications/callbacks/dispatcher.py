@@ -6,9 +6,8 @@ from typing import Final
 import msgspec
 import structlog
 
-from tidings.contracts.messages import CallbackOrder
 from tidings.contracts.queues import CALLBACKS_QUEUE
-from tidings.gateway.notifications.callbacks.delivery_store import DeliveryStore, Order
+from tidings.gateway.notifications.callbacks.delivery_store import DeliveryStore
 from tidings.kit.broker.port import Broker, BrokerUnavailable, Message
 from tidings.kit.jobs import Wakeup
 
@@ -26,10 +25,6 @@ class CallbackDispatcher:
         self._broker = broker
         self.wakeup = Wakeup()
 
-    def wake(self) -> None:
-        """Look for due events immediately."""
-        self.wakeup.wake()
-
     async def drop_old(self) -> bool:
         """Delete some deliveries that are older than they are kept; returns whether there may be more."""
         return await self._store.drop_old(limit=BURST) == BURST
@@ -39,15 +34,11 @@ class CallbackDispatcher:
         orders = await self._store.lease(limit=BURST)
         if not orders:
             return False
+        messages = [Message(f"{one.delivery_id}:{one.attempt}", msgspec.json.encode(one)) for one in orders]
         try:
-            await self._broker.publish(CALLBACKS_QUEUE, [_message(order) for order in orders])
+            await self._broker.publish(CALLBACKS_QUEUE, messages)
         except BrokerUnavailable as error:
             log.warning("callbacks_not_dispatched", count=len(orders), error=str(error))
             await self._store.release(orders, after=TRY_AGAIN)
             return False
         return len(orders) == BURST
-
-
-def _message(order: Order) -> Message:
-    body = CallbackOrder(delivery_id=order.delivery_id, attempt=order.attempt)
-    return Message(f"{order.delivery_id}:{order.attempt}", msgspec.json.encode(body))

@@ -12,10 +12,10 @@ from tidings.contracts.callbacks import (
     PutCallbackEndpoint,
 )
 from tidings.gateway.notifications.callbacks.rules import ENDPOINT
-from tidings.gateway.notifications.callbacks.store import BY_ITS_OWNER, MOST_ENDPOINTS, EndpointStore
+from tidings.gateway.notifications.callbacks.store import EndpointStore
 from tidings.kit.audit.store import record as record_audit
 from tidings.kit.database import Database
-from tidings.kit.ids import new_id, now
+from tidings.kit.ids import now
 from tidings.kit.standard_webhooks import new_secret
 
 
@@ -34,8 +34,8 @@ class NamedEndpoints:
         If nothing differs, nothing is written. A replaced secret continues to sign until `old_until`.
         """
         secret = wanted.secret or new_secret()
-        if added := await self._add(owner, name, wanted, secret):
-            return await self._shown(owner, added, None if wanted.secret else secret), True
+        if added := await self._endpoints.add(owner, wanted, secret, actor=owner, name=name):
+            return await self._shown(owner, added.id, None if wanted.secret else secret), True
         known = await self._database.fetchval(_KNOWN, owner, name)
         if known is None:
             return None
@@ -45,20 +45,6 @@ class NamedEndpoints:
         if wanted.secret:
             await self._replace_secret(owner, known, wanted.secret, old_until)
         return await self._shown(owner, known), False
-
-    async def _add(self, owner: str, name: str, wanted: NamedCallbackEndpoint, secret: str) -> UUID | None:
-        status = EndpointStatus.DISABLED if wanted.enabled is False else EndpointStatus.ACTIVE
-        because = BY_ITS_OWNER if wanted.enabled is False else None
-        fields = (wanted.url, wanted.events, wanted.channels, wanted.description, status, because, secret)
-        async with self._database.transaction() as connection:
-            # If several requests add the same endpoint, the first one does, and the others wait here for it.
-            row = await connection.fetchrow(_ADD, new_id(), owner, name, *fields, now(), MOST_ENDPOINTS)
-            if row is None:
-                return None
-            details = {"name": name, "url": wanted.url}
-            await record_audit(connection, owner, "callback_endpoint.created", str(row["id"]), details)
-        added: UUID = row["id"]
-        return added
 
     async def _replace_secret(self, owner: str, endpoint_id: UUID, secret: str, old_until: datetime) -> None:
         async with self._database.transaction() as connection:
@@ -82,15 +68,6 @@ def _difference(present: PutCallbackEndpoint, wanted: NamedCallbackEndpoint) -> 
     return msgspec.structs.replace(CallbackEndpointPatch(), **given) if given else None
 
 
-_ADD = """
-insert into callback_endpoints
-    (id, owner, name, url, events, channels, description, status, status_because, secret,
-     created_at, updated_at)
-select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $11
-where (select count(*) from callback_endpoints where owner = $2) < $12
-on conflict (owner, name) do nothing
-returning id
-"""
 _KNOWN = "select id from callback_endpoints where owner = $1 and name = $2"
 _SIGN_ANEW = """
 update callback_endpoints set old_secret = secret, secret = $2, old_secret_until = $3, updated_at = $4

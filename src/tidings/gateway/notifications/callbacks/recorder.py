@@ -2,7 +2,6 @@
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from datetime import datetime
 from typing import Final, NamedTuple
 from uuid import UUID, uuid5
 
@@ -29,7 +28,7 @@ from tidings.contracts.sms import PHONE_NUMBER
 from tidings.gateway.notifications.callbacks.subscriptions import Subscriptions
 from tidings.gateway.notifications.storage.id_spans import span_of
 from tidings.gateway.notifications.storage.recipients import RECIPIENT
-from tidings.gateway.notifications.storage.short_rows import READS_SHORT_ROWS, WHOLE_MESSAGE
+from tidings.gateway.notifications.storage.short_rows import WHOLE_MESSAGE
 from tidings.kit.database import Connection
 from tidings.kit.ids import new_id, now
 
@@ -151,7 +150,8 @@ class CallbackRecorder:
 
     async def _write(self, connection: Connection, changes: Sequence[_Change]) -> None:
         ids = {one.event.notification_id for one in changes}
-        rows = await _read_notifications(connection, list(ids), self._subscriptions.owners)
+        found = await connection.fetch(_NOTIFICATIONS, *span_of(ids), self._subscriptions.owners)
+        rows = {row["id"]: row for row in found}
         chosen = [
             (one, row, endpoints)
             for one in changes
@@ -160,7 +160,7 @@ class CallbackRecorder:
         ]
         if not chosen:
             return
-        numbers = await _next_numbers(connection, len(chosen))
+        numbers = [row["number"] for row in await connection.fetch(_NUMBERS, len(chosen))]
         postings = []
         for (one, row, endpoints), number in zip(chosen, numbers, strict=True):
             body = _body(one, row, number)
@@ -173,14 +173,12 @@ class CallbackRecorder:
 
 
 async def tell_others(connection: Connection, row: asyncpg.Record, news: EndpointNews) -> None:
-    """Tell the owner's other endpoints that one of them was stopped. `row` contains its id and owner."""
+    """Tell the owner's other active endpoints that one of them was stopped. `row` has its id and owner."""
     event = _STOPPED[news.status]
-    found = await _listeners(connection, row["owner"], event, without=row["id"])
+    found = await connection.fetch(_LISTENERS, row["owner"], row["id"], [EventType.EVERY, event])
     body = endpoint_body(event, news)
     event_id = new_id()
-    await _add(
-        connection, [Posting(new_id(), endpoint_id, event_id, event, None, body) for endpoint_id in found]
-    )
+    await _add(connection, [Posting(new_id(), one["id"], event_id, event, None, body) for one in found])
 
 
 _STOPPED: Final = {
@@ -226,36 +224,10 @@ def _body(change: _Change, row: asyncpg.Record, number: int) -> bytes:
     return msgspec.json.encode(NotificationCallback(type=change.type, timestamp=event.at, data=news))
 
 
-async def _read_notifications(
-    connection: Connection, ids: Sequence[UUID], owners: Sequence[str]
-) -> dict[UUID, asyncpg.Record]:
-    """Read the fields that callbacks contain, for those of the notifications that belong to `owners`."""
-    rows = await connection.fetch(_NOTIFICATIONS, *span_of(ids), list(owners))
-    return {row["id"]: row for row in rows}
-
-
-async def _next_numbers(connection: Connection, count: int) -> list[int]:
-    """New sequence numbers, each greater than all earlier ones."""
-    return [row["number"] for row in await connection.fetch(_NUMBERS, count)]
-
-
 async def _add(connection: Connection, postings: Sequence[Posting]) -> None:
     """Store events: due now for active endpoints, and missed for the others."""
     columns = [[getattr(one, name) for one in postings] for name in Posting.__slots__]
     await connection.execute(_INSERT, *columns, now())
-
-
-async def _listeners(connection: Connection, owner: str, event: EventType, *, without: UUID) -> list[UUID]:
-    """The owner's other active endpoints that subscribe to this event."""
-    rows = await connection.fetch(_LISTENERS, owner, without, [EventType.EVERY, event])
-    return [row["id"] for row in rows]
-
-
-async def drop_older(connection: Connection, moment: datetime, *, limit: int) -> int:
-    """Delete events that were stored before a time; returns how many."""
-    async with connection.transaction():
-        await connection.execute(READS_SHORT_ROWS)
-        return len(await connection.fetch(_DROP, moment, limit))
 
 
 _NOTIFICATIONS = f"""
@@ -266,6 +238,7 @@ select id, owner, request_id, channel, user_id, template_id, status, reason, acc
 from notifications, {WHOLE_MESSAGE.format(row="notifications")} as whole
 where id = any($1::uuid[]) and id between $2 and $3 and owner = any($4::text[])
 """  # noqa: S608 - a constant of ours
+# Each new number is greater than all earlier ones.
 _NUMBERS = "select nextval('callback_sequence') as number from generate_series(1, $1::int)"
 _INSERT = """
 insert into callback_deliveries
@@ -291,9 +264,4 @@ select e.id from callback_endpoints e join api_keys k on k.id::text = e.owner
 where e.events && $1::text[] and (e.channels = '{}' or e.channels && $2::text[])
     and k.scopes && array['*', 'users:read'] and not k.sandbox
     and k.revoked_at is null and (k.expires_at is null or k.expires_at > $3)
-"""
-_DROP = """
-delete from callback_deliveries where id = any(array(
-    select id from callback_deliveries where created_at < $1 limit $2
-)) returning 1
 """

@@ -7,17 +7,19 @@ from uuid import UUID
 
 import asyncpg
 import msgspec
+from msgspec.structs import asdict
 
 from tidings.contracts.callbacks import (
     CallbackEndpoint,
     CallbackEndpointPatch,
     EndpointStatus,
     EventType,
+    NamedCallbackEndpoint,
     NewCallbackEndpoint,
 )
 from tidings.contracts.decoding import convert
 from tidings.kit.audit.store import record as record_audit
-from tidings.kit.database import Connection, Database
+from tidings.kit.database import Database
 from tidings.kit.ids import new_id, now
 
 MOST_ENDPOINTS = 50
@@ -46,19 +48,25 @@ class EndpointStore:
         self._database = database
 
     async def add(
-        self, owner: str, new: NewCallbackEndpoint, secret: str, *, actor: str
+        self,
+        owner: str,
+        new: NewCallbackEndpoint | NamedCallbackEndpoint,
+        secret: str,
+        *,
+        actor: str,
+        name: str | None = None,
     ) -> CallbackEndpoint | None:
-        """Store a new endpoint; None if the owner has reached the limit."""
-        status = EndpointStatus.ACTIVE if new.enabled else EndpointStatus.DISABLED
-        because = None if new.enabled else BY_ITS_OWNER
+        """Store a new endpoint; None if the owner has reached the limit, or has one with this `name`."""
+        status = EndpointStatus.DISABLED if new.enabled is False else EndpointStatus.ACTIVE
+        because = BY_ITS_OWNER if new.enabled is False else None
         fields = (owner, new.url, new.events, new.channels, new.description, status, because, secret)
         async with self._database.transaction() as connection:
-            row = await connection.fetchrow(_INSERT, new_id(), *fields, now(), MOST_ENDPOINTS)
+            # If several requests add the same name, the first one does, and the others wait here for it.
+            row = await connection.fetchrow(_INSERT, new_id(), *fields, now(), MOST_ENDPOINTS, name)
             if row is None:
                 return None
-            await record_audit(
-                connection, actor, "callback_endpoint.created", str(row["id"]), {"url": new.url}
-            )
+            detail = {"url": new.url} if name is None else {"name": name, "url": new.url}
+            await record_audit(connection, actor, "callback_endpoint.created", str(row["id"]), detail)
         return _endpoint(row)
 
     async def knows(self, owner: str) -> bool:
@@ -90,8 +98,7 @@ class EndpointStore:
         action: str = "callback_endpoint.changed",
     ) -> CallbackEndpoint | None:
         """Change the fields of an endpoint that the patch contains. None if there is no such endpoint."""
-        given = {name: getattr(patch, name) for name in patch.__struct_fields__}
-        given = {name: value for name, value in given.items() if value is not msgspec.UNSET}
+        given = {name: value for name, value in asdict(patch).items() if value is not msgspec.UNSET}
         async with self._database.transaction() as connection:
             row = await connection.fetchrow(_READ + " for update", endpoint_id, owner)
             if row is None:
@@ -137,18 +144,6 @@ def secrets_of(row: asyncpg.Record) -> tuple[str, ...]:
     return (row["secret"], row["old_secret"]) if holds else (row["secret"],)
 
 
-async def stop(
-    connection: Connection, endpoint_id: UUID, status: EndpointStatus, because: str
-) -> asyncpg.Record | None:
-    """Stop an active endpoint, with an entry in the audit log. None if it was not active."""
-    row = await connection.fetchrow(_STOP, endpoint_id, status, because, now())
-    if row is not None:
-        await record_audit(
-            connection, "gateway", f"callback_endpoint.{status}", str(endpoint_id), {"because": because}
-        )
-    return row
-
-
 def _changed(row: asyncpg.Record, given: Mapping[str, object]) -> list[object]:
     """The columns that a patch may change, in the order of `_UPDATE`."""
     fields = [given.get(name, row[name]) for name in ("url", "events", "channels", "description")]
@@ -181,9 +176,11 @@ case when old_secret_until > now() then old_secret_until end as old_secret_until
 """
 _INSERT = f"""
 insert into callback_endpoints
-    (id, owner, url, events, channels, description, status, status_because, secret, created_at, updated_at)
-select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $10
+    (id, owner, url, events, channels, description, status, status_because, secret,
+     created_at, updated_at, name)
+select $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $10, $12
 where (select count(*) from callback_endpoints where owner = $2) < $11
+on conflict (owner, name) do nothing
 returning {_SHOWN}
 """
 _PAGE = f"""
@@ -209,7 +206,3 @@ set old_secret = secret, secret = $3, old_secret_until = $4, updated_at = $5 {_M
 """
 _DELETE = f"delete from callback_endpoints {_MINE} returning url"
 _SUBSCRIPTIONS = "select id, owner, events, channels from callback_endpoints"
-_STOP = """
-update callback_endpoints set status = $2, status_because = $3, updated_at = $4
-where id = $1 and status = 'active' returning id, owner, url
-"""

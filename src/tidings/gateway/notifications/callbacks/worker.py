@@ -20,7 +20,6 @@ from tidings.gateway.notifications.callbacks.delivery_store import (
     AttemptOutcome,
     CallbackRequest,
     DeliveryStore,
-    Order,
 )
 from tidings.gateway.notifications.callbacks.rules import CallbackPolicy
 from tidings.kit.batching import Batcher
@@ -129,7 +128,7 @@ class CallbackConsumer:
         self._sender = sender
         self._policy = policy
         self._wake = wake
-        self._parcels: Batcher[Order, CallbackRequest | None] = Batcher(store.parcels, max_size=MAX_BATCH)
+        self._parcels = Batcher(store.parcels, max_size=MAX_BATCH)
         self._store = store
         self._verdicts: Batcher[AttemptOutcome, None] = Batcher(self._settle, max_size=MAX_BATCH)
 
@@ -143,7 +142,7 @@ class CallbackConsumer:
         except msgspec.DecodeError as error:
             return Reject(Reason.MALFORMED_MESSAGE, str(error))
         try:
-            parcel = await self._parcels.submit(Order(order.delivery_id, order.attempt))
+            parcel = await self._parcels.submit(order)
             if parcel is not None:
                 posted = await self._sender.post(parcel.url, parcel.event_id, parcel.body, parcel.keys)
                 await self._verdicts.submit(self._verdict(parcel, posted))
