@@ -4,8 +4,7 @@ import asyncpg
 import httpx
 
 from support.servers import create_database, open_schema, provision
-from tidings.gateway.upkeep.retention.partitions import PartitionStore
-from tidings.gateway.upkeep.retention.weeks import Week
+from tidings.gateway.upkeep.retention.partitions import PartitionStore, Week
 from tidings.gateway.upkeep.retention.worker import WEEKS_AHEAD
 from tidings.kit.broker.postgres.schema import ensure_schema
 from tidings.kit.ids import now

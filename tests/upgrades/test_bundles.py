@@ -6,7 +6,7 @@ import asyncpg
 
 import tidings
 from support.servers import create_database, provision
-from tidings.gateway.notifications.dispatch.bundling import are_bundled
+from tidings.gateway.notifications.dispatch.store import are_bundled
 from tidings.kit.database import open_database
 
 

@@ -5,7 +5,7 @@ from uuid import UUID
 
 import asyncpg
 
-from tidings.gateway.upkeep.retention.weeks import Week
+from tidings.gateway.upkeep.retention.partitions import Week
 from tidings.kit.ids import now
 
 BUSY_PERSON = UUID("01990000-0000-7000-8000-00000000beef")

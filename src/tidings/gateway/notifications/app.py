@@ -13,9 +13,8 @@ from tidings.gateway.notifications.callbacks.app import Callbacks, open_callback
 from tidings.gateway.notifications.callbacks.changes import ChangeFollower
 from tidings.gateway.notifications.callbacks.delivery_store import NEXT_CALLBACK
 from tidings.gateway.notifications.callbacks.worker import CONCURRENCY as CALLBACKS_AT_ONCE
-from tidings.gateway.notifications.dispatch.bundling import are_bundled
 from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispatcher
-from tidings.gateway.notifications.dispatch.store import DispatchStore, next_dispatch
+from tidings.gateway.notifications.dispatch.store import DispatchStore, are_bundled, next_dispatch
 from tidings.gateway.notifications.secrets import NEXT_SECRET, SecretsStore
 from tidings.gateway.notifications.states import NotificationStates
 from tidings.gateway.notifications.storage.attachments import AttachmentStore

@@ -42,7 +42,7 @@ from tidings.gateway.sending.resend.resender import Resender
 from tidings.gateway.sending.resend.store import ResendStore
 from tidings.gateway.sending.schedules.planner import Planner
 from tidings.gateway.sending.schedules.store import ScheduleStore
-from tidings.gateway.sending.schedules.time_zone_changes import TimeZoneFollower, TimeZoneStore
+from tidings.gateway.sending.schedules.time_zone_changes import TimeZoneFollower
 from tidings.gateway.sending.schedules.worker import OccurrenceBuilder, ScheduleWorker
 from tidings.gateway.sending.schedules.worker_store import NEXT_SCHEDULE, DueScheduleStore
 from tidings.kit.jobs import Job
@@ -141,7 +141,7 @@ def _digest_and_time_zone_jobs(
     holds = DigestHolds(users, templates)
     closer = DigestCloser(database, users, notifications.states, notifications.dispatcher, holds)
     times = DigestRescheduler(database, users)
-    moves = TimeZoneFollower(TimeZoneStore(database), UsersClient(connections.services()["users"]), times)
+    moves = TimeZoneFollower(database, UsersClient(connections.services()["users"]), times)
     job = partial(Job, waits="digests_wait", failed="digests_failed", outages=(RemoteProblem,))
     return [
         job("digests", closer.close_due, due=NEXT_DIGEST),

@@ -13,7 +13,7 @@ from tidings.contracts.codes import Channel
 from tidings.contracts.contents import MessageContent
 from tidings.contracts.email import EmailParts, RenderedEmail
 from tidings.contracts.messages import DeliveryMessage
-from tidings.gateway.upkeep.retention.weeks import Week
+from tidings.gateway.upkeep.retention.partitions import Week
 from tidings.kit.ids import first_id_at
 
 SECRET = "Gutenberg"

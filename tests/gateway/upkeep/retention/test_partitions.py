@@ -9,7 +9,7 @@ import pytest
 from gateway.conftest import NewBody, OpenGateway
 from gateway.upkeep.retention.stored import Stored, id_of
 from support.polling import eventually
-from tidings.gateway.upkeep.retention.weeks import Week
+from tidings.gateway.upkeep.retention.partitions import Week
 from tidings.kit.ids import now
 
 

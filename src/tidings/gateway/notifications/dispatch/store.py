@@ -103,6 +103,13 @@ class DispatchStore:
             return max(business_keys, len(await connection.fetch(_DROP_EXPIRED, now(), limit)))
 
 
+async def are_bundled(chosen: bool | None, database: Database) -> bool:  # noqa: FBT001 - the setting itself
+    """The setting, or by default whether no earlier release, which cannot read bundles, used the database."""
+    if chosen is not None:
+        return chosen
+    return bool(await database.fetchval("select by_default from bundling"))
+
+
 def next_dispatch(priority: Priority) -> str:
     """The query for the time at which the next notification of a priority is due."""
     return f"""

@@ -9,11 +9,17 @@ import msgspec
 from msgspec.structs import replace
 
 from tidings.contracts.base import given
-from tidings.contracts.broadcasts import PERSON, Broadcast, BroadcastStatus, NewBroadcast
+from tidings.contracts.broadcasts import (
+    PERSON,
+    Broadcast,
+    BroadcastNotification,
+    BroadcastRevision,
+    BroadcastStatus,
+    NewBroadcast,
+)
 from tidings.contracts.messages import DeliveryMessage
 from tidings.contracts.warnings import RequestWarning
 from tidings.gateway.sending.broadcasts.counts import read_counts
-from tidings.gateway.sending.broadcasts.revisions import with_revisions
 from tidings.gateway.sending.broadcasts.rules import Counts, progress_of
 from tidings.gateway.sending.broadcasts.warm_up import with_warm_up
 from tidings.kit.database import Connection, Database
@@ -109,7 +115,7 @@ class BroadcastStore:
         """A broadcast with its revisions, if it exists."""
         async with self._database.connection() as connection:
             found = await read_broadcasts(connection, BY_ID, broadcast_id, owner)
-            return await with_revisions(connection, found[0].broadcast) if found else None
+            return await _with_revisions(connection, found[0].broadcast) if found else None
 
     async def message(self, broadcast_id: UUID) -> DeliveryMessage | None:
         """The common parts of the notifications of a broadcast; None if it was stopped or redacted."""
@@ -135,6 +141,21 @@ async def read_broadcasts(connection: Connection, statement: str, *values: objec
     rows = [msgspec.convert(dict(row), _Row) for row in await connection.fetch(statement, *values)]
     counts = await read_counts(connection, [row.id for row in rows]) if rows else {}
     return [StoredBroadcast(_broadcast(row, counts[row.id]), row.owner, row.fingerprint) for row in rows]
+
+
+async def _with_revisions(connection: Connection, broadcast: Broadcast) -> Broadcast:
+    """The broadcast with its earlier revisions and its current one."""
+    rows = await connection.fetch(_EARLIER, broadcast.id, broadcast.revision)
+    contents = [
+        *((msgspec.convert(row["notification"], BroadcastNotification), row["version"]) for row in rows),
+        (broadcast.notification, broadcast.template_version),
+    ]
+    times = [broadcast.created_at, *(row["replaced_at"] for row in rows)]
+    revisions = [
+        BroadcastRevision(revision=number, notification=notification, template_version=version, created_at=at)
+        for number, ((notification, version), at) in enumerate(zip(contents, times, strict=True), 1)
+    ]
+    return msgspec.structs.replace(broadcast, revisions=revisions)
 
 
 def _broadcast(row: _Row, counts: Counts) -> Broadcast:
@@ -191,3 +212,7 @@ where ($1::text is null or owner = $1) and ($2::text is null or status = $2) and
 order by id desc limit $4
 """
 _MESSAGE = "select message from broadcasts where id = $1 and status <> 'stopped' and message <> '{}'"
+_EARLIER = """
+select notification, template_version as version, replaced_at from broadcast_revisions
+where broadcast_id = $1 and revision < $2 order by revision
+"""

@@ -25,7 +25,8 @@ from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.editor import DEAD_LETTER, DeadLetterEditor
 from tidings.gateway.sending.dead_letters.filters import BY_QUERY, INVALID
 from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
-from tidings.gateway.sending.dead_letters.replays.replayer import Replayer, ReplayTerms
+from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
+from tidings.gateway.sending.dead_letters.replays.store import ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.resend.origins import OF_ORIGIN
 from tidings.kit.auth import AuthenticatedRequest, requires

@@ -11,7 +11,6 @@ from tidings.gateway.sending.dead_letters.editor import DeadLetterEditor
 from tidings.gateway.sending.dead_letters.reader import DeadLetterReader
 from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import NEXT_REPLAY, ReplayStore
-from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore
 from tidings.gateway.sending.resend.origins import Origins
 from tidings.kit.database import Database
@@ -26,18 +25,17 @@ def build_dead_letters(
 ) -> Parts:
     letters, replays = DeadLetterStore(database, states), ReplayStore(database)
     recorder, replayer = DeadLetterRecorder(letters), Replayer(letters, replays, origins, dispatcher)
-    worker = ReplayWorker(replays, replayer)
     reader = DeadLetterReader(letters, SearchStore(database))
     editor = DeadLetterEditor(letters, origins.resolver)
     return Parts(
-        provides=[letters, reader, editor, replayer, replays, worker],
+        provides=[letters, reader, editor, replayer, replays],
         consumers=[QueueConsumer(FAILED_QUEUE, recorder, DEAD_LETTERS_AT_ONCE)],
         jobs=[
             Job(
                 "replays",
-                worker.replay_some,
+                replayer.replay_some,
                 due=NEXT_REPLAY,
-                wakeup=worker.wakeup,
+                wakeup=replayer.wakeup,
                 waits="replaying_waits",
                 failed="replaying_failed",
             ),

@@ -97,7 +97,7 @@ class DeadLetterEditor:
         """
         letter = await found(self._store, letter_id, only_tests=caller.sandbox)
         if patch.revision not in {UNSET, letter.revision}:
-            raise _changed(letter_id)
+            raise changed_meanwhile(letter_id)
         edits = _patched(letter, patch)
         message = revised(replace(letter, edits=edits))
         # An old expiry that has passed only prevents a replay, not the edit of something else.
@@ -111,10 +111,10 @@ class DeadLetterEditor:
             edits = msgspec.structs.replace(edits, secrets=message.secrets or UNSET)
         expires_at = letter.summary.expires_at if patch.expires_at is UNSET else new_expiry
         if not await self._store.edit(letter, edits, expires_at, actor=caller.owner):
-            raise _changed(letter_id)
+            raise changed_meanwhile(letter_id)
 
 
-def _changed(letter_id: UUID) -> Conflict:
+def changed_meanwhile(letter_id: UUID) -> Conflict:
     message = f"Another request has edited or replayed the dead letter {letter_id}. Read it again"
     return Conflict(message, code="dead_letter_changed")
 

@@ -4,9 +4,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from uuid import UUID
 
+import msgspec
+
+from tidings.contracts.channels import CHANNELS
 from tidings.contracts.messages import DeliveryMessage
 from tidings.gateway.notifications.storage.resolved import NewRow
 from tidings.gateway.notifications.store import add_notifications
+from tidings.gateway.sending.accept.recipients import RecipientFinder
 from tidings.gateway.sending.accept.resolver import RequestResolver
 from tidings.gateway.sending.accept.stored_messages import resolve_again
 from tidings.gateway.sending.broadcasts.corrections.repeating import (
@@ -18,9 +22,8 @@ from tidings.gateway.sending.broadcasts.corrections.repeating import (
 )
 from tidings.gateway.sending.broadcasts.running.checks import RunningChecks
 from tidings.gateway.sending.digests.copies import take_over_events, without_removed
-from tidings.gateway.sending.resend.addresses import readdressed
 from tidings.kit.database import Connection, Database
-from tidings.kit.errors import Conflict
+from tidings.kit.errors import Conflict, invalid_field
 
 OF_ORIGIN = (
     "`broadcast_ended`, `redacted_broadcast`, `broadcast_paused`, `warm_up_used` or `broadcast_changed`: "
@@ -54,7 +57,7 @@ class Origins:
     ) -> tuple[DeliveryMessage, BroadcastClaim | None]:
         """The message to send, still with its old id, and the claim that its broadcast must `admit`.
 
-        It raises the errors of `without_removed`, `current_revision`, `resolve_again` and `readdressed`.
+        It raises the errors of `without_removed`, `current_revision`, `resolve_again` and `_readdressed`.
         """
         message, claim = await without_removed(self.database, original.message), None
         if original.broadcast_id:
@@ -70,7 +73,37 @@ class Origins:
             self.resolver, message, version=message.template_version, key_senders=senders, fresh=fresh
         )
         finder = self.resolver.recipients
-        return await readdressed(finder, message, original.address, to_current_address=to_current), claim
+        return await _readdressed(finder, message, original.address, to_current_address=to_current), claim
+
+
+async def _readdressed(
+    finder: RecipientFinder, message: DeliveryMessage, used: str | None, *, to_current_address: bool
+) -> DeliveryMessage:
+    """The message to send again. `used` is the address of its last attempt, if that was recorded.
+
+    Secrets stay with their address. Otherwise a person who may edit users could redirect a code.
+
+    Raises:
+        Unprocessable: `secret_address` or `user_taken_over`.
+    """
+    if not to_current_address and CHANNELS[message.channel].single_kind is None:
+        contact = (await finder.contacts([message.user_id])).get(message.user_id)
+        if contact and contact.was_taken_over_after(message.notification_id, message.channel):
+            text = (
+                "An external id has taken over the user since, and may belong to another person. To send "
+                "the notification anyway, set `to_current_address`"
+            )
+            raise invalid_field("$.to_current_address", text, code="user_taken_over")
+    if not message.secrets:
+        return msgspec.structs.replace(message, address=None) if to_current_address else message
+    address = message.address or used
+    if address and to_current_address:
+        text = (
+            "This notification contains secret values, so it can only go to the same address again. To "
+            "reach another address, send a new notification"
+        )
+        raise invalid_field("$.to_current_address", text, code="secret_address")
+    return msgspec.structs.replace(message, address=address)
 
 
 async def add_repeats(connection: Connection, repeats: Sequence[Repeat]) -> list[NewRow | Conflict]:

@@ -9,27 +9,6 @@ from tidings.kit.database import BACKGROUND_TIMEOUT, Database
 from tidings.kit.ids import now, spellings_of
 
 
-class TimeZoneStore:
-    """SQL for the schedules of users whose time zone has changed."""
-
-    def __init__(self, database: Database) -> None:
-        self._database = database
-
-    async def last_received(self) -> int:
-        """The number of the last move that was processed."""
-        number: int = await self._database.fetchval(
-            "select heard_up_to from followed_moves", limit=BACKGROUND_TIMEOUT
-        )
-        return number
-
-    async def look_again(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
-        """Have the schedules in these users' time zones checked again. Repeating this changes nothing."""
-        names = [name for user_id in user_ids for name in spellings_of(user_id)]
-        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
-            await connection.execute(_LOOK_AGAIN, names, now())
-            await connection.execute(_NOTE_RECEIVED, up_to)
-
-
 class TimeZoneFollower:
     """Polls the user service for users whose time zone or frequency has changed.
 
@@ -37,17 +16,24 @@ class TimeZoneFollower:
     then be late, but is not lost.
     """
 
-    def __init__(self, store: TimeZoneStore, users: UsersClient, digests: DigestRescheduler) -> None:
-        self._store = store
+    def __init__(self, database: Database, users: UsersClient, digests: DigestRescheduler) -> None:
+        self._database = database
         self._users = users
         self._digests = digests
 
     async def follow(self) -> None:
-        received = await self._store.last_received()
+        received = await self._database.fetchval(_LAST_RECEIVED, limit=BACKGROUND_TIMEOUT)
         while (page := await self._users.moves(after=received)).user_ids:
             received = page.up_to
             await self._digests.follow_users(page.user_ids)
-            await self._store.look_again(page.user_ids, up_to=received)
+            await self._look_again(page.user_ids, up_to=received)
+
+    async def _look_again(self, user_ids: Sequence[UUID], *, up_to: int) -> None:
+        """Have the schedules in these users' time zones checked again. Repeating this changes nothing."""
+        names = [name for user_id in user_ids for name in spellings_of(user_id)]
+        async with self._database.transaction(limit=BACKGROUND_TIMEOUT) as connection:
+            await connection.execute(_LOOK_AGAIN, names, now())
+            await connection.execute(_NOTE_RECEIVED, up_to)
 
 
 # The same order as for due schedules, so that the two cannot deadlock.
@@ -59,4 +45,5 @@ with chosen as materialized (
 )
 update schedules set due_at = least(due_at, $2) from chosen where schedules.id = chosen.id
 """
+_LAST_RECEIVED = "select heard_up_to from followed_moves"
 _NOTE_RECEIVED = "update followed_moves set heard_up_to = greatest(heard_up_to, $1)"

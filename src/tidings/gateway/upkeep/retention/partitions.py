@@ -1,20 +1,21 @@
 """SQL for partitions: creating those of the coming weeks, listing and dropping."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
-from datetime import datetime
+from datetime import UTC, datetime, timedelta
 from typing import Final
 from uuid import UUID
 
 import asyncpg
 
 from tidings.gateway.notifications.states import SETTLED
-from tidings.gateway.upkeep.retention.weeks import Week
 from tidings.kit.audit.store import record as audit
 from tidings.kit.database import Connection, Database
+from tidings.kit.ids import first_id_at
 
 ACTOR: Final = "tidings"
 """The actor in the audit log for automatic changes."""
+WEEK: Final = timedelta(days=7)
 DEFAULT: Final = "default"
 CREATE_TIMEOUT: Final = 10.0
 DROP_TIMEOUT: Final = 300.0
@@ -27,6 +28,38 @@ _KEYS: Final = {"notifications": "id", "events": "notification_id"}
 
 class Busy(Exception):
     """The tables were in use for longer than other queries can wait. A later try may succeed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Week:
+    """Seven days from a Monday, 00:00 UTC, as a range of ids. UUIDv7 ids begin with their time."""
+
+    monday: datetime
+
+    @classmethod
+    def of(cls, moment: datetime) -> "Week":
+        """The week that contains a time."""
+        day = moment.astimezone(UTC).replace(hour=0, minute=0, second=0, microsecond=0)
+        return cls(day - timedelta(days=day.weekday()))
+
+    @property
+    def first(self) -> UUID:
+        """The least id of the week."""
+        return first_id_at(self.monday)
+
+    @property
+    def end(self) -> UUID:
+        """The least id of the next week."""
+        return first_id_at(self.monday + WEEK)
+
+    @property
+    def suffix(self) -> str:
+        """The end of a partition's name, such as `20270104`."""
+        return f"{self.monday:%Y%m%d}"
+
+    def following(self, count: int) -> Iterator["Week"]:
+        """This week and that many weeks after it."""
+        return (Week(self.monday + number * WEEK) for number in range(count + 1))
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,7 +108,7 @@ class PartitionStore:
                 # partitions.
                 await connection.execute(_ALONE)
                 if not any(one.overlaps(week) for one in await _partitions(connection)):
-                    await _locking(connection, _default_tables())
+                    await _locking(connection, [f"{table}_{DEFAULT}" for table in _KEYS])
                     for table, key in _KEYS.items():
                         await _make(connection, table, key, week)
                     made.append(week)
@@ -110,10 +143,6 @@ class PartitionStore:
             detail = {"first": partition.first, "end": partition.end, "notifications": count}
             await audit(connection, ACTOR, "partition.dropped", table, detail)
         return count
-
-
-def _default_tables() -> list[str]:
-    return [f"{table}_{DEFAULT}" for table in _KEYS]
 
 
 async def _partitions(connection: Connection) -> list[Partition]:

@@ -14,9 +14,8 @@ from tidings.gateway.history.results.store import ResultStore
 from tidings.gateway.history.statistics.store import OutcomeStore
 from tidings.gateway.notifications.redaction import RedactionStore
 from tidings.gateway.settings import GatewaySettings
-from tidings.gateway.upkeep.retention.partitions import Busy, Partition, PartitionStore
+from tidings.gateway.upkeep.retention.partitions import WEEK, Busy, Partition, PartitionStore, Week
 from tidings.gateway.upkeep.retention.store import RetentionStore
-from tidings.gateway.upkeep.retention.weeks import WEEK, Week
 from tidings.kit.database import Database
 from tidings.kit.errors import Unavailable
 from tidings.kit.ids import first_id_at, now

@@ -13,8 +13,8 @@ from tidings.contracts.dead_letters import NewReplayJob, ReplayItems, ReplayJob,
 from tidings.gateway.history.search.user_ids import UNAVAILABLE, UserIds
 from tidings.gateway.sending.dead_letters import examples
 from tidings.gateway.sending.dead_letters.filters import INVALID
+from tidings.gateway.sending.dead_letters.replays.replayer import Replayer
 from tidings.gateway.sending.dead_letters.replays.store import ReplayStore
-from tidings.gateway.sending.dead_letters.replays.worker import ReplayWorker
 from tidings.gateway.sending.filters import refuse_null_filters
 from tidings.kit.auth import AuthenticatedRequest, Principal, requires
 from tidings.kit.errors import Conflict
@@ -64,7 +64,7 @@ async def start_replay_job(
     data: JSONBody[NewReplayJob],
     request: AuthenticatedRequest,
     replays: Replays,
-    replay_worker: NamedDependency[ReplayWorker],
+    replayer: NamedDependency[Replayer],
     user_ids: NamedDependency[UserIds],
 ) -> Response[ReplayJob | ReplayPlan]:
     """Starts a job that replays the dead letters that match now, at the `rate` you choose.
@@ -77,7 +77,7 @@ async def start_replay_job(
     if data.dry_run or is_dry_run(request):
         return Response(await replays.plan(data, sandbox=request.user.sandbox), status_code=200)
     job_id = await replays.start(data, actor=request.user.owner, sandbox=request.user.sandbox)
-    replay_worker.wake()
+    replayer.wakeup.wake()
     return Response(
         await _job(replays, str(job_id), request.user),
         status_code=202,

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Sequence
-from dataclasses import dataclass
 from uuid import UUID
 
 import msgspec
@@ -14,13 +13,14 @@ from tidings.gateway.notifications.dispatch.dispatcher import NotificationDispat
 from tidings.gateway.notifications.dispatch.store import Dispatch
 from tidings.gateway.notifications.storage.attachments import with_own_files
 from tidings.gateway.notifications.storage.resolved import NewRow
-from tidings.gateway.sending.dead_letters.editor import edited_part, found, revised
-from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, Slice
+from tidings.gateway.sending.dead_letters.editor import changed_meanwhile, edited_part, found, revised
+from tidings.gateway.sending.dead_letters.replays.store import Replay, ReplayStore, ReplayTerms
 from tidings.gateway.sending.dead_letters.store import DeadLetterStore, StoredDeadLetter
 from tidings.gateway.sending.resend.origins import Original, Origins
 from tidings.kit.database import BACKGROUND_TIMEOUT
 from tidings.kit.errors import Conflict, ProblemError, Unavailable
 from tidings.kit.ids import new_id, now
+from tidings.kit.jobs import Wakeup
 from tidings.kit.telemetry import trace_headers
 
 DISCARDED = "unknown_dead_letter"
@@ -31,21 +31,6 @@ REPLAYS = Counter(
 )
 
 log = structlog.get_logger(__name__)
-
-
-@dataclass(frozen=True, slots=True)
-class ReplayTerms:
-    """How dead letters are replayed, and for whom. With `sandbox`, only those of test keys are found.
-
-    `senders` are the only ones that the caller can use; none means all.
-    """
-
-    actor: str
-    sandbox: bool
-    senders: Sequence[str]
-    again: bool = False
-    skip_expired: bool = True
-    to_current_address: bool = False
 
 
 class Replayer:
@@ -62,6 +47,7 @@ class Replayer:
         self._replays = replays
         self._origins = origins
         self._dispatcher = dispatcher
+        self.wakeup = Wakeup()
 
     async def replay(self, letter_id: UUID, terms: ReplayTerms) -> UUID:
         """Replay one; returns the id of the new notification.
@@ -75,25 +61,25 @@ class Replayer:
         letter = await found(self._letters, letter_id, only_tests=terms.sandbox)
         replay = await self._prepared(letter, terms)
         if not (committed := await self._replays.commit(replay, actor=terms.actor)):
-            raise Conflict(
-                f"Another request has edited or replayed the dead letter {letter_id}. Read it again",
-                code="dead_letter_changed",
-            )
+            raise changed_meanwhile(letter_id)
         self._hand_over(committed)
         return replay.row.message.notification_id
 
-    async def replay_slice(self, claimed: Slice) -> None:
-        """Replay some of a job's dead letters, or note why they are skipped.
+    async def replay_some(self) -> bool:
+        """Replay the next dead letters of a job, or note why they are skipped; returns whether any were due.
+
+        Every gateway takes some when the job's rate allows it.
 
         Raises:
             Unavailable: the database or the template service is not responding. Claimed dead letters are
-                released when their lease expires.
+                released when their lease expires, as they are if the gateway is killed.
         """
-        terms = ReplayTerms(
-            claimed.actor, claimed.sandbox, claimed.senders, claimed.again, claimed.skip_expired
-        )
+        claimed = await self._replays.claim()
+        if claimed is None:
+            return False
+        terms = claimed.terms
         kept = await self._letters.kept(
-            claimed.letter_ids, only_tests=claimed.sandbox, limit=BACKGROUND_TIMEOUT
+            claimed.letter_ids, only_tests=terms.sandbox, limit=BACKGROUND_TIMEOUT
         )
         letters = {letter.summary.id: letter for letter in kept}
         outcomes = await asyncio.gather(*(self._outcome(one, terms) for one in letters.values()))
@@ -108,6 +94,7 @@ class Replayer:
         self._hand_over(committed)
         for reason in (skipped | rejected).values():
             REPLAYS.labels(reason).inc()
+        return True
 
     async def _outcome(self, letter: StoredDeadLetter, terms: ReplayTerms) -> Replay | str:
         try:

@@ -61,15 +61,26 @@ class Replay:
 
 
 @dataclass(frozen=True, slots=True)
+class ReplayTerms:
+    """How dead letters are replayed, and for whom. With `sandbox`, only those of test keys are found.
+
+    `senders` are the only ones that the caller can use; none means all.
+    """
+
+    actor: str
+    sandbox: bool
+    senders: Sequence[str]
+    again: bool = False
+    skip_expired: bool = True
+    to_current_address: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class Slice:
     """Some dead letters of a job, claimed by this gateway for a while."""
 
     job_id: UUID
-    actor: str
-    sandbox: bool
-    senders: list[str]
-    again: bool
-    skip_expired: bool
+    terms: ReplayTerms
     letter_ids: list[UUID]
 
 
@@ -174,7 +185,7 @@ class ReplayStore:
                 await connection.execute(_CLOSE, job["id"], ReplayState.COMPLETED, now(), SLICE_SECONDS)
                 return None
         terms = {name: job[name] for name in ("actor", "sandbox", "senders", "again", "skip_expired")}
-        return Slice(job_id=job["id"], letter_ids=[row["dead_letter_id"] for row in rows], **terms)
+        return Slice(job["id"], ReplayTerms(**terms), [row["dead_letter_id"] for row in rows])
 
     async def commit(self, replay: Replay, *, actor: str) -> list[Replay]:
         """Replay a dead letter, and return it unless it was edited or replayed since it was read.
